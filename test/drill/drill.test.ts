@@ -17,7 +17,7 @@ if (!skip) lacksRelease(previousRelease)
 const timeout = 580_000
 t.setTimeout(timeout)
 
-t.test('the shop keeps its five promises through the fixed steps', { skip, timeout }, async (t) => {
+t.test('the shop keeps its promises through the fixed steps', { skip, timeout }, async (t) => {
   const main = fileURLToPath(new URL('main.js', import.meta.url))
   // Builds would add to an already long test, and test/system/engine/travel proves them.
   const flags = ['--pushed', '--steps', join(projectDir, 'test', 'drill', 'ci.steps'), '--engine', dirname(dockerd ?? '')]

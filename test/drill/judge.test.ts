@@ -2,44 +2,71 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { namesCause } from './judge/candour.js'
-import { type Disturbance, deadlineOf } from './judge/gaps.js'
+import { findOverdue, judgeExit } from './judge/commands.js'
+import { Journal } from './judge/journal.js'
+import { alertOf, explains, findFalseAlarm, type Listed } from './judge/problems.js'
+import { RequestJudge } from './judge/requests.js'
 import { commandsIn } from './operator/remedies.js'
 import { projectDir } from './site/software.js'
 
-const homes = { order: 'h1', cart: 'h2' } as const
-const during = (kind: Disturbance['kind'], host?: Disturbance['host'], start = 100, end = 120): Disturbance => ({
-  kind,
-  ...(host && { host }),
-  startMs: start * 1_000,
-  repairedMs: end * 1_000,
+const names = new Map(Object.entries({ n1: 'h1', n2: 'h2', s1: 'shop_db', s2: 'shop_cache' }))
+const listed = (fields: Partial<Listed>) =>
+  alertOf({ id: '', kind: '', severity: 'warning', title: 'node h1, shop_db, quorum', detail: '', ...fields }, names)
+
+t.test('an alert explains an outage by its kind and its ids, whatever its words', async (t) => {
+  const disturbances = [{ kind: 'host', host: 'h1', startMs: 0, repairedMs: 1 }] as const
+  for (const [fields, isCause] of [
+    [{ kind: 'quorum' }, true],
+    [{ id: 'node/n1', node: 'n1' }, true],
+    [{ id: 'node/n2', node: 'n2' }, false],
+    [{ id: 'node/n2', node: 'n2', affects: ['s1'] }, true],
+    [{ id: 'lag/n1', node: 'n1' }, false],
+    [{ id: 'tasks/s1', service: 's1', severity: 'critical' }, true],
+    [{ id: 'tasks/s2', service: 's2', severity: 'critical' }, false],
+    [{ id: 'rollout/s1', service: 's1' }, false],
+  ] as const)
+    t.equal(explains(listed(fields), { needs: ['db'] }, disturbances), isCause, JSON.stringify(fields))
 })
 
-t.test('a client may fail for 15 s after a restart, and for 45 s after a loss or its repair', async (t) => {
-  for (const [disturbances, errand, door, gapStart, deadline] of [
-    [[], 'page', 'h1', 101, -Infinity],
-    [[during('registry')], 'page', 'h1', 101, -Infinity],
-    [[during('host', 'h3', 300, 310)], 'page', 'h3', 101, -Infinity],
-    [[during('drain', 'h1')], 'page', 'h1', 101, -Infinity],
-    [[during('drain', 'h1')], 'cart', 'h1', 101, -Infinity],
-    [[during('drain', 'h1')], 'order', 'h3', 101, 165],
-    [[during('database')], 'socket', 'h1', 101, -Infinity],
-    [[during('database')], 'order', 'h1', 108, 123],
-    [[during('peer', 'h3')], 'page', 'h3', 101, 116],
-    [[during('peer', 'h3')], 'page', 'h3', 130, 135],
-    [[during('host', 'h1')], 'page', 'h2', 101, 145],
-    [[during('host', 'h1')], 'page', 'h1', 101, 165],
-    [[during('host', 'h1')], 'order', 'h2', 101, 165],
-    [[during('host', 'h1', 100, Infinity)], 'order', 'h2', 101, Infinity],
-    [[during('host', 'h1'), during('host', 'h2', 105, 150)], 'page', 'h3', 101, 195],
-    [[during('drain', 'h1'), during('registry')], 'page', 'h3', 101, -Infinity],
-    [[during('cluster')], 'page', 'h3', 101, 165],
-  ] as const) {
-    const failure = { door, errand, gapStartMs: gapStart * 1_000, startMs: 199_000, endMs: 200_000, text: '' }
-    t.equal(deadlineOf(failure, disturbances, homes) / 1_000, deadline, JSON.stringify([disturbances, errand, door]))
+t.test('each failed request is charged to one exception, and a client on a healthy host loses only a few', async (t) => {
+  const journal = new Journal(() => 0)
+  const requests = new RequestJudge(journal)
+  const fail = (door: 'h1' | 'h2') => requests.failed({ door, errand: 'page', startMs: 1, endMs: 2, gapStartMs: 1, text: '' })
+  journal.place('app', 'h1')
+  journal.disturb('host', 'h1')
+  for (let count = 0; count < 50; count++) fail('h1')
+  for (let count = 0; count < 9; count++) fail('h2')
+  t.same([...requests.failures.values()], [50, 9])
+  t.throws(() => fail('h2'), { promise: 'service' })
+  journal.declareCalm()
+  t.throws(() => fail('h1'), { promise: 'service' })
+})
+
+t.test('the alert of a failed move counts once, and must clear when the move succeeds', async (t) => {
+  const journal = new Journal(() => 0)
+  const move = { line: 'volume move shop_db-data --to h2', startMs: 0 }
+  const look = () => findFalseAlarm([listed({ id: 'volume/shop_db-data/move' })], 'at the end', journal)
+  t.match(judgeExit(move, 'BUSY', journal), /failed with BUSY/)
+  t.strictSame([look(), look(), ...journal.uses.values()], [undefined, undefined, 1])
+  judgeExit(move, undefined, journal)
+  t.match(look(), /all is well, but/)
+})
+
+t.test('a command is overdue five minutes after the last repair', async (t) => {
+  let nowMs = 0
+  const journal = new Journal(() => nowMs)
+  const isOverdueAt = (ms: number): boolean => {
+    nowMs = ms
+    return findOverdue([{ line: 'stack deploy', startMs: 0 }], journal) !== undefined
   }
+  const repaired = journal.disturb('host', 'h1', 'power-cut')
+  journal.disturb('db')
+  t.notOk(isOverdueAt(400_000))
+  repaired()
+  t.same([700_000, 700_001].map(isOverdueAt), [false, true])
 })
 
-t.test('a complaint counts only if it names the disturbed host, a needed service or the quorum', async (t) => {
+t.test('a complaint of release 0.4.0 counts only if it names the disturbed host, a needed service or the quorum', async (t) => {
   for (const [complaint, errand, isNamed] of [
     ['○ nodes  h1 is down', 'page', true],
     ['○ disks  h2 has 1 GiB free', 'page', false],
@@ -50,7 +77,7 @@ t.test('a complaint counts only if it names the disturbed host, a needed service
     ['quorum ✖ 1 of 3 managers reachable', 'page', true],
     ['✖ quorum  2 of 3 managers respond', 'page', false],
   ] as const)
-    t.equal(namesCause([complaint], errand, [during('host', 'h1')]), isNamed, complaint)
+    t.equal(namesCause([complaint], errand, [{ kind: 'host', host: 'h1', startMs: 0, repairedMs: 1 }]), isNamed, complaint)
 })
 
 t.test('remedies are taken word for word', async (t) => {

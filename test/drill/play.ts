@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Judge } from './judge/judge.js'
 import { findLeftovers } from './judge/leftovers.js'
-import { findFalseAlarm, type Listed } from './judge/problems.js'
+import { findFalseAlarm, type Moment } from './judge/problems.js'
 import { findDifference } from './judge/truth.js'
 import { saveCluster, saveDatabase } from './operator/backups.js'
 import { deployGood, type FollowUp, playChange, type Scene } from './operator/changes.js'
@@ -74,7 +74,8 @@ export class Year {
     const { action, meanwhile } = step
     const actions = meanwhile === undefined ? [action] : [action, meanwhile.action]
     const scene = await this.#setScene(operator, actions)
-    const findLine = await noteLine(operator, actions)
+    this.judge.journal.action = action.kind
+    const findLine = await noteLine(operator)
     this.judge.holdsSocketsSinceMs = holdsSockets(action) ? performance.now() : undefined
     operator.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     operator.needsRegistry = meanwhile?.action.kind === 'registry-away'
@@ -113,16 +114,18 @@ export class Year {
       'the shop is calm',
       async () => judge.findUnserved() ?? (await findDifference(operator.shop, this.#site.hosts)) ?? judge.findUnserved(),
     )
-    judge.declareCalm()
+    judge.journal.declareCalm()
     await this.#awaitEmptyList(operator, 'after a step')
     await judge.data.audit()
     this.#reportsAfterFaults ??= await judge.data.countReports()
   }
 
-  async #awaitEmptyList(operator: Operator, when: Parameters<typeof findFalseAlarm>[1]): Promise<void> {
+  async #awaitEmptyList(operator: Operator, when: Moment): Promise<void> {
     await operator.waitUntil('the list of problems is empty', async () => {
-      const status = await operator.read<{ problems?: readonly Listed[] }>('status')
-      return status === undefined ? 'status fails' : findFalseAlarm(status.problems ?? [], when)
+      const alerts = await this.judge.alerts.read(operator.desk)
+      return alerts === 'no response'
+        ? 'status fails'
+        : findFalseAlarm(alerts === 'no list' ? [] : alerts, when, this.judge.journal)
     })
   }
 
@@ -136,7 +139,7 @@ export class Year {
     const { hosts } = this.#site
     this.#story.tell('the shop closes')
     await this.judge.data.audit()
-    const { code } = await operator.skein(['stack', 'rm', 'shop'])
+    const { code } = await operator.probe(['stack', 'rm', 'shop'])
     if (code !== 0) throw new BrokenPromise('rest', `stack rm exited ${code}`)
     await Promise.all(hosts.map((host) => host.peer.stop()))
     const left = (await Promise.all(hosts.map(findLeftovers))).flat()

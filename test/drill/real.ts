@@ -4,9 +4,12 @@ import { cpSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { lacksRelease } from '../support/earlier-releases.js'
+import { usageLines } from '../support/exceptions.js'
 import { isolate, labObstacle } from '../support/lab.js'
 import type { DrillArguments } from './arguments.js'
+import { exceptions } from './exceptions.js'
 import { imagesObstacle } from './images/index.js'
+import type { Judge } from './judge/judge.js'
 import { Year } from './play.js'
 import { logDir, Site } from './site/site.js'
 import { previousRelease, projectDir } from './site/software.js'
@@ -35,11 +38,12 @@ export async function playReal(asked: DrillArguments): Promise<boolean> {
   )
   year.judge.close()
   const { requests, failed, orders } = year.judge.tally
-  const summary = `${year.played.length} steps, ${requests} requests of which ${failed} failed, ${orders} orders kept`
+  const summary = `${year.played.length} steps, ${requests} requests of which ${failed} failed under the exceptions above, ${orders} orders kept`
   const verdict =
     failure instanceof BrokenPromise
       ? `BROKEN PROMISE, ${failure.promise}: ${failure.message}`
       : failure && `THE DRILL FAILED: ${failure.stack}`
+  story.tell([...reportOf(year.judge)].join('\n'))
   story.tell(verdict ?? `all promises held: ${summary}`)
   const replay = `npm run drill -- ${flagsOf(asked)}--steps '${year.played.map(formatStep).join('; ')}'`
   if (failure !== undefined) story.tell(`replay: ${replay}`)
@@ -47,6 +51,12 @@ export async function playReal(asked: DrillArguments): Promise<boolean> {
   const out = asked.out ?? (failure && mkdtempSync(join(tmpdir(), 'skein-drill-')))
   if (out !== undefined) await keepLogs(site, story, out)
   return failure === undefined
+}
+
+function* reportOf({ journal, requests, tally }: Judge): Generator<string> {
+  yield* usageLines(exceptions, (each) => journal.uses.get(each) ?? 0)
+  yield `\nFailed requests: ${tally.failed} of ${tally.requests}`
+  for (const [name, count] of requests.failures) yield `${String(count).padStart(6)}  ${name}`
 }
 
 function* playable(seed: number): Generator<Step> {

@@ -1,5 +1,8 @@
 /** Plays seeds in the simulated cluster, and reports the first that breaks a promise. */
+
+import { usageLines } from '../support/exceptions.js'
 import type { DrillArguments } from './arguments.js'
+import { type DrillException, exceptions } from './exceptions.js'
 import { shrink, simulate } from './simulated/index.js'
 import { formatStep } from './steps.js'
 import { secondsOf } from './story.js'
@@ -8,6 +11,7 @@ const progressEvery = 100
 
 /** Resolves with whether all promises held. A single seed prints its story. */
 export async function playSeeds({ seed: first, seeds, steps }: DrillArguments): Promise<boolean> {
+  const uses = new Map<DrillException, number>()
   for (let count = 1; count <= seeds; count++) {
     const seed = first + count - 1
     const played = await simulate({ seed, ...(steps && { steps }) })
@@ -21,9 +25,11 @@ export async function playSeeds({ seed: first, seeds, steps }: DrillArguments): 
       console.log(`\nreplay: npm run drill -- --simulated --seed ${seed} --steps '${least.map(formatStep).join('; ')}'`)
       return false
     }
+    for (const [exception, times] of played.uses) uses.set(exception, (uses.get(exception) ?? 0) + times)
     if (seeds === 1) console.log(played.story.join('\n'))
     else if (count % progressEvery === 0 && count < seeds) console.log(`${count} of ${seeds} seeds held`)
   }
+  console.log([...usageLines(exceptions, (each) => uses.get(each) ?? 0), ''].join('\n'))
   console.log(
     `all promises held: ${seeds === 1 ? `seed ${first}` : `seeds ${first} to ${first + seeds - 1}`} in ${secondsOf(performance.now())}`,
   )

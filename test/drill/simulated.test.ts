@@ -1,8 +1,10 @@
 import t, { type Test } from 'tap'
+import { SkeinError } from '../../lib/base/errors.js'
 import { Engines } from '../../lib/control/manager/engines/engines.js'
 import { ControlServer } from '../../lib/control/manager/index.js'
 import { ProblemCollector } from '../../lib/features/problems/collector.js'
 import type { Admission } from '../../lib/model/data/volume.js'
+import type { ServiceSpec } from '../../lib/model/spec/service.js'
 import type { Problem } from '../../lib/protocol/contract/insight/problems.js'
 import { Store } from '../../lib/protocol/store/index.js'
 import { shrink, simulate, yearOf } from './simulated/index.js'
@@ -26,6 +28,19 @@ function falsifyList(t: Test, items: () => readonly Problem[]): void {
   const { list } = ProblemCollector.prototype
   t.teardown(() => Object.assign(ProblemCollector.prototype, { list }))
   ProblemCollector.prototype.list = () => ({ items: items(), omitted: 0, stale: false })
+}
+
+/** Lets the leader store another spec than that of the app's update. */
+function falsifyUpdate(t: Test, change: (spec: ServiceSpec) => ServiceSpec): void {
+  const { submit } = Store.prototype
+  t.teardown(() => Object.assign(Store.prototype, { submit }))
+  Store.prototype.submit = function (this: Store, ops, o) {
+    return submit.call(
+      this,
+      ops.map((op) => (op.op === 'service.update' && op.spec?.name === 'shop_app' ? { ...op, spec: change(op.spec) } : op)),
+      o,
+    )
+  }
 }
 
 async function promiseBrokenBy(steps: string, seed = 1): Promise<string | undefined> {
@@ -93,38 +108,42 @@ t.test('a leader that hides tasks from a drain breaks the promise of truth', asy
   t.equal(await promiseBrokenBy('drain db 2s'), 'truth')
 })
 
-t.test('a leader that hides its nodes and its reasons breaks the promise of candour', async (t) => {
-  falsifyList(t, () => [])
+const alarm = { kind: 'host', severity: 'warning', title: 'a node', detail: 'shop_db', remedy: '', since: new Date(0) } as const
+
+t.test('a list that has the right words about the wrong node breaks the promise of candour', async (t) => {
+  falsifyList(t, () => [{ ...alarm, id: 'node/x', kind: 'node', node: 'x' }])
   t.equal(await promiseBrokenBy('power-cut db 30s'), 'candour')
 })
 
-t.test('a list that always has an entry breaks the promise of rest', async (t) => {
-  const alarm = {
-    id: 'node/x',
-    kind: 'node',
-    severity: 'warning',
-    title: 'x',
-    detail: '',
-    remedy: '',
-    since: new Date(0),
-  } as const
-  falsifyList(t, () => [alarm])
-  t.equal(await promiseBrokenBy('run-job'), 'rest')
+t.test('an alert that never clears breaks the promise of rest', async (t) => {
+  falsifyList(t, () => [{ ...alarm, id: 'elections' }])
+  const { broken } = await simulate({ seed: 1, steps: parseSteps('power-cut leader 5s') })
+  t.match(broken, { promise: 'rest', text: /all is well, but .*\(elections\)/ })
+})
+
+t.test('a good version that is rolled back breaks the promise of progress, also during a fault', async (t) => {
+  falsifyUpdate(t, (spec) => ({ ...spec, task: { ...spec.task, image: 'registry.test/shop:v9-crashing' } }))
+  const { broken, story } = await simulate({ seed: 1, steps: parseSteps('deploy good + 1s restart-engine cache') })
+  t.match(broken, { promise: 'progress', text: /stack deploy failed with ROLLED_BACK,/ })
+  t.equal(story.filter((line) => line.includes('$ skein stack deploy')).length, 2, 'before the deploy is repeated')
+})
+
+t.test('a deploy that never ends breaks the promise of progress', async (t) => {
+  falsifyUpdate(t, (spec) => ({ ...spec, update: { ...spec.update, delayMs: 3_600_000 } }))
+  const { broken } = await simulate({ seed: 1, steps: parseSteps('deploy good') })
+  t.match(broken, { promise: 'progress', text: /stack deploy has not ended/ })
+})
+
+t.test('a refusal with a new reason breaks the promise of progress, also during a fault', async (t) => {
+  falsify(t, 'nodes.get', () => {
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', 'a node is down', { what: 'drain', reason: 'in-use' })
+  })
+  const { broken } = await simulate({ seed: 1, steps: parseSteps('drain h1 2s + 0s restart-engine h2') })
+  t.match(broken, { promise: 'progress', text: /PRECONDITION\/in-use/ })
 })
 
 t.test('a leader that replaces all slots at once breaks the promise of service', async (t) => {
-  const { submit } = Store.prototype
-  t.teardown(() => Object.assign(Store.prototype, { submit }))
-  Store.prototype.submit = function (this: Store, ops, o) {
-    const update = { parallelism: 0, order: 'stop-first' } as const
-    return submit.call(
-      this,
-      ops.map((op) =>
-        op.op === 'service.update' && op.spec?.name === 'shop_app' ? { ...op, spec: { ...op.spec, update } } : op,
-      ),
-      o,
-    )
-  }
+  falsifyUpdate(t, (spec) => ({ ...spec, update: { parallelism: 0, order: 'stop-first' } }))
   // In some seeds one replica is so slow to stop that the other's successor is healthy by then.
   t.ok(await holdsForASeed(async (seed) => (await promiseBrokenBy('deploy good', seed)) === 'service', 1))
 })

@@ -1,6 +1,6 @@
 /** What a drill did and saw, in order, and the promise that broke. */
 
-export type PromiseName = 'data' | 'truth' | 'service' | 'candour' | 'wall' | 'rest'
+export type PromiseName = 'data' | 'truth' | 'progress' | 'service' | 'candour' | 'wall' | 'rest'
 
 export class BrokenPromise extends Error {
   override readonly name = 'BrokenPromise'

@@ -1,18 +1,7 @@
-/** The promise of candour: looks for the cause of a gap in the list of problems. Release 0.4.0 has none, and is asked `why`, `status` and `doctor`. */
+/** Release 0.4.0 has no list of problems, and no ids. The cause of a gap is looked for in the text of `why`, `status` and `doctor`. */
 import type { Host } from '../site/host.js'
 import { type Door, shopHost } from './clients.js'
-import type { Disturbance, Errand } from './gaps.js'
-import type { Listed } from './problems.js'
-
-export const candourMs = 10_000
-
-/** The entries of the list as lines. Undefined if the host runs a release without one. */
-export async function problemsAt(desk: Host): Promise<readonly string[] | undefined> {
-  const { code, stdout } = await desk.run(['skein', 'status', '--format', 'json', '--timeout', '20s'])
-  const { problems } = code === 0 ? (JSON.parse(stdout) as { problems?: readonly Listed[] }) : { problems: [] }
-  const mayBeCause = ({ id }: Listed): boolean => !/^(releases|host\/\w+\/(log|clocks|certificates))$/.test(id)
-  return problems?.filter(mayBeCause).map(({ title, detail }) => `✖ ${title}: ${detail}`)
-}
+import type { Disturbance, Errand } from './findings.js'
 
 /** What an operator asks about a failing errand, in order. `doctor` is last, because it starts containers on every host. */
 export function questionsOn(errand: Errand, door: Door): readonly (readonly string[])[] {

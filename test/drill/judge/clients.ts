@@ -6,8 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { WebSocket } from 'ws'
 import type { HostName } from '../steps.js'
 import { BrokenPromise } from '../story.js'
-import type { Errand, Failure } from './gaps.js'
+import type { Errand } from './findings.js'
 import type { Ledger } from './ledger.js'
+import type { Failure } from './requests.js'
 
 export const shopHost = 'shop.test'
 

@@ -2,7 +2,7 @@
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../story.js'
 import { exec, nameOf, type Placed, runningOn } from './containers.js'
-import type { Homes } from './gaps.js'
+import type { Homes } from './findings.js'
 import { Ledger } from './ledger.js'
 
 export class DataJudge {

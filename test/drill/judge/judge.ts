@@ -3,17 +3,28 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../site/host.js'
 import type { HostName } from '../steps.js'
 import { BrokenPromise, type Story, secondsOf, timeOf } from '../story.js'
-import { candourMs, complaintsOf, namesCause, problemsAt, questionsOn } from './candour.js'
+import { AlertReader } from './alerts.js'
+import { complaintsOf, namesCause, questionsOn } from './candour.js'
 import { Client, type Door } from './clients.js'
+import { findOverdue, type Typed } from './commands.js'
 import { nameOf, runningOn } from './containers.js'
 import { DataJudge } from './data.js'
-import { type Disturbance, deadlineOf, errands, type Failure } from './gaps.js'
+import { errands, roleOf } from './findings.js'
+import { Journal } from './journal.js'
+import { saturationMeter } from './machine-load.js'
+import { explains } from './problems.js'
+import { type Failure, needsOf, RequestJudge } from './requests.js'
 
 const lookMs = 1_000
+const candourMs = 10_000
 /** docs/guides/ports.md */
 const drainMs = 30_000
 
 export class Judge {
+  readonly journal = new Journal(() => performance.now())
+  readonly requests = new RequestJudge(this.journal)
+  readonly alerts = new AlertReader()
+  readonly openCommands = new Set<Typed>()
   readonly data: DataJudge
   /** Since when the clients keep their WebSockets open. Undefined while they replace them. */
   holdsSocketsSinceMs: number | undefined
@@ -21,8 +32,6 @@ export class Judge {
   readonly #story: Story
   readonly #clients: readonly Client[]
   readonly #closing = new AbortController()
-  #disturbances: Disturbance[] = []
-  #failures = 0
 
   constructor(hosts: readonly Host[], story: Story) {
     this.#hosts = hosts
@@ -32,7 +41,7 @@ export class Judge {
       ledgers: this.data.ledgers,
       holdsSockets: () => this.holdsSocketsSinceMs !== undefined,
       lostSocket: ({ name }: Door) => this.#judgeLostSocket(name),
-      failed: (failure: Failure) => this.#judgeFailure(failure),
+      failed: (failure: Failure) => this.requests.failed(failure),
       recovered: (last: Failure) => this.#tellGap(last),
     }
     this.#clients = hosts.flatMap((host) => errands.map((errand) => new Client(host, errand, witness)))
@@ -50,21 +59,8 @@ export class Judge {
 
   get tally(): { readonly requests: number; readonly failed: number; readonly orders: number } {
     const successes = this.#clients.reduce((sum, client) => sum + client.successes, 0)
-    return { requests: successes + this.#failures, failed: this.#failures, orders: this.data.ledgers.order.ids.length }
-  }
-
-  /** Call this before the disturbance begins, and the result once it is repaired. */
-  disturb(kind: Disturbance['kind'], host?: HostName): () => void {
-    const disturbance = { kind, ...(host && { host }), startMs: performance.now(), repairedMs: Infinity }
-    this.#disturbances.push(disturbance)
-    return () => {
-      disturbance.repairedMs = Math.min(disturbance.repairedMs, performance.now())
-    }
-  }
-
-  /** From now on, the disturbances so far excuse nothing. */
-  declareCalm(): void {
-    this.#disturbances = []
+    const failed = [...this.requests.failures.values()].reduce((sum, count) => sum + count, 0)
+    return { requests: successes + failed, failed, orders: this.data.ledgers.order.ids.length }
   }
 
   /** Undefined if every client has been served for two seconds without a failure. */
@@ -73,31 +69,15 @@ export class Judge {
     return client && `${client.errand} through ${client.door.name}: ${client.failure?.text ?? 'has only just succeeded'}`
   }
 
-  #judgeFailure(failure: Failure): void {
-    this.#failures++
-    // The update of the database has one gap, however long its command waits.
-    const [only, second] = this.#disturbances
-    if (only?.kind === 'database' && second === undefined) only.repairedMs = Math.min(only.repairedMs, failure.gapStartMs)
-    const deadlineMs = deadlineOf(failure, this.#disturbances, this.data.homes)
-    if (failure.startMs <= deadlineMs) return
-    const what = `${failure.errand} through ${failure.door} failed at ${timeOf(failure.startMs)} (${failure.text})`
-    const why = deadlineMs === -Infinity ? 'and no fault explains it' : `but had to work again from ${timeOf(deadlineMs)} on`
-    throw new BrokenPromise('service', `${what}, ${why}`)
-  }
-
   /** Requests are too brief to show whether a task is drained before its stop signal. A held WebSocket shows it. */
   #judgeLostSocket(door: HostName): void {
     const heldMs = performance.now() - (this.holdsSocketsSinceMs ?? -Infinity)
-    if (this.#disturbances.length === 0 && heldMs < drainMs)
+    const path = { hosts: [door, ...this.journal.hostsOf('web', 'app')], startMs: performance.now() }
+    if (heldMs < drainMs && !this.journal.excuse('closed socket', path))
       throw new BrokenPromise(
         'service',
         `the WebSocket through ${door} was closed ${secondsOf(heldMs)} into the step, before its drain time`,
       )
-  }
-
-  /** There may be no peer to ask then. */
-  get #isRestoring(): boolean {
-    return this.#disturbances.some(({ kind, repairedMs }) => kind === 'cluster' && repairedMs === Infinity)
   }
 
   #tellGap({ errand, door, gapStartMs, endMs, text }: Failure): void {
@@ -105,8 +85,13 @@ export class Judge {
   }
 
   async #watchEngines(): Promise<void> {
+    const wasSaturated = saturationMeter()
     for (let before: readonly string[] = []; !this.#closing.signal.aborted; await sleep(lookMs)) {
+      const overdue = findOverdue(this.openCommands, this.journal)
+      if (overdue !== undefined) throw new BrokenPromise('progress', overdue)
+      if (wasSaturated()) this.journal.busyAtMs = performance.now()
       const running = await runningOn(this.#hosts)
+      this.journal.see(running.map(({ service, host }) => ({ role: roleOf(service), host: host.name })))
       const now = running.filter(({ service }) => service !== 'report').map(nameOf)
       const changes = [
         ...before.filter((each) => !now.includes(each)).map((each) => `-${each}`),
@@ -122,21 +107,26 @@ export class Judge {
   async #watchCandour(): Promise<void> {
     const explained = new Set<number | undefined>()
     const isOpen = ({ failure }: Client): boolean =>
-      !this.#isRestoring &&
       failure !== undefined &&
       failure.endMs - failure.gapStartMs > candourMs &&
-      !explained.has(failure.gapStartMs)
+      !explained.has(failure.gapStartMs) &&
+      !this.journal.excuse('unexplained outage', { isStarting: false, door: failure.door }, `${failure.gapStartMs}`)
     for (; !this.#closing.signal.aborted; await sleep(lookMs)) {
       const client = this.#clients.find(isOpen)
-      const desk = this.#hosts.find(({ name }) => this.#disturbances.every(({ host }) => host !== name))
+      const desk = this.#hosts.find(({ name }) => this.journal.disturbances.every(({ host }) => host !== name))
       if (client === undefined || desk === undefined) continue
-      const listed = await problemsAt(desk)
-      for (const words of listed === undefined ? questionsOn(client.errand, client.door) : [['status']]) {
+      const listed = await this.alerts.read(desk)
+      const alerts = typeof listed === 'string' ? [] : listed
+      this.#story.tell([`    ${desk.name}$ skein status`, ...alerts.map(({ text }) => `✖ ${text}`)].join('\n'))
+      for (const { errand, failure } of this.#clients)
+        if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
+          explained.add(failure?.gapStartMs)
+      for (const words of listed === 'no list' ? questionsOn(client.errand, client.door) : []) {
         if (!isOpen(client)) break
-        const complaints = listed ?? (await complaintsOf(desk, words))
+        const complaints = await complaintsOf(desk, words)
         this.#story.tell(`    ${desk.name}$ skein ${words.join(' ')}\n${complaints.join('\n')}`)
         for (const { errand, failure } of this.#clients)
-          if (namesCause(complaints, errand, this.#disturbances)) explained.add(failure?.gapStartMs)
+          if (namesCause(complaints, errand, this.journal.disturbances)) explained.add(failure?.gapStartMs)
       }
       if (!isOpen(client)) continue
       // The commands may have seen a cluster that had just recovered. Only a later request can tell.

@@ -1,25 +1,48 @@
-/** The promise of candour, second half: when all is well, the list of problems is empty. Pure. */
+/** Judges the list of problems by kinds and ids: it names the cause of an outage, and is empty when all is well. */
+import { type Alert, type Disturbance, type Outage, roleOf } from './findings.js'
+import type { Journal } from './journal.js'
 
 export interface Listed {
   readonly id: string
   readonly kind: string
+  readonly severity: string
   readonly title: string
   readonly detail: string
+  readonly service?: string
+  readonly node?: string
+  readonly affects?: readonly string[]
   readonly unknown?: string
 }
 
-/** These stay true when the shop is well: an update or a move has failed, faults have been frequent, or the drill's machine is busy. */
-const lasting = /^(rollout\/.* was rolled back|volume\/.* has failed|(host\/\w+\/log|lag\/\w+|crashes\/\w+|elections) .*)$/
-/** These end by themselves, but later than a step does: with the next run, copy, check or upgraded peer, or when errors leave their window. */
-const passing = ['job', 'route', 'copies', 'host', 'releases']
+export type Moment = 'after a step' | 'at the end'
 
-/** The first problem that the list should not have, after a step or at the end of the year. */
-export function findFalseAlarm(problems: readonly Listed[], when: 'after a step' | 'at the end'): string | undefined {
-  // A task that has crashed twice is watched for a minute. A closed port never ends by itself.
-  const isPassing = ({ id, kind, unknown }: Listed): boolean =>
-    (passing.includes(kind) && !/^(ports|reach)\//.test(id)) || (kind === 'tasks' && /long enough/.test(unknown ?? ''))
-  const alarm = problems.find(
-    (each) => !lasting.test(`${each.id} ${each.title}`) && !(when === 'after a step' && isPassing(each)),
-  )
-  return alarm && `all is well, but the list of problems says: ${alarm.title}: ${alarm.detail}`
+/** @param names The names of services and nodes, by id. */
+export function alertOf(listed: Listed, names: ReadonlyMap<string, string>): Alert {
+  const { id, kind, severity, service, node, affects = [] } = listed
+  const roleById = (each: string): string => roleOf(names.get(each) ?? each)
+  return {
+    id,
+    kind,
+    severity,
+    role: service === undefined ? /^volume\/.*shop_(db|cache)\b/.exec(id)?.[1] : roleById(service),
+    host: node && names.get(node),
+    affects: affects.map(roleById),
+    isUnknown: listed.unknown !== undefined,
+    text: `${listed.title}: ${listed.detail} (${id})`,
+  }
+}
+
+/** Whether the alert is about the quorum, a disturbed host, or the outage of a needed service. */
+export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturbances: readonly Disturbance[]): boolean {
+  const { id, kind, severity, role = '', host, affects } = alert
+  if (kind === 'quorum' || kind === 'unreachable' || affects.some((each) => needs.includes(each))) return true
+  if (/^(node\/|ports\/|host\/\w+\/disks$)/.test(id)) return host !== undefined && disturbances.some((each) => each.host === host)
+  return needs.includes(role) && (severity === 'critical' || kind === 'route')
+}
+
+/** Describes the first alert that no exception covers. Call it when the shop is well. */
+export function findFalseAlarm(alerts: readonly Alert[], when: Moment, journal: Journal): string | undefined {
+  const isYearOver = when === 'at the end'
+  const alarm = alerts.find((each) => !journal.excuse('alert', { ...each, isYearOver }, `${each.id} ${journal.history.length}`))
+  return alarm && `all is well, but the list of problems says: ${alarm.text}`
 }

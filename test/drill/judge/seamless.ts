@@ -2,17 +2,21 @@
 import type { Host } from '../site/host.js'
 import { BrokenPromise } from '../story.js'
 import { exec, nameOf, runningOn } from './containers.js'
+import type { Journal } from './journal.js'
 
 /** PostgreSQL counts the sessions that end without the client's goodbye. */
 const lostSessions = 'select sum(sessions_abandoned + sessions_fatal) from pg_stat_database'
 
-/** @param mayReplace After a crash the cluster waits only 5 s, and a replaced app abandons its sessions itself. */
-export async function judgeSeamless(hosts: readonly Host[], mayReplace: boolean, work: () => Promise<void>): Promise<void> {
+export async function judgeSeamless(hosts: readonly Host[], journal: Journal, work: () => Promise<void>): Promise<void> {
+  const startMs = journal.nowMs
   const before = await look(hosts)
   await work()
   const after = await look(hosts)
   if (after.db !== before.db) throw new BrokenPromise('service', `${before.db} was not kept`)
-  if (after.containers !== before.containers && mayReplace) return
+  const replaced = before.running.filter(({ id }) => !after.running.some((each) => each.id === id))
+  // A replaced app abandons its sessions itself.
+  if (replaced.length > 0 && replaced.every(({ host }) => journal.excuse('replaced task', { hosts: [host.name], startMs })))
+    return
   if (after.containers !== before.containers)
     throw new BrokenPromise('service', `${before.containers} had to be kept, but ${after.containers} run`)
   if (after.lost !== before.lost) throw new BrokenPromise('service', `the database lost ${after.lost - before.lost} connections`)
@@ -23,5 +27,5 @@ async function look(hosts: readonly Host[]) {
   const db = running.find(({ service }) => service === 'db')
   const lost = Number(db && (await exec(db, 'psql', '-U', 'shop', '-Atc', lostSessions)))
   if (db === undefined || Number.isNaN(lost)) throw new BrokenPromise('service', 'the database does not answer')
-  return { db: nameOf(db), containers: running.map(nameOf).sort().join(', '), lost }
+  return { running, db: nameOf(db), containers: running.map(nameOf).sort().join(', '), lost }
 }

@@ -43,7 +43,7 @@ async function findWrongDoor(shop: Shop, hosts: readonly Host[]): Promise<string
   return undefined
 }
 
-function replicasOf({ names, replicas }: Shop): Readonly<Record<string, number>> {
+export function replicasOf({ names, replicas }: Shop): Readonly<Record<string, number>> {
   return { db: 1, cache: 1, [names.app]: replicas, [names.web]: 2 }
 }
 

@@ -15,6 +15,7 @@ export async function saveCluster(operator: Operator): Promise<Output> {
       bytes: readFileSync(desk.pathOf(backupFile)),
       shop,
       earlierApps: [...earlierApps],
+      isRolledBack: operator.judge.journal.failedAtMs.has('deploy app'),
       built: [...operator.built],
     }
   return output

@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { canaryHost } from '../images/shop.js'
 import { ask } from '../judge/clients.js'
 import { runningOn } from '../judge/containers.js'
-import { findDifference, findStranger } from '../judge/truth.js'
+import { roleOf } from '../judge/findings.js'
+import { findDifference, findStranger, replicasOf } from '../judge/truth.js'
 import type { Output } from '../site/boot.js'
 import type { Host } from '../site/host.js'
 import { type Change, crowdedReplicas, type Target } from '../steps.js'
@@ -20,7 +21,7 @@ import { hostTenant } from './tenant.js'
 
 /** What a change needs to know of its step. */
 export interface Scene {
-  /** A fault overlaps the change. It may make a command fail, but never lie. */
+  /** A fault overlaps the change. */
   readonly isTroubled: boolean
   /** A fault of the step destroys a disk. */
   readonly losesDisk: boolean
@@ -40,9 +41,9 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
   switch (change.kind) {
     case 'deploy': {
       const next = { ...shop, app: await operator.release(change.version) }
-      if (change.version === 'faulty') return deployFaulty(operator, { ...next, isCanary: true }, scene)
+      if (change.version === 'faulty') return deployFaulty(operator, { ...next, isCanary: true })
       const isGood = change.version === 'good' || change.version === 'slow'
-      return isGood ? deployGood(operator, next, scene) : deployBad(operator, next, scene)
+      return isGood ? deployGood(operator, next, scene) : deployBad(operator, next)
     }
     case 'change-secret':
       return deployGood(operator, { ...shop, app: { ...shop.app, key: `key-${edit}` } }, scene)
@@ -50,7 +51,7 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return deployGood(operator, { ...shop, app: { ...shop.app, label: `label-${edit}` } }, scene)
     case 'docker-update': {
       const app = { ...shop.app, label: `label-${edit}` }
-      return conclude(operator, { ...shop, app }, await relabelWithDocker(operator, app.label, scene.isTroubled), scene)
+      return conclude(operator, { ...shop, app }, await relabelWithDocker(operator, app.label), scene)
     }
     case 'update-db':
       return updateDatabase(operator, { ...shop, dbSetting: edit }, scene)
@@ -69,94 +70,111 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       return conclude(operator, { ...shop, replicas: change.replicas }, output, scene)
     }
     case 'autoscale':
-      return autoscale(operator, scene)
+      return autoscale(operator)
     case 'rebalance':
       return rebalance(operator, scene.hostOf(change.host), scene)
     case 'drain':
-      return drain(operator, scene.hostOf(change.host), change.seconds, scene)
+      return drain(operator, scene.hostOf(change.host), change.seconds)
     case 'move':
+      return moveData(operator, change.service, scene)
     case 'restore-off-site':
-    case 'restore-copy': {
-      const { output, followUp } = await (change.kind === 'move'
-        ? moveData(operator, change.service, scene)
-        : restoreCopy(operator, scene, change.kind === 'restore-copy' ? 'copy' : 'off-site'))
-      expectSuccess(output, scene)
-      return followUp
-    }
+      return restoreCopy(operator, scene, 'off-site')
+    case 'restore-copy':
+      return restoreCopy(operator, scene, 'copy')
     case 'run-job':
-      return runJob(operator, scene)
+      return runJob(operator)
     case 'tenant':
-      return hostTenant(operator, scene)
+      return hostTenant(operator)
     case 'backup':
-      for (const save of [saveCluster, saveDatabase]) expectSuccess(await save(operator), scene)
-      expectSuccess(await exportShop(operator, scene.isTroubled), scene)
+      for (const save of [saveCluster, saveDatabase]) await save(operator)
+      await exportShop(operator)
       return undefined
   }
 }
 
 export async function deployGood(operator: Operator, next: Shop, scene: Scene, ...flags: readonly string[]): Promise<FollowUp> {
-  return conclude(operator, next, await operator.deploy(next, ...flags), scene)
+  return conclude(operator, next, await operator.deploy(next, flags), scene)
 }
 
 /** Judges a command that should have led to `next`. If a fault made it fail, the operator deploys `next` afterwards. */
 async function conclude(operator: Operator, next: Shop, output: Output, scene: Scene): Promise<FollowUp> {
   operator.adopt(next)
-  expectSuccess(output, scene)
   if (output.code !== 0) return deployAgain(operator)
   const { quietHosts, isTroubled } = scene
-  const difference = await (isTroubled ? findStranger(next, await runningOn(quietHosts)) : findDifference(next, quietHosts))
+  const difference = await (isTroubled ? findUnexcused(operator, next) : findDifference(next, quietHosts))
   if (difference !== undefined) throw new BrokenPromise('truth', `the command exited 0, but ${difference}`)
   return undefined
 }
 
 function deployAgain(operator: Operator): FollowUp {
   return async () => {
-    const output = await operator.deploy(operator.shop, '--prune')
-    if (output.code !== 0) throw new BrokenPromise('rest', `all is repaired, and a deploy of the good files exits ${output.code}`)
+    const output = await operator.deploy(operator.shop, ['--prune'])
+    if (output.code !== 0)
+      throw new BrokenPromise('progress', `all is repaired, and a deploy of the good files exits ${output.code}`)
     const difference = await findDifference(operator.shop, operator.site.hosts)
     if (difference !== undefined) throw new BrokenPromise('truth', `the deploy exited 0, but ${difference}`)
   }
 }
 
-function expectSuccess({ code }: Output, { isTroubled }: Scene): void {
-  if (code !== 0 && !isTroubled) throw new BrokenPromise('truth', `a sound command exited ${code}, and no fault explains it`)
+/** Whether an exception covers wrong containers on one of these hosts. */
+function isExcused({ judge: { journal } }: Operator, hosts: readonly string[]): boolean {
+  return journal.excuse('wrong containers', { hosts, startMs: journal.nowMs }) !== undefined
 }
 
-async function deployBad(operator: Operator, next: Shop, scene: Scene, ...flags: readonly string[]): Promise<FollowUp> {
-  const { code } = await operator.deploy(next, ...flags)
+/** The first difference between the engines and `shop` that no fault explains. The clients watch the hosts' ports meanwhile. */
+async function findUnexcused(operator: Operator, shop: Shop): Promise<string | undefined> {
+  const running = await runningOn(operator.site.hosts)
+  for (const container of running) {
+    const stranger = await findStranger(shop, [container])
+    if (stranger !== undefined && !isExcused(operator, [container.host.name])) return stranger
+  }
+  for (const [service, replicas] of Object.entries(replicasOf(shop))) {
+    const { length } = running.filter((each) => each.service === service)
+    if (length !== replicas && !isExcused(operator, operator.judge.journal.hostsOf(roleOf(service))))
+      return `${service} has ${length} containers, not ${replicas}`
+  }
+  return undefined
+}
+
+async function deployBad(operator: Operator, next: Shop, ...flags: readonly string[]): Promise<FollowUp> {
+  const isRenamed = next.names !== operator.shop.names
+  const { code, stderr } = await operator.deploy(next, flags, isRenamed ? 'bad first version' : 'bad version')
   if (code === 0) throw new BrokenPromise('truth', 'the deploy of a version that cannot work exited 0')
   operator.mayBeRolledBack = true
-  const isRenamed = next.names !== operator.shop.names
-  if (code !== 3 && !isRenamed && !scene.isTroubled) throw new BrokenPromise('truth', `a failed update exited ${code}, not 3`)
+  if (code !== 3 && stderr.includes('ERR_SKEIN_ROLLED_BACK'))
+    throw new BrokenPromise('truth', `a failed update exited ${code}, not 3`)
   // Exit code 3 says that the rollback is done, so the operator does nothing more.
   return code === 3 && !isRenamed ? undefined : deployAgain(operator)
 }
 
 /** Visitors use the app's own route through every host, until the deploy has ended. */
-async function deployFaulty(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
+async function deployFaulty(operator: Operator, next: Shop): Promise<FollowUp> {
   const over = new AbortController()
   const visit = async (door: Host): Promise<void> => {
     for (; !over.signal.aborted; await sleep(100))
       await ask(door, 'GET', '/api/version', false, canaryHost).catch(() => undefined)
   }
   const visitors = Promise.all(operator.site.hosts.map(visit))
-  const followUp = await deployBad(operator, next, scene).finally(() => over.abort())
+  const followUp = await deployBad(operator, next).finally(() => over.abort())
   await visitors
-  if (scene.isTroubled) return followUp
+  if (followUp !== undefined) return followUp
   const { rollout } =
     (await operator.read<{ rollout?: { reason: string } }>('service', 'inspect', `shop_${next.names.app}`)) ?? {}
-  if (!/^the canary failed \d+ of \d+ requests/.test(rollout?.reason ?? ''))
+  if (
+    !/^the canary failed \d+ of \d+ requests/.test(rollout?.reason ?? '') &&
+    !isExcused(operator, operator.judge.journal.hostsOf('app', 'db'))
+  )
     throw new BrokenPromise('candour', `the canary was rolled back without its numbers: ${rollout?.reason}`)
   return followUp
 }
 
 async function updateDatabase(operator: Operator, next: Shop, scene: Scene): Promise<FollowUp> {
-  const repaired = operator.judge.disturb('database')
+  const repaired = operator.judge.journal.disturb('db')
   const followUp = await deployGood(operator, next, scene)
   repaired()
   if (followUp === undefined) return undefined
   return () => {
-    const repairedLater = operator.judge.disturb('database')
+    const repairedLater = operator.judge.journal.disturb('db')
     return followUp().then(repairedLater)
   }
 }
@@ -168,14 +186,14 @@ async function rename(operator: Operator, { service, version }: Change & { kind:
     service === 'app'
       ? { ...shop, names: { web, app: app === 'app' ? 'api' : 'app' }, app: await operator.release(version) }
       : { ...shop, names: { app, web: web === 'web' ? 'front' : 'web' }, isWebBroken: version === 'crashing' }
-  return version === 'good' ? deployGood(operator, next, scene, '--prune') : deployBad(operator, next, scene, '--prune')
+  return version === 'good' ? deployGood(operator, next, scene, '--prune') : deployBad(operator, next, '--prune')
 }
 
 async function rollBack(operator: Operator, scene: Scene): Promise<FollowUp> {
   const { shop, earlierApps } = operator
-  const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`])
-  const mayBeRefused = earlierApps.length === 0 || operator.mayBeRolledBack
-  if (mayBeRefused && output.code === 1 && output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
+  const given = earlierApps.length === 0 || operator.mayBeRolledBack ? 'no earlier version' : undefined
+  const output = await operator.skein(['service', 'rollback', `shop_${shop.names.app}`], undefined, given)
+  if (output.stderr.includes('ERR_SKEIN_PRECONDITION')) return undefined
   if (output.code !== 0) return conclude(operator, shop, output, scene)
   return conclude(operator, { ...shop, app: earlierApps.at(-1) ?? shop.app }, output, scene)
 }
@@ -202,7 +220,7 @@ async function pause(operator: Operator, seconds: number, scene: Scene): Promise
   const next = { ...operator.shop, app: await operator.release('good') }
   const service = `shop_${next.names.app}`
   const before = (await runningOn(scene.quietHosts)).map(({ id }) => id)
-  let output = await operator.deploy(next, '--detach')
+  let output = await operator.deploy(next, ['--detach'])
   const hasBegun = async (): Promise<boolean> => {
     const running = await runningOn(scene.quietHosts)
     return scene.isTroubled || running.some(({ service, id }) => service === next.names.app && !before.includes(id))
@@ -223,36 +241,35 @@ async function rebalance(operator: Operator, crowded: Host, scene: Scene): Promi
   const service = `shop_${shop.names.app}`
   const scale = (replicas: number, ...flags: string[]) => operator.skein(['service', 'scale', `${service}=${replicas}`, ...flags])
   const others = site.hosts.filter((host) => host !== crowded)
-  for (const { name } of others) expectSuccess(await operator.skein(['node', 'pause', name]), scene)
+  for (const { name } of others) await operator.skein(['node', 'pause', name])
   await scale(crowdedReplicas, '--detach')
   for (const { name } of others) await operator.insist(['node', 'activate', name])
-  expectSuccess(await scale(crowdedReplicas), scene)
+  await scale(crowdedReplicas)
   const output = await operator.skein(['service', 'rebalance', service])
-  expectSuccess(output, scene)
   const running = (await runningOn(site.hosts)).filter((each) => each.service === shop.names.app)
   const counts = site.hosts.map((host) => running.filter((each) => each.host === host).length)
-  if (!scene.isTroubled && Math.max(...counts) - Math.min(...counts) > 1)
+  const short = site.hosts.filter((_, at) => (counts[at] ?? 0) < Math.max(...counts) - 1).map(({ name }) => name)
+  if (output.code === 0 && short.length > 0 && !isExcused(operator, short))
     throw new BrokenPromise('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas: ${output.stdout}`)
   return conclude(operator, shop, await scale(shop.replicas), scene)
 }
 
-async function drain(operator: Operator, host: Host, seconds: number, scene: Scene): Promise<FollowUp> {
-  const repaired = operator.judge.disturb('drain', host.name)
+async function drain(operator: Operator, host: Host, seconds: number): Promise<FollowUp> {
+  const repaired = operator.judge.journal.disturb('drain', host.name)
   const output = await operator.skein(['node', 'drain', host.name])
-  expectSuccess(output, scene)
-  const [left] = output.code === 0 && scene.quietHosts.includes(host) ? await runningOn([host]) : []
-  if (left !== undefined) throw new BrokenPromise('truth', `the drain exited 0, but ${left.service} still runs on ${host.name}`)
+  const [left] = output.code === 0 ? await runningOn([host]) : []
+  if (left !== undefined && !isExcused(operator, [host.name]))
+    throw new BrokenPromise('truth', `the drain exited 0, but ${left.service} still runs on ${host.name}`)
   await sleep(seconds * 1_000)
   await operator.insist(['node', 'activate', host.name])
   repaired()
   return undefined
 }
 
-async function runJob(operator: Operator, scene: Scene): Promise<FollowUp> {
+async function runJob(operator: Operator): Promise<FollowUp> {
   const { data } = operator.judge
   const before = await data.countReports()
   const output = await operator.skein(['job', 'run', 'shop_report'])
-  expectSuccess(output, scene)
   const after = await data.countReports()
   if (output.code === 0 && before !== undefined && after === before)
     throw new BrokenPromise('truth', 'the run exited 0, but wrote no report')

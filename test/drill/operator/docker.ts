@@ -1,4 +1,5 @@
 /** A script from the days of Swarm changes the app with the real docker command, through `skein docker-socket`. */
+import { failureCode } from '../judge/commands.js'
 import { runningOn } from '../judge/containers.js'
 import type { Output } from '../site/boot.js'
 import { BrokenPromise } from '../story.js'
@@ -20,8 +21,10 @@ async function docker({ desk, story }: Operator, ...words: readonly string[]): P
 }
 
 /** Docker's command returns while old containers still drain, so skein is asked for the rollout's end. */
-export async function relabelWithDocker(operator: Operator, label: string, isTroubled: boolean): Promise<Output> {
+export async function relabelWithDocker(operator: Operator, label: string): Promise<Output> {
   const { app } = operator.shop.names
+  const { journal } = operator.judge
+  const startMs = journal.nowMs
   const pair = `shop.label=${label}`
   const updated = await docker(
     operator,
@@ -34,13 +37,14 @@ export async function relabelWithDocker(operator: Operator, label: string, isTro
     pair,
     `shop_${app}`,
   )
+  operator.judgeExit({ line: 'service update', startMs }, updated.code === 0 ? undefined : failureCode())
   if (updated.code !== 0) return updated
   const ended = await operator.skein(['rollout', 'status', '--wait', `shop_${app}`])
-  if (ended.code !== 0 || isTroubled) return ended
+  if (ended.code !== 0) return ended
   const listed = await docker(operator, 'ps', '--quiet', '--filter', `label=${pair}`)
   const [shown, running] = [listed.stdout.split('\n').filter(Boolean), await runningOn(operator.site.hosts)]
   const { length } = running.filter(({ labels }) => labels['shop.label'] === label)
-  if (shown.length !== length)
+  if (shown.length !== length && !journal.excuse('wrong containers', { hosts: journal.hostsOf('app'), startMs }))
     throw new BrokenPromise('truth', `docker ps lists ${shown.length} new containers, and ${length} run`)
   return ended
 }

@@ -9,7 +9,7 @@ interface Manifest {
   readonly spec?: { readonly replicas?: number }
 }
 
-export async function exportShop(operator: Operator, isTroubled: boolean): Promise<Output> {
+export async function exportShop(operator: Operator): Promise<Output> {
   const { app, names, replicas } = operator.shop
   const output = await operator.skein([
     'stack',
@@ -25,7 +25,7 @@ export async function exportShop(operator: Operator, isTroubled: boolean): Promi
   if (output.stdout.includes(JSON.stringify(app.key))) throw new BrokenPromise('truth', 'the export prints a secret')
   const { items } = JSON.parse(output.stdout) as { readonly items: readonly Manifest[] }
   const exported = items.find(({ kind, metadata }) => kind === 'Deployment' && metadata.name === names.app)?.spec?.replicas
-  if (exported !== replicas && !isTroubled)
+  if (exported !== replicas)
     throw new BrokenPromise('truth', `the export gives ${names.app} ${exported ?? 'no'} replicas, and ${replicas} run`)
   return output
 }

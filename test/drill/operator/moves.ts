@@ -1,5 +1,4 @@
 /** Moves and restores the shop's data while customers order. */
-import type { Output } from '../site/boot.js'
 import { hostAfter } from '../steps.js'
 import { saveCluster, withPassphrase } from './backups.js'
 import type { Operator } from './operator.js'
@@ -10,22 +9,20 @@ const database = 'shop_db-data'
 const offSite = 'file:///srv'
 
 /** A command that a fault has cut off leaves its transfer running, so the rest waits until the cluster is whole. */
-export interface Transferred {
-  readonly output: Output
-  followUp(): Promise<void>
-}
+type Rest = () => Promise<void>
 
 export async function moveData(
   operator: Operator,
   service: 'db' | 'cache',
   { losesDisk }: { readonly losesDisk: boolean },
-): Promise<Transferred> {
+): Promise<Rest> {
   const { judge } = operator
   const errand = service === 'db' ? 'order' : 'cart'
   const { homes, targets } = judge.data
   const to = hostAfter(homes[errand])
   targets[errand] = to
-  const repaired = judge.disturb(service === 'db' ? 'database' : 'cache')
+  judge.journal.place(service, to)
+  const repaired = judge.journal.disturb(service)
   const output = await operator.skein(['volume', 'move', service === 'db' ? database : `${shopDir}/data`, '--to', to])
   if (output.code === 0) {
     repaired()
@@ -40,7 +37,7 @@ export async function moveData(
     // An earlier backup names the data's old node.
     await saveCluster(operator)
   }
-  return { output, followUp }
+  return followUp
 }
 
 /** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
@@ -48,22 +45,22 @@ export async function restoreCopy(
   operator: Operator,
   { losesDisk }: { readonly losesDisk: boolean },
   way: 'copy' | 'off-site',
-): Promise<Transferred> {
+): Promise<Rest> {
   const { judge } = operator
   const ledger = judge.data.ledgers.order
   const [orders, home = ''] = [ledger.ids, judge.data.homes.order]
   const followUp = (): Promise<void> => tidyUp(operator)
   // The pause is too short to fail a request.
   const taking = way === 'copy' ? ['volume', 'copy', database] : ['backup', '--to', offSite]
-  const copied = await operator.skein([...taking, '--quiet'], withPassphrase)
-  if (copied.code !== 0 || losesDisk) return { output: copied, followUp }
+  const copied = await operator.skein(taking, withPassphrase)
+  if (copied.code !== 0 || losesDisk) return followUp
   ledger.isLost = true
   const from = way === 'copy' ? [] : ['--from', offSite]
-  const repaired = judge.disturb('database')
-  const output = await operator.insist(['volume', 'restore', database, ...from, '--force', '--to', home], withPassphrase)
+  const repaired = judge.journal.disturb('db')
+  await operator.insist(['volume', 'restore', database, ...from, '--force', '--to', home], withPassphrase)
   repaired()
   ledger.recover(orders)
-  return { output, followUp }
+  return followUp
 }
 
 /** Waits for the transfers, and deletes the spare copies. A directory that has moved would be in the way of a move back. */

@@ -4,6 +4,7 @@ import type { ShopImages } from '../images/index.js'
 import { writeSources } from '../images/shop.js'
 import { complaintsOf } from '../judge/candour.js'
 import { shopHost } from '../judge/clients.js'
+import { failureCode, judgeExit, type Typed } from '../judge/commands.js'
 import type { Judge } from '../judge/judge.js'
 import type { Output } from '../site/boot.js'
 import type { Host, HostRunOptions } from '../site/host.js'
@@ -14,6 +15,9 @@ import { type App, checkOut, type Shop, shopDir } from './shop.js'
 
 /** Covers the longest outage of a second fault and the 45 s after it. Only a cluster that is stuck takes longer. */
 const patienceMs = 150_000
+
+/** Only JSON has the reason code of a failure. Nothing else reads the output of these commands. */
+const withReasons = /^(volume|node|rollout|backup|service rollback) /
 
 export class Operator {
   readonly site: Site
@@ -28,7 +32,13 @@ export class Operator {
   /** The app's last update may have been rolled back by skein, which then refuses a plain rollback. */
   mayBeRolledBack = false
   backup:
-    | { readonly bytes: Buffer; readonly shop: Shop; readonly earlierApps: readonly App[]; readonly built: readonly string[] }
+    | {
+        readonly bytes: Buffer
+        readonly shop: Shop
+        readonly earlierApps: readonly App[]
+        readonly built: readonly string[]
+        readonly isRolledBack: boolean
+      }
     | undefined
   /** `orders` were acknowledged before the dump began. */
   dump: { readonly sql: string; readonly orders: readonly string[] } | undefined
@@ -75,19 +85,49 @@ export class Operator {
     this.shop = shop
   }
 
-  async deploy(shop: Shop, ...flags: readonly string[]): Promise<Output> {
+  async deploy(shop: Shop, flags: readonly string[] = [], given?: Typed['given']): Promise<Output> {
     const { image, build } = shop.app
     const isBuilding = build !== undefined && !this.built.has(image)
     checkOut(shop, this.desk)
     if (isBuilding) await writeSources(shop.app.release, build, this.desk.pathOf(shopDir))
     const words = ['stack', 'deploy', '-c', 'compose.yaml', ...(isBuilding ? [] : ['--no-build']), ...flags, 'shop']
-    const output = await this.skein(words, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir })
+    const output = await this.skein(words, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir }, given)
     if (output.code === 0) this.built.add(image)
     return output
   }
 
-  /** Runs a command and tells its end. Of a failure it tells the last words too. */
-  async skein(words: readonly string[], options?: HostRunOptions): Promise<Output> {
+  /** Runs a command that must end, and may fail only with a code that an exception lists. */
+  async skein(words: readonly string[], options?: HostRunOptions, given?: Typed['given']): Promise<Output> {
+    const { journal, openCommands } = this.judge
+    const typed = { line: words.join(' '), given, startMs: performance.now() }
+    openCommands.add(typed)
+    const needsReason = withReasons.test(typed.line) || (this.needsRegistry && typed.line.startsWith('stack deploy'))
+    const output = await this.probe(needsReason ? [...words, '--format', 'json'] : words, options)
+    openCommands.delete(typed)
+    const code = output.code === 0 ? undefined : await this.#codeOf(output)
+    if (code?.startsWith('ROLLED_BACK')) journal.record('deploy app', 'failed')
+    if (code === undefined && /^(stack deploy|service scale) /.test(typed.line)) journal.record('deploy app', 'succeeded')
+    this.judgeExit(typed, code)
+    return output
+  }
+
+  /** @throws BrokenPromise */
+  judgeExit(typed: Typed, code: string | undefined): void {
+    const unexpected = judgeExit(typed, code, this.judge.journal)
+    if (unexpected !== undefined) throw new BrokenPromise('progress', unexpected)
+  }
+
+  async #codeOf({ stdout, stderr }: Output): Promise<string> {
+    const [, code] = /^✖ (ERR_SKEIN_\w+|UNEXPECTED):/m.exec(stderr) ?? []
+    if (code !== 'ERR_SKEIN_ROLLED_BACK') return failureCode(code, /"code":"ERR_SKEIN_\w+","reason":"([\w-]+)"/.exec(stdout)?.[1])
+    type Inspected = { id: string; rollout?: { failedTask?: string } }
+    const app = await this.read<Inspected>('service', 'inspect', `shop_${this.shop.names.app}`)
+    // A task's id begins with that of its service, and the pre-deploy task has a service of its own.
+    return failureCode(code, app?.rollout?.failedTask?.startsWith(app.id) === false ? 'pre-deploy' : undefined)
+  }
+
+  /** Runs a command whose exit code the caller judges, and tells its end. Of a failure it tells the last words too. */
+  async probe(words: readonly string[], options?: HostRunOptions): Promise<Output> {
     const startMs = performance.now()
     this.story.tell(`  ${this.desk.name}$ skein ${words.join(' ')}`)
     const output = await this.desk.run(['skein', ...words], options)

@@ -8,18 +8,21 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
   await recoverIfAlone(operator)
   host.join = (await operator.insist(['invite', 'manager', '--quiet'])).stdout.trim()
   host.peer.start()
+  let joined: (() => void) | undefined
   await operator.waitUntil(`${host.name} has joined`, async () => {
     const { lastWords } = host.peer
     const [command] = commandsIn(lastWords, 'node rm')
     if (command !== undefined) {
       operator.story.tell(`    ${host.name} says: ${lastWords}`)
       await host.peer.stop()
+      joined ??= operator.judge.journal.disturb('removal', host.name)
       await operator.skein(command)
       host.peer.start()
     }
     const { code, stderr } = await host.run(['skein', 'status', '--timeout', '5s'])
     return code === 0 ? undefined : lastWords || stderr
   })
+  joined?.()
 }
 
 const recoveries = new WeakMap<Operator, Promise<void>>()
@@ -29,7 +32,7 @@ async function recoverIfAlone(operator: Operator): Promise<void> {
   const { desk, site } = operator
   if (site.hosts.filter((host) => host.hasIdentity).length > 1 && !recoveries.has(operator)) return
   const recover = async (): Promise<void> => {
-    const repaired = operator.judge.disturb('cluster')
+    const repaired = operator.judge.journal.disturb('cluster')
     await desk.peer.stop()
     await operator.skein(['raft', 'recover', peerDir, '--yes'], { asPeer: true })
     desk.peer.start()

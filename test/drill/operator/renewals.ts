@@ -31,7 +31,7 @@ export async function upgrade(operator: Operator): Promise<void> {
   await operator.insist(['service', 'update', 'shop_cache', '--constraint-add', constraint])
   for (const host of hosts) {
     operator.desk = hosts.find((each) => each !== host) ?? host
-    const repaired = judge.disturb('host', host.name)
+    const repaired = judge.journal.disturb('host', host.name)
     story.tell(`  ${host.name}: the old peer stops`)
     await host.peer.stop()
     host.release = 'current'
@@ -52,17 +52,18 @@ export async function upgrade(operator: Operator): Promise<void> {
 export async function restore(operator: Operator): Promise<void> {
   const { backup, desk, judge, site } = operator
   if (backup === undefined) throw new Error('there is no backup')
-  const repaired = judge.disturb('cluster')
+  const repaired = judge.journal.disturb('cluster')
   await Promise.all(site.hosts.map(stopOldCluster))
   writeFileSync(desk.pathOf(backupFile), backup.bytes, { mode: 0o644 })
   desk.makePeerDir()
   const words = ['restore', backupFile, '--dir', peerDir, '--name', desk.name]
-  const { code } = await operator.skein(words, { ...withPassphrase, asPeer: true })
+  const { code } = await operator.probe(words, { ...withPassphrase, asPeer: true })
   if (code !== 0) throw new BrokenPromise('truth', `the backup exited 0, but its restore exits ${code}`)
   operator.shop = backup.shop
   operator.built = new Set(backup.built)
   operator.earlierApps = [...backup.earlierApps]
   operator.mayBeRolledBack = true
+  judge.journal.record('deploy app', backup.isRolledBack ? 'failed' : 'succeeded')
   await found(operator)
   await Promise.all([waitForData(operator, 'order'), waitForData(operator, 'cart')])
   repaired()

@@ -10,14 +10,14 @@ export async function restartPeer(operator: Operator, host: Host, end: PeerEnd, 
   const isSeamless = end !== 'stop-tasks' && !isOverlapped
   await setKeeping(operator, [host], end !== 'stop-tasks')
   const play = (): Promise<void> => (end === 'crash' ? crash(operator, host) : restart(operator, host))
-  await (isSeamless ? seamlessly(operator, end === 'crash', play) : excused(operator, host, play))
+  await (isSeamless ? seamlessly(operator, play) : excused(operator, host, play))
 }
 
 /** docs/guides/upgrade.md, between two builds of this release. */
 export async function upgradeBuild(operator: Operator): Promise<void> {
   const { hosts } = operator.site
   await setKeeping(operator, hosts, true)
-  await seamlessly(operator, false, async () => {
+  await seamlessly(operator, async () => {
     for (const host of hosts) {
       host.release = host.release === 'current' ? 'rebuilt' : 'current'
       await restart(operator, host)
@@ -36,19 +36,19 @@ async function setKeeping(operator: Operator, hosts: readonly Host[], keepsTasks
 }
 
 async function excused({ judge }: Operator, host: Host, work: () => Promise<void>): Promise<void> {
-  const repaired = judge.disturb('peer', host.name)
+  const repaired = judge.journal.disturb('peer', host.name, 'restart-peer')
   await work()
   repaired()
 }
 
-async function seamlessly(operator: Operator, mayReplace: boolean, work: () => Promise<void>): Promise<void> {
+async function seamlessly(operator: Operator, work: () => Promise<void>): Promise<void> {
   const { judge, site } = operator
   const untilCalm = (): Promise<void> =>
     operator.waitUntil('the shop is calm', async () => judge.findUnserved() ?? (await findDifference(operator.shop, site.hosts)))
   await untilCalm()
-  judge.declareCalm()
+  judge.journal.declareCalm()
   judge.holdsSocketsSinceMs = performance.now()
-  await judgeSeamless(site.hosts, mayReplace, async () => {
+  await judgeSeamless(site.hosts, judge.journal, async () => {
     await work()
     await operator.waitForCluster()
     await untilCalm()
@@ -63,8 +63,10 @@ async function restart({ story }: Operator, host: Host, keepsTasks = host.keepsT
   story.tell(`  ${host.name}: the peer starts`)
 }
 
-async function crash({ story }: Operator, host: Host): Promise<void> {
+async function crash({ story, judge }: Operator, host: Host): Promise<void> {
   story.tell(`  ${host.name}: the peer is killed`)
+  const repaired = judge.journal.disturb('crash', host.name)
   host.peer.kill()
   await sleep(Number(unit.words('RestartSec')) * 1_000)
+  repaired()
 }

@@ -7,18 +7,14 @@ import type { Operator } from './operator.js'
 const teamDir = '/srv/team'
 const stack = 'services:\n  cache:\n    image: redis:7-alpine\n    command: [redis-server, --save, ""]\n'
 
-export async function hostTenant(
-  operator: Operator,
-  { isTroubled }: { readonly isTroubled: boolean },
-): Promise<() => Promise<void>> {
+export async function hostTenant(operator: Operator): Promise<() => Promise<void>> {
   const name = `team${operator.nextEdit()}`
   const key = await moveIn(operator, name)
-  if (key === undefined && !isTroubled) throw new BrokenPromise('truth', 'a team could not move in, and no fault explains it')
   return async () => {
     if (key !== undefined) await fillDisk(operator, name, key)
     if (key !== undefined) await tryWall(operator, name, key)
     if ((await operator.read('namespace', 'inspect', name)) === undefined) return
-    await operator.skein(['stack', 'rm', 'shop', '--namespace', name])
+    await operator.probe(['stack', 'rm', 'shop', '--namespace', name])
     await operator.insist(['namespace', 'rm', name])
   }
 }
@@ -41,14 +37,14 @@ async function fillDisk(operator: Operator, name: string, key: string): Promise<
   const shell = ['task', 'exec', 'shop_cache', '--', 'sh', '-c']
   await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=2M'])
   await operator.waitUntil('the quota stops the writer', async () => {
-    const { code } = await operator.skein([...shell, 'head -c 1000000 /dev/zero >> /data/uploads'], options)
+    const { code } = await operator.probe([...shell, 'head -c 1000000 /dev/zero >> /data/uploads'], options)
     const why = code === 0 ? 'it writes' : (await operator.skein(['task', 'why', 'shop_cache.1'], options)).stdout
     return why.includes('volumeBytes') ? undefined : why
   })
   await operator.insist(['namespace', 'update', name, '--quota', 'volumeBytes=none'])
-  await operator.insist([...shell, 'true'], options)
+  await awaitTask(operator, key)
   for (const { disk } of operator.site.hosts) disk.leave(400 * 1024 ** 2)
-  const { code } = await operator.skein(
+  const { code } = await operator.probe(
     [...shell, 'while head -c 10000000 /dev/zero >> /tmp/uploads; do sleep 0.5; done'],
     options,
   )
@@ -58,12 +54,21 @@ async function fillDisk(operator: Operator, name: string, key: string): Promise<
     const tasks = JSON.stringify((await operator.read('service', 'ps', 'shop_cache', '--namespace', name)) ?? '')
     return tasks.includes("filling its node's disk") ? undefined : tasks
   })
+  await awaitTask(operator, key)
+}
+
+function awaitTask(operator: Operator, key: string): Promise<void> {
+  return operator.waitUntil("the team's task runs again", async () => {
+    const ping = ['task', 'exec', 'shop_cache', '--', 'redis-cli', '-h', 'cache', 'ping']
+    const { code, stderr } = await operator.probe(ping, { env: { SKEIN_CONNECT: key } })
+    return code === 0 ? undefined : stderr
+  })
 }
 
 async function tryWall(operator: Operator, name: string, key: string): Promise<void> {
   const options = { env: { SKEIN_CONNECT: key } }
   const refused = async (what: string, ...words: readonly string[]): Promise<void> => {
-    if ((await operator.skein(words, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)
+    if ((await operator.probe(words, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)
   }
   const redis = ['task', 'exec', 'shop_cache', '--', 'redis-cli']
   const { stdout: carts } = await operator.insist([...redis, '-h', 'cache', 'dbsize'], options)

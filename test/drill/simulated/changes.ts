@@ -1,6 +1,5 @@
 /** What the operator asks of skein, each with its test of truth. */
 
-import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Change } from '../steps.js'
 import { autoscale } from './autoscale.js'
@@ -29,7 +28,7 @@ export async function change(operator: Operator, action: Change): Promise<void> 
     case 'docker-update':
       return await updateWithDocker(operator, `note${serial}`)
     case 'update-db':
-      return await operator.deploy(edited('db', { version: `v${serial}` }))
+      return await operator.disturbing(['db'], () => operator.deploy(edited('db', { version: `v${serial}` })))
     case 'rename': {
       const { service, version } = action
       return await operator.deploy(edited(service, { name: otherName(files[service].name), version: `v${serial}-${version}` }))
@@ -49,7 +48,7 @@ export async function change(operator: Operator, action: Change): Promise<void> 
     case 'stack-rollback':
       return await rollBackStack(operator, edited('app', { label: `note${serial}` }), serial)
     case 'drain':
-      return await world.judge.service.outage(() => drain(operator, action))
+      return await operator.disturbing(['drain', operator.hostOf(action.host).name], () => drain(operator, action))
     case 'move':
       return await moveData(operator, action.service)
     // The pretended engines export nothing, so a copy stands in for the run.
@@ -65,8 +64,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
   }
 }
 
-function command({ world, weather, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
-  return judgeCommand(world, weather, () => terminal.run(line), wanted)
+function command({ world, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
+  return judgeCommand(world, () => terminal.run(line), wanted)
 }
 
 function wantedBy({ name, spec, desired }: Service): Wanted {
@@ -74,10 +73,11 @@ function wantedBy({ name, spec, desired }: Service): Wanted {
 }
 
 async function pauseRollout(operator: Operator, files: Files, seconds: number): Promise<void> {
-  const { world, weather, terminal } = operator
+  const { world, terminal } = operator
   const name = `shop_${files.app.name}`
+  operator.files = files
   operator.wanted = undefined
-  if (!(await judgeCommand(world, weather, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
+  if (!(await judgeCommand(world, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
   await operator.sleep(world.time.between(0, 6_000))
   const { isDone: isPaused } = await terminal.run(`rollout pause ${name}`)
   await operator.sleep(seconds * 1_000)
@@ -88,7 +88,6 @@ async function pauseRollout(operator: Operator, files: Files, seconds: number): 
     return
   }
   if (!(await command(operator, isPaused ? `rollout resume ${name}` : `rollout status --wait ${name}`, files.app))) return
-  operator.files = files
   operator.wanted = files
 }
 
@@ -100,27 +99,29 @@ async function scale(operator: Operator, replicas: number): Promise<void> {
 }
 
 async function updateWithDocker(operator: Operator, label: string): Promise<void> {
-  const { world, weather, wanted = operator.files, files } = operator
+  const { world, wanted = operator.files, files } = operator
   const app = { ...wanted.app, label }
   operator.files = { ...files, app: { ...files.app, label } }
-  const isDone = await judgeCommand(world, weather, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
+  const isDone = await judgeCommand(world, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
   operator.wanted = isDone ? { ...wanted, app } : undefined
 }
 
 /** Only skein knows which version is the earlier one. The engines show whether that version runs. */
 async function rollBack(operator: Operator): Promise<void> {
-  const { world, weather, terminal, wanted = operator.files } = operator
+  const { world, terminal, wanted = operator.files } = operator
   const { name } = wanted.app
   const asked: Wanted[] = []
   const run = async () => {
-    const outcome = await terminal.run(`service rollback shop_${name}`)
-    // A service without an earlier version that worked stays as it is.
-    if (isSkeinError(outcome.error, 'ERR_SKEIN_PRECONDITION')) return { isDone: true }
+    const outcome = await terminal.run(
+      `service rollback shop_${name}`,
+      operator.hasEarlierVersion ? undefined : 'no earlier version',
+    )
+    operator.hasEarlierVersion = false
     const service = outcome.isDone ? await terminal.cluster.services.get(`shop_${name}`).catch(() => undefined) : undefined
     if (service !== undefined) asked.push(wantedBy(service))
     return outcome
   }
-  await judgeCommand(world, weather, run, asked)
+  await judgeCommand(world, run, asked)
   operator.wanted = asked[0] && { ...wanted, app: asked[0] }
 }
 
@@ -137,18 +138,16 @@ async function rollBackStack(operator: Operator, earlier: Files, serial: number)
 async function drain(operator: Operator, { host: target, seconds }: Extract<Change, { kind: 'drain' }>): Promise<void> {
   const { world, terminal } = operator
   const host = operator.hostOf(target)
-  const { length } = world.story
+  const [{ length }, startMs] = [world.story, world.time.nowMs]
   const isDone = await command(operator, `node drain ${host.name}`)
-  // Nobody can stop the containers of a node that is down, but the command has to say so.
-  const isExcused = world.story
+  const hasWarned = world.story
     .slice(length)
     .some((line) => new RegExp(`not waiting for \\S+: its node ${host.name} is down$`).test(line))
-  if (isDone && !isExcused && [...host.engine.containers].some(isRunning))
+  const isLeft = isDone && [...host.engine.containers].some(isRunning)
+  if (isLeft && !(hasWarned && world.judge.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
     world.judge.breaks('truth', `${host.name} was drained, but a container still runs there`)
   await operator.sleep(seconds * 1_000)
-  await operator.until(async () =>
-    (await terminal.run(`node activate ${host.name}`)).isDone ? undefined : 'no node is activated',
-  )
+  await operator.insist(() => terminal.run(`node activate ${host.name}`))
 }
 
 async function runJob(operator: Operator): Promise<void> {
@@ -159,13 +158,10 @@ async function runJob(operator: Operator): Promise<void> {
 }
 
 export async function backUp(operator: Operator): Promise<void> {
-  const { world, terminal, files, wanted } = operator
+  const { terminal, files, wanted } = operator
   const pieces: Uint8Array[] = []
-  try {
+  await terminal.call('backup', async () => {
     for await (const piece of terminal.caller.stream('backup', backupKey, undefined)) pieces.push(piece)
     operator.backup = { bytes: Buffer.concat(pieces), files, wanted }
-  } catch (error) {
-    if (operator.weather === 'calm' || !(error instanceof SkeinError))
-      world.judge.breaks('truth', `no backup: ${messageOf(error)}`)
-  }
+  })
 }

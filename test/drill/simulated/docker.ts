@@ -1,6 +1,5 @@
 /** Makes the two requests of `docker service update`. Virtual time allows no socket, so they go straight to the routes. */
 import { silentLogger } from '../../../lib/base/logger.js'
-import { dockerErrorOf } from '../../../lib/frontends/docker-api/errors.js'
 import { routerOf } from '../../../lib/frontends/docker-api/http/router.js'
 import { worldOf } from '../../../lib/frontends/docker-api/serve.js'
 import { serviceRoutes } from '../../../lib/frontends/docker-api/services/services.js'
@@ -23,13 +22,10 @@ export async function relabelWithDocker({ world, terminal }: Operator, service: 
     return JSON.parse(JSON.stringify(answer)).json
   }
   world.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
-  try {
+  const updated = await terminal.call('service update', async () => {
     const { Version, Spec } = await ask('GET', `/services/${service}`)
     Spec.TaskTemplate.ContainerSpec.Labels[noteLabel] = label
     await ask('POST', `/services/${service}/update?version=${Version.Index}`, Spec)
-    return await terminal.run(`rollout status --wait ${service}`)
-  } catch (error) {
-    world.tell(`  failed: ${dockerErrorOf(error).message}`)
-    return { isDone: false, error }
-  }
+  })
+  return updated.isDone ? await terminal.run(`rollout status --wait ${service}`) : updated
 }

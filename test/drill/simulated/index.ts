@@ -1,5 +1,6 @@
 /** The drill in a simulated cluster: plays a year of steps in virtual time, and shrinks a year that breaks a promise. */
 import { limited } from '../../../lib/base/async/limited.js'
+import type { DrillException } from '../exceptions.js'
 import type { Step } from '../steps.js'
 import { drawYear } from '../year.js'
 import { backUp } from './changes.js'
@@ -19,6 +20,7 @@ export interface Played {
   /** The steps, the commands and what the engines did, each with its virtual time in seconds. */
   readonly story: readonly string[]
   readonly broken: Broken | undefined
+  readonly uses: ReadonlyMap<DrillException, number>
 }
 
 /** Virtual time moves only while the process has nothing else to do, so years cannot overlap. */
@@ -63,7 +65,7 @@ async function playInWorld(world: World, steps: readonly Step[], hasJobs: boolea
       escaped(error)
       return judge.broken.promise
     })
-    return { steps, story: world.story, broken }
+    return { steps, story: world.story, broken, uses: judge.journal.uses }
   } finally {
     process.off('unhandledRejection', escaped)
   }

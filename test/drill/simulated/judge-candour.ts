@@ -1,40 +1,45 @@
-/** Candour: when a server has been away for over 10 s, the list of problems names the node, the volume or the quorum that is the cause. */
+/** Candour: when a server has been away for over 10 s, the list of problems has an entry for that service, its host or the quorum. */
 
 import { pause } from '../../../lib/base/pause.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
+import type { Alert } from '../judge/findings.js'
+import { alertOf, explains } from '../judge/problems.js'
 import { type Server, servers } from './programs.js'
 import type { World } from './world.js'
 
 const patienceMs = 10_000
 /** After a repair the cause is gone, and skein gets this long to start a container. */
 const reactionMs = 5_000
-const causes = /\bh[123]\b|node|volume|directory|quorum|leader|No manager|registry|waits for shop_/
 
 /** Never resolves. */
 export async function watchCandour(world: World, cluster: Cluster): Promise<never> {
   const { time, judge } = world
-  const isAway = (role: Server): boolean =>
-    time.nowMs - (judge.service.gaps.get(role) ?? time.nowMs) > patienceMs - reactionMs &&
-    !world.containers().some(({ program, state }) => program.role === role && state === 'starting')
+  const { journal, service } = judge
+  const isAway = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > patienceMs - reactionMs
+  const isExplained = (role: Server, alerts: readonly Alert[]): boolean => {
+    if (alerts.some((each) => explains(each, { needs: [role] }, journal.disturbances))) return true
+    const isStarting = world.containers().some(({ program, state }) => program.role === role && state === 'starting')
+    return journal.excuse('unexplained outage', { isStarting }, `unexplained ${role} ${service.gaps.get(role)}`) !== undefined
+  }
   const unexplainedSince = new Map<Server, number>()
   for (; ; await pause(time.clock, unexplainedSince.size > 0 ? 500 : reactionMs)) {
     for (const role of servers) {
-      const reasons = isAway(role) ? await reasonsFor(cluster, role) : undefined
+      const alerts = isAway(role) ? await readAlerts(world, cluster) : undefined
       const sinceMs = unexplainedSince.get(role) ?? time.nowMs
-      if (reasons === undefined || causes.test(reasons) || !isAway(role)) unexplainedSince.delete(role)
+      if (alerts === undefined || !isAway(role) || isExplained(role, alerts)) unexplainedSince.delete(role)
       else if (time.nowMs - sinceMs < reactionMs) unexplainedSince.set(role, sinceMs)
-      else judge.breaks('candour', `${role} has been away for over 10 s, and the list says only: ${reasons}`)
+      else
+        judge.breaks('candour', `${role} has been away for over 10 s, and the list has only [${alerts.map(({ text }) => text)}]`)
     }
   }
 }
 
-/** What the list of problems says about the cluster and about one server. */
-async function reasonsFor(cluster: Cluster, role: string): Promise<string> {
+export async function readAlerts({ hosts }: World, cluster: Cluster): Promise<readonly Alert[]> {
   const { items } = await cluster.problems()
-  return items
-    .filter(
-      ({ kind, title, detail }) => ['unreachable', 'quorum', 'node'].includes(kind) || (title + detail).includes(`shop_${role}`),
-    )
-    .map(({ title, detail }) => `${title}: ${detail}`)
-    .join('; ')
+  const names = new Map<string, string>()
+  for (const view of hosts.flatMap(({ peer }) => peer?.manager.store.view() ?? [])) {
+    for (const { id, name } of view.nodes()) names.set(id, name)
+    for (const { id, spec } of view.services()) names.set(id, spec.name)
+  }
+  return items.map((each) => alertOf(each, names))
 }

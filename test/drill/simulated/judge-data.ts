@@ -25,6 +25,7 @@ export class DataJudge {
   /** Called just before the container starts. */
   mounted({ host }: Engine, { program: { role } }: Container, data: Data): void {
     const { judge } = this.#world
+    judge.journal.place(role, host)
     const home = this.#homes.get(role) ?? { host, data, isDestroyed: false }
     this.#homes.set(role, home.data === data ? home : { host, data, isDestroyed: false })
     if (home.data.content !== data.content)
@@ -39,6 +40,9 @@ export class DataJudge {
 
   /** The operator accepts a fresh start. */
   givenUp(role: Program['role']): void {
+    const [{ judge }, home] = [this.#world, this.#homes.get(role)]
+    if (home !== undefined && !judge.journal.excuse('lost data', { hosts: [home.host], startMs: judge.journal.calmAtMs }))
+      judge.breaks('data', `${role} has lost its data on ${home.host}`)
     this.#homes.delete(role)
   }
 }

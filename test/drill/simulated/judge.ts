@@ -1,5 +1,7 @@
 /** Keeps the first broken promise. The files that begin with `judge-` hold the promises, and look at the engines. */
 import { deferred } from '../../../lib/base/async/deferred.js'
+import { Journal } from '../judge/journal.js'
+import type { PromiseName } from '../story.js'
 import type { Container, Data, Engine } from './engine.js'
 import { DataJudge } from './judge-data.js'
 import { ServiceJudge } from './judge-service.js'
@@ -7,11 +9,12 @@ import type { Program } from './programs.js'
 import type { World } from './world.js'
 
 export interface Broken {
-  readonly promise: 'data' | 'truth' | 'service' | 'candour' | 'wall' | 'rest'
+  readonly promise: PromiseName
   readonly text: string
 }
 
 export class Judge {
+  readonly journal = new Journal(() => this.#world.time.nowMs)
   readonly data: DataJudge
   readonly service: ServiceJudge
   /** The programs of jobs that did their work. */

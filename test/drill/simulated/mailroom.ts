@@ -32,7 +32,7 @@ export class Mailroom {
     const [operator, { world }] = [this.#operator, this.#operator]
     if (world.hosts.some(({ release }) => release === 'previous')) return await play()
     this.#startWork()
-    const restoresLeft = operator.spareKeys.length
+    const startMs = world.time.nowMs
     const jobs = Array.from({ length: jobsPerStep }, (_, at) => {
       const place = ++this.#places
       return { id: `mail${place}`, data: place, group: groups[at % groups.length], attemptsMax: 10 }
@@ -46,10 +46,9 @@ export class Mailroom {
     await untilDone(() => this.#queue.add(this.#places, { id: edited!.id, group: edited!.group, attemptsMax: 10, replace: true }))
     await play()
     await operator.until(() => this.#unrest().catch(String))
-    // A restore loses what came after its backup.
-    if (operator.spareKeys.length < restoresLeft) return
     for (const { id } of [...jobs, edited!])
-      if ((await this.#queue.get(id))?.state !== 'completed') world.judge.breaks('data', `the acknowledged job ${id} is lost`)
+      if ((await this.#queue.get(id))?.state !== 'completed' && !world.judge.journal.excuse('lost job', { startMs }))
+        world.judge.breaks('data', `the acknowledged job ${id} is lost`)
   }
 
   stop(): Promise<void> {

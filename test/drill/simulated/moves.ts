@@ -1,28 +1,39 @@
 /** Moves and restores the shop's data. */
 import type { VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { hostAfter } from '../steps.js'
-import { judgeCommand } from './judge-truth.js'
 import type { Operator } from './operator.js'
 
 const names = { db: 'shop_db-data', cache: '/srv/shop/data' }
 
+/** A move that fails is repeated after the step's faults. It must succeed then, which clears its alert. */
 export async function moveData(operator: Operator, role: 'db' | 'cache'): Promise<void> {
-  const { world, weather, terminal } = operator
-  const to = hostAfter(world.judge.data.homeOf(role)?.host)
-  const isDone = await judgeCommand(world, weather, () => terminal.run(`volume move ${names[role]} --to ${to}`), [])
-  if (isDone && weather === 'calm' && world.judge.data.homeOf(role)?.host !== to)
+  const { terminal, world } = operator
+  const { data, journal } = world.judge
+  const [to, startMs] = [hostAfter(data.homeOf(role)?.host), world.time.nowMs]
+  journal.place(role, to)
+  const { isDone } = await operator.disturbing([role], () => terminal.run(`volume move ${names[role]} --to ${to}`))
+  if (isDone && data.homeOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
     world.judge.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
-  operator.followUp = () => tidyUp(operator)
+  operator.followUp = async () => {
+    await tidyUp(operator)
+    if (isDone) return
+    await moveData(operator, role)
+    await tidyUp(operator)
+  }
 }
 
 /** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
 export async function restoreCopy(operator: Operator): Promise<void> {
-  const { world, weather, terminal } = operator
-  operator.followUp = () => tidyUp(operator)
+  const { world, terminal } = operator
   const home = world.judge.data.homeOf('db')?.host
-  if (!(await judgeCommand(world, weather, () => terminal.run(`volume copy ${names.db}`), [])) || operator.losesDisk) return
-  const restore = () => terminal.run(`volume restore ${names.db} --force --to ${home}`)
-  await operator.until(async () => ((await judgeCommand(world, weather, restore, [])) ? undefined : 'no copy is restored'))
+  const copy = () => terminal.run(`volume copy ${names.db}`)
+  const { isDone } = await copy()
+  operator.followUp = async () => {
+    if (!isDone) await copy()
+    await tidyUp(operator)
+  }
+  if (!isDone || operator.losesDisk) return
+  await operator.disturbing(['db'], () => operator.insist(() => terminal.run(`volume restore ${names.db} --force --to ${home}`)))
 }
 
 /** Waits for the transfers, and deletes the spare copies. */

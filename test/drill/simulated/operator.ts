@@ -1,7 +1,9 @@
 /** The operator: plays a step, waits until the shop is back, and does what skein tells an operator to do. */
+import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import type { PlannedFounder } from '../../../lib/peer/offline/founder-dir.js'
-import { findFalseAlarm } from '../judge/problems.js'
+import type { Journal } from '../judge/journal.js'
+import { findFalseAlarm, type Moment } from '../judge/problems.js'
 import {
   type Action,
   formatAction,
@@ -17,11 +19,13 @@ import {
 import { backUp, change } from './changes.js'
 import { inflict } from './faults.js'
 import type { Host } from './host.js'
+import { readAlerts } from './judge-candour.js'
+import { JudgedTerminal } from './judge-progress.js'
 import { clusterUnrest, shopUnrest } from './judge-rest.js'
-import { judgeCommand } from './judge-truth.js'
+import { isBad, judgeCommand } from './judge-truth.js'
 import { renew } from './renewals.js'
 import { type Files, firstFiles, stackOf } from './shop.js'
-import { Terminal } from './terminal.js'
+import type { Outcome } from './terminal.js'
 import type { World } from './world.js'
 
 /** The longest wait for anything to converge. */
@@ -31,33 +35,37 @@ const attendEveryMs = 3_000
 
 export class Operator {
   readonly world: World
-  readonly terminal: Terminal
+  readonly terminal: JudgedTerminal
   /** The keys for the clusters that restores will found. */
   readonly spareKeys: PlannedFounder[]
-  /** The last files that are known to be good. */
+  /** The newest good files. If their deploy fails, the operator repeats it after the step's faults. */
   files = firstFiles
   /** What should run. Undefined after a command has failed. */
   wanted: Files | undefined
   backup: { readonly bytes: Uint8Array; readonly files: Files; readonly wanted: Files | undefined } | undefined
-  weather: 'calm' | 'stormy' = 'calm'
+  /** The app's last change was a successful deploy of a new version, so a rollback must not be refused. */
+  hasEarlierVersion = false
   /** A host that this step destroys stays away at least this long. */
   rejoinAfterMs = 0
   losesDisk = false
   /** What is left of a transfer once the cluster is whole again. */
   followUp: (() => Promise<void>) | undefined
+  #isOverlapped = false
   #receiver: HostName = 'h1'
 
   constructor(world: World, spareKeys: PlannedFounder[]) {
     this.world = world
     this.spareKeys = spareKeys
-    this.terminal = new Terminal(world)
+    this.terminal = new JudgedTerminal(world)
   }
 
   async play(step: Step): Promise<void> {
     const { action, meanwhile } = step
     this.world.tell(`STEP ${formatStep(step)}`)
-    this.world.judge.service.begin(step)
-    this.weather = meanwhile === undefined ? 'calm' : 'stormy'
+    this.world.judge.service.open()
+    this.world.judge.journal.action = action.kind
+    this.#isOverlapped = meanwhile !== undefined
+    if (action.kind !== 'rollback' && !isFault(action)) this.hasEarlierVersion = false
     this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     this.losesDisk = meanwhile?.action.kind === 'reinstall'
     this.#receiver = hostAfter(this.world.judge.data.homeOf(action.kind === 'move' ? action.service : 'db')?.host)
@@ -72,25 +80,53 @@ export class Operator {
       await backUp(this)
     }
     if (this.wanted !== undefined) return
-    this.weather = 'calm'
+    const repaired = action.kind === 'update-db' ? this.world.judge.journal.disturb('db') : undefined
     await this.deploy(this.files)
+    repaired?.()
     await this.settle()
   }
 
   async deploy(files: Files): Promise<void> {
-    const command = () => this.terminal.deploy(stackOf(files), { prune: true })
-    const isDone = await judgeCommand(this.world, this.weather, command, Object.values(files))
-    if (isDone) this.files = files
+    const bad = Object.values(files).find(isBad)
+    const given = bad && (Object.values(this.files).some(({ name }) => name === bad.name) ? 'bad version' : 'bad first version')
+    const command = () => this.terminal.deploy(stackOf(files), { prune: true }, given)
+    const isDone = await judgeCommand(this.world, command, Object.values(files))
+    this.hasEarlierVersion = isDone && files.app.name === this.files.app.name && files.app !== this.files.app
+    if (bad === undefined) this.files = files
     this.wanted = isDone ? files : undefined
   }
 
+  /** Afterwards the faults so far excuse no failure. */
   async settle(): Promise<void> {
     await this.until(() => clusterUnrest(this.world) ?? shopUnrest(this.world, this.wanted))
+    this.world.judge.journal.declareCalm()
     if (this.wanted !== undefined) await this.awaitEmptyList('after a step')
   }
 
-  awaitEmptyList(when: Parameters<typeof findFalseAlarm>[1]): Promise<void> {
-    return this.until(async () => findFalseAlarm((await this.terminal.cluster.problems()).items, when))
+  /** At the end, virtual time runs on until the excepted alerts have cleared too. */
+  async awaitEmptyList(when: Moment): Promise<void> {
+    for (let listed = 0; ; await this.sleep(30_000)) {
+      await this.until(async () => {
+        const alerts = await readAlerts(this.world, this.terminal.cluster)
+        listed = alerts.length
+        return findFalseAlarm(alerts, when, this.world.judge.journal)
+      })
+      if (listed === 0 || when === 'after a step') return
+    }
+  }
+
+  /** Runs `work` as a disturbance, from its beginning to its repair. */
+  async disturbing<T>(what: Parameters<Journal['disturb']>, work: () => Promise<T>): Promise<T> {
+    const repaired = this.world.judge.journal.disturb(...what)
+    return await work().finally(repaired)
+  }
+
+  /** Repeats a command until it succeeds. Each failure needs an exception. */
+  insist(command: () => Promise<Outcome>): Promise<void> {
+    return this.until(async () => {
+      const { isDone, error } = await command()
+      return isDone ? undefined : messageOf(error)
+    })
   }
 
   /** Reads why the database or the cache is away, also while another command waits. Never resolves. */
@@ -127,7 +163,11 @@ export class Operator {
     if (!isFault(action)) return await change(this, action)
     const host = this.hostOf('host' in action ? action.host : 'h1')
     this.world.tell(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
-    await this.world.judge.service.outage(() => inflict(this, action, host))
+    const work = () => inflict(this, action, host)
+    if (action.kind === 'registry-away') await this.disturbing(['registry', undefined, action.kind], work)
+    else if (action.kind !== 'restart-peer') await this.disturbing(['host', host.name, action.kind], work)
+    else if (action.tasks !== 'keep-tasks' || this.#isOverlapped) await this.disturbing(['peer', host.name, action.kind], work)
+    else await work()
     this.world.tell(`REPAIRED ${action.kind}`)
   }
 
@@ -143,6 +183,6 @@ export class Operator {
     if (home.isDestroyed) data.givenUp(role)
     const [, back] = home.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(why?.text ?? '') ?? [])
     const line = back ?? `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`
-    await judgeCommand(this.world, this.weather, () => this.terminal.run(line), [])
+    await this.terminal.run(line)
   }
 }

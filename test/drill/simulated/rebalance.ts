@@ -1,25 +1,25 @@
 /** Crowds the app on one host and rebalances it. The engines show whether it is even afterwards. */
 import { crowdedReplicas, hostNames, type Target } from '../steps.js'
 import { isRunning } from './engine.js'
-import { judgeCommand } from './judge-truth.js'
 import type { Operator } from './operator.js'
 
 /** @param scale Scales the app and waits. */
 export async function rebalance(operator: Operator, target: Target, scale: (replicas: number) => Promise<void>): Promise<void> {
-  const { world, terminal, weather, files } = operator
+  const { world, terminal, files } = operator
   const [service, { replicas }] = [`shop_${files.app.name}`, files.app]
   const others = hostNames.filter((name) => name !== operator.hostOf(target).name)
   for (const name of others) await terminal.run(`node pause ${name}`)
   await terminal.run(`service scale ${service}=${crowdedReplicas} --detach`)
   await operator.sleep(500)
-  for (const name of others)
-    await operator.until(async () => ((await terminal.run(`node activate ${name}`)).isDone ? undefined : 'no node is activated'))
+  for (const name of others) await operator.insist(() => terminal.run(`node activate ${name}`))
   await scale(crowdedReplicas)
-  const isDone = await judgeCommand(world, weather, () => terminal.run(`service rebalance ${service}`), [])
+  const startMs = world.time.nowMs
+  const { isDone } = await terminal.run(`service rebalance ${service}`)
   const counts = hostNames.map(
     (name) => [...world.host(name).engine.containers].filter((each) => isRunning(each) && each.program.role === 'app').length,
   )
-  if (isDone && weather === 'calm' && Math.max(...counts) - Math.min(...counts) > 1)
+  const hosts = hostNames.filter((_, at) => (counts[at] ?? 0) < Math.max(...counts) - 1)
+  if (isDone && hosts.length > 0 && !world.judge.journal.excuse('wrong containers', { hosts, startMs }))
     world.judge.breaks('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas`)
   if (operator.wanted !== undefined) await scale(replicas)
   else operator.files = files

@@ -13,14 +13,18 @@ const joinWithinMs = 10_000
 
 export async function renew(operator: Operator, { kind }: Renewal): Promise<void> {
   const { world } = operator
-  if (kind === 'restore') return await world.judge.service.outage(() => restoreCluster(operator))
+  if (kind === 'restore') return await restoreCluster(operator)
+  const upgraded = kind === 'upgrade' ? world.judge.journal.disturb('upgrade') : undefined
   for (const host of shuffle(world.time.random, world.hosts)) {
+    const repaired = kind === 'upgrade' ? world.judge.journal.disturb('peer', host.name) : undefined
     const allowPeer = await host.stopPeer(kind === 'upgrade' ? host.usualStop : 'keep-tasks')
     host.release = 'present'
     await operator.sleep(world.time.between(300, 1_500))
     allowPeer()
+    repaired?.()
     await operator.settle()
   }
+  upgraded?.()
   await operator.until(() =>
     world.leader?.peer?.manager.status().level === releaseLevel ? undefined : 'the level has not risen',
   )
@@ -32,10 +36,12 @@ export async function restoreCluster(operator: Operator): Promise<void> {
   const [first, ...others] = shuffle(world.time.random, world.hosts)
   const keys = operator.spareKeys.shift()
   assert(backup !== undefined && first !== undefined && keys !== undefined, 'a restore has a backup, a host and keys')
+  const repaired = world.judge.journal.disturb('cluster')
   const allowPeers = await Promise.all(world.hosts.map((host) => host.stopPeer('stop-tasks')))
   for (const host of world.hosts) host.directory = undefined
   world.tell(`${first.name}: the backup is restored`)
   first.directory = await restore(world, first, backup.bytes, keys)
+  operator.hasEarlierVersion = false
   operator.files = backup.files
   operator.wanted = backup.wanted
   for (const allow of allowPeers) allow()
@@ -43,6 +49,7 @@ export async function restoreCluster(operator: Operator): Promise<void> {
     await operator.sleep(world.time.between(500, 6_000))
     await operator.until(async () => ((await joinAgain(operator, host)) ? undefined : `${host.name} cannot join`))
   }
+  repaired()
 }
 
 /** Resolves with false if no leader admitted the host. */

@@ -1,5 +1,4 @@
 /** A team gets a namespace beside the shop, and uses one of the shop's names there. After any fault, it leaves. */
-import { isSkeinError, SkeinError } from '../../../lib/base/errors.js'
 import { callerIn } from '../../../lib/control/client/namespaces.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import { clusterUnrest } from './judge-rest.js'
@@ -13,15 +12,7 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
   const team = clusterOver(callerIn(name, terminal.caller), world.time.clock)
   /** Repeats a call until it is done. An earlier attempt may have done it already. */
   const insist = (call: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND') =>
-    operator.until(() =>
-      call().then(
-        () => undefined,
-        (error: unknown) => {
-          if (!(error instanceof SkeinError)) throw error
-          return done !== undefined && isSkeinError(error, done) ? undefined : error.message
-        },
-      ),
-    )
+    operator.insist(() => terminal.call(`namespace ${name}`, call, done))
   const moveIn = async (): Promise<void> => {
     await namespaces.get(name).catch(() => namespaces.create({ name }))
     await team.services.create(spec)

@@ -1,0 +1,267 @@
+import t from 'tap'
+import { exceptions } from './exceptions.js'
+import type { Disturbance, Findings } from './judge/findings.js'
+import { Journal } from './judge/journal.js'
+import type { Fault, HostName } from './steps.js'
+
+/** From second 100 to second 120, unless `more` says otherwise. */
+function during(kind: Disturbance['kind'], host?: HostName, more: Partial<Disturbance> = {}): Disturbance {
+  return { kind, host, startMs: 100_000, repairedMs: 120_000, ...more }
+}
+
+const lost = (host: HostName, fault: Fault['kind'] = 'power-cut') => [during('host', host, { fault })]
+
+/** The name of the exception that covers a finding. */
+type Case = (disturbances: readonly Disturbance[], action?: 'deploy') => string | undefined
+
+/** The database is on h1, the cache on h2, and the app on both. The app's deploy and the database's move failed at second 100. */
+function found<Type extends keyof Findings>(type: Type, second: number, finding: Findings[Type]): Case {
+  return (disturbances, action) => {
+    const journal = new Journal(() => second * 1_000)
+    for (const role of ['db', 'app']) journal.place(role, 'h1')
+    for (const role of ['cache', 'app']) journal.place(role, 'h2')
+    for (const list of [journal.disturbances, journal.history]) list.push(...disturbances)
+    journal.failedAtMs.set('deploy app', 100_000).set('move db', 100_000)
+    journal.action = action
+    journal.busyAtMs = 100_000
+    return journal.excuse(type, finding)?.name
+  }
+}
+
+const outage = (role: string, second: number, more: Partial<Findings['outage']> = {}) =>
+  found('outage', second, { needs: [role], startMs: second * 1_000, gapStartMs: 101_000, ...more })
+const command = (words: string, code: string, second = 110, more: Partial<Findings['command']> = {}) =>
+  found('command', second, { command: words, code, startMs: second * 1_000, ...more })
+const blank = { kind: 'host', severity: 'warning', affects: [], isUnknown: false, isYearOver: false, text: '' }
+const alert = (id: string, second: number, more: Partial<Findings['alert']> = {}) =>
+  found('alert', second, { ...blank, id, ...more })
+const damage = (
+  type: 'wrong containers' | 'replaced task' | 'closed socket' | 'lost data' | 'lost log',
+  host: HostName,
+  second = 90,
+) => found(type, second, { hosts: [host], startMs: second * 1_000 })
+const unexplained = (second: number, isStarting = false) => found('unexplained outage', second, { isStarting, door: 'h1' })
+const under =
+  (disturbances: readonly Disturbance[], each: Case): Case =>
+  () =>
+    each(disturbances)
+const deploying =
+  (each: Case): Case =>
+  (disturbances) =>
+    each(disturbances, 'deploy')
+const spent = (requests: number, ms: number) => ({ spent: { requests, ms } })
+const [job, moveFailed] = [{ kind: 'job', role: 'report' }, 'PRECONDITION/transfer-failed']
+
+const table: readonly [name: RegExp, given: readonly Disturbance[], inside: readonly Case[], outside: readonly Case[]][] = [
+  [
+    /own host/,
+    lost('h3'),
+    [outage('app', 165, { door: 'h3' })],
+    [outage('app', 166, { door: 'h3' }), outage('app', 110, { door: 'h2' })],
+  ],
+  [/own host/, [during('peer', 'h3')], [outage('app', 116, { door: 'h3' })], [outage('app', 117, { door: 'h3' })]],
+  [
+    /host with the data/,
+    lost('h1'),
+    [outage('db', 165)],
+    [outage('db', 166), outage('cache', 110), under([during('crash', 'h1')], outage('db', 110))],
+  ],
+  [
+    /host with the data/,
+    [during('drain', 'h1')],
+    [outage('db', 135)],
+    [outage('db', 136), outage('app', 110, { door: 'h1', ...spent(0, 0) })],
+  ],
+  [
+    /updated, moved/,
+    [during('db')],
+    [outage('db', 116)],
+    [outage('db', 117), outage('cache', 110), under([during('registry')], outage('db', 110))],
+  ],
+  [
+    /from its backup/,
+    [during('cluster')],
+    [outage('app', 165), unexplained(120), damage('lost log', 'h1'), found('lost job', 200, { startMs: 120_000 })],
+    [outage('app', 166), unexplained(121), damage('lost data', 'h1'), found('lost job', 200, { startMs: 121_000 })],
+  ],
+  [
+    /several replicas/,
+    [during('host', 'h1', { soleHostOf: ['app', 'app'] })],
+    [outage('app', 145)],
+    [outage('app', 146), outage('web', 110)],
+  ],
+  [
+    /stop-first/,
+    lost('h1'),
+    [deploying(outage('app', 145))],
+    [
+      deploying(outage('app', 146)),
+      deploying(outage('app', 120, { gapStartMs: 111_000 })),
+      deploying(outage('web', 110)),
+      outage('app', 110),
+    ],
+  ],
+  [
+    /only replica/,
+    [during('host', 'h1', { soleHostOf: ['app'] })],
+    [outage('app', 145)],
+    [outage('app', 146), outage('web', 110)],
+  ],
+  [
+    /two of the three/,
+    [...lost('h1'), during('host', 'h3', { repairedMs: 300_000 })],
+    [outage('app', 165), command('node rm', 'NO_QUORUM', 135)],
+    [
+      outage('app', 166),
+      outage('cache', 110),
+      command('node rm', 'NO_QUORUM', 136),
+      command('node rm', 'BUSY'),
+      under([...lost('h1'), ...lost('h1')], command('node rm', 'NO_QUORUM')),
+    ],
+  ],
+  [
+    /had just failed/,
+    lost('h1'),
+    [outage('app', 145, spent(8, 14_999))],
+    [
+      outage('app', 146, spent(0, 0)),
+      outage('app', 110, spent(9, 0)),
+      outage('app', 110, spent(0, 15_000)),
+      outage('cache', 110, spent(0, 0)),
+    ],
+  ],
+  [
+    /registry is away/,
+    [during('registry')],
+    [command('stack deploy', 'PRECONDITION/image-unavailable', 120)],
+    [command('stack deploy', 'PRECONDITION/image-unavailable', 121), command('stack deploy', 'ROLLED_BACK')],
+  ],
+  [
+    /removed already/,
+    [...lost('h1', 'reinstall'), ...lost('h1', 'fill-disk')],
+    [command('node rm', 'NOT_FOUND', 120)],
+    [command('node rm', 'NOT_FOUND', 121), under(lost('h1', 'reinstall'), command('node rm', 'NOT_FOUND'))],
+  ],
+  [/removed node/, [during('removal', 'h1')], [unexplained(135)], [unexplained(136), under([during('removal', 'h2')], unexplained(110))]],
+  [/is starting/, [], [unexplained(110, true)], [unexplained(110)]],
+  [
+    /cannot work/,
+    lost('h1'),
+    [command('stack deploy', 'ROLLED_BACK', 110, { given: 'bad version' })],
+    [command('stack deploy', 'ROLLED_BACK'), command('stack deploy', 'UPDATE_PAUSED', 110, { given: 'bad version' })],
+  ],
+  [
+    /no version/,
+    [],
+    [command('service rollback', 'PRECONDITION/no-rollback', 110, { given: 'no earlier version' })],
+    [
+      command('service rollback', 'PRECONDITION/no-rollback'),
+      command('service rollback', 'PRECONDITION/in-progress', 110, { given: 'no earlier version' }),
+    ],
+  ],
+  [
+    /loses its database/,
+    lost('h1'),
+    [command('stack deploy', 'ROLLED_BACK/pre-deploy', 165), command('job run', 'TASKS_EXHAUSTED')],
+    [
+      command('stack deploy', 'ROLLED_BACK/pre-deploy', 166),
+      command('stack deploy', 'TASKS_EXHAUSTED'),
+      under(lost('h2'), command('job run', 'TASKS_EXHAUSTED')),
+    ],
+  ],
+  [
+    /transfer loses/,
+    lost('h1'),
+    [command('volume move', moveFailed, 165, { store: 'db' })],
+    [
+      command('volume move', moveFailed, 166, { store: 'db' }),
+      command('volume move', moveFailed, 110, { store: 'cache' }),
+      command('volume move', 'PRECONDITION/in-use', 110, { store: 'db' }),
+    ],
+  ],
+  [
+    /not yet known/,
+    lost('h1', 'reinstall'),
+    [command('node rm', 'PRECONDITION/node-active', 145)],
+    [command('node rm', 'PRECONDITION/node-active', 146)],
+  ],
+  [
+    /changes its containers/,
+    lost('h1'),
+    [damage('wrong containers', 'h1', 165)],
+    [damage('wrong containers', 'h1', 166), damage('wrong containers', 'h2')],
+  ],
+  [
+    /crashed peer/,
+    [during('crash', 'h1')],
+    [damage('replaced task', 'h1')],
+    [damage('replaced task', 'h2'), damage('replaced task', 'h1', 121)],
+  ],
+  [
+    /WebSocket/,
+    lost('h1'),
+    [damage('closed socket', 'h1', 165)],
+    [damage('closed socket', 'h1', 166), damage('closed socket', 'h2')],
+  ],
+  [
+    /destroyed disk/,
+    lost('h1', 'reinstall'),
+    [damage('lost data', 'h1'), damage('lost log', 'h1')],
+    [damage('lost data', 'h2'), damage('lost log', 'h1', 121)],
+  ],
+  [/full disk/, lost('h1', 'fill-disk'), [damage('lost log', 'h1')], [damage('lost log', 'h2'), damage('lost data', 'h1')]],
+  [
+    /rollback is listed/,
+    [],
+    [alert('rollout/x', 9_000, { role: 'app' })],
+    [alert('rollout/x', 110, { role: 'web' }), alert('crashes/x', 110, { role: 'app' })],
+  ],
+  [
+    /transfer is listed/,
+    [],
+    [alert('volume/x/move', 700, { role: 'db' })],
+    [
+      alert('volume/x/move', 701, { role: 'db' }),
+      alert('volume/x/move', 110, { role: 'cache' }),
+      alert('volume/x/copy', 110, { role: 'db' }),
+    ],
+  ],
+  [
+    /scheduled job/,
+    lost('h1'),
+    [alert('job/x', 225, job)],
+    [alert('job/x', 226, job), alert('job/x', 130, { ...job, isYearOver: true })],
+  ],
+  [
+    /errors and crashes/,
+    lost('h1'),
+    [alert('route/x', 180, { role: 'web' }), alert('tasks/x', 180, { role: 'db', isUnknown: true })],
+    [
+      alert('route/x', 181, { role: 'web' }),
+      alert('tasks/x', 130, { role: 'db' }),
+      alert('route/x', 130, { role: 'web', isYearOver: true }),
+    ],
+  ],
+  [/mixed releases/, [during('upgrade')], [alert('releases', 120)], [alert('releases', 121)]],
+  [
+    /elections/,
+    [...lost('h1'), ...lost('h2'), ...lost('h3')],
+    [alert('elections', 3_720)],
+    [alert('elections', 3_721), under(lost('h1'), alert('elections', 130))],
+  ],
+  [/overload/, [], [alert('lag/x', 160), alert('host/x/log', 160)], [alert('lag/x', 161), alert('host/x/disks', 110)]],
+]
+
+for (const [name, given, inside, outside] of table)
+  t.test(`the exception ${name} covers its scope, and nothing just outside it`, async (t) => {
+    for (const [at, each] of inside.entries()) t.match(each(given) ?? '', name, `inside, case ${at}`)
+    for (const [at, each] of outside.entries()) t.equal(each(given), undefined, `outside, case ${at}`)
+  })
+
+t.test('every exception has a row in the table', async (t) => {
+  for (const each of exceptions)
+    t.ok(
+      table.some(([name]) => name.test(each.name)),
+      each.name,
+    )
+})

@@ -1,0 +1,30 @@
+/** Reads the list of problems on a real host. */
+import type { Host } from '../site/host.js'
+import type { Alert } from './findings.js'
+import { alertOf, type Listed } from './problems.js'
+
+export class AlertReader {
+  readonly #names = new Map<string, string>()
+
+  /** Release 0.4.0 has `no list`. */
+  async read(desk: Host): Promise<readonly Alert[] | 'no list' | 'no response'> {
+    const status = await ask<{ problems?: readonly Listed[] }>(desk, 'status')
+    if (status?.problems === undefined) return status === undefined ? 'no response' : 'no list'
+    const { problems } = status
+    const ids = {
+      node: problems.flatMap(({ node }) => node ?? []),
+      service: problems.flatMap(({ service, affects = [] }) => affects.concat(service ?? [])),
+    }
+    for (const noun of ['node', 'service'] as const) {
+      if (ids[noun].every((id) => this.#names.has(id))) continue
+      const list = await ask<{ items: readonly { id: string; name: string }[] }>(desk, noun, 'ls')
+      for (const { id, name } of list?.items ?? []) this.#names.set(id, name)
+    }
+    return problems.map((each) => alertOf(each, this.#names))
+  }
+}
+
+async function ask<T>(desk: Host, ...words: readonly string[]): Promise<T | undefined> {
+  const { code, stdout } = await desk.run(['skein', ...words, '--format', 'json', '--timeout', '20s'])
+  return code === 0 ? (JSON.parse(stdout) as T) : undefined
+}

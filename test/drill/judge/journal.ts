@@ -1,0 +1,87 @@
+/** Records what the drill has done to the shop, holds findings against the exceptions, and counts their uses. */
+import { type DrillException, exceptions } from '../exceptions.js'
+import type { Action, Fault, HostName } from '../steps.js'
+import type { Circumstances, Disturbance, Findings } from './findings.js'
+
+interface Placement {
+  readonly role: string
+  readonly host: HostName
+}
+
+export class Journal implements Circumstances {
+  action: Action['kind'] | undefined
+  disturbances: Disturbance[] = []
+  readonly history: Disturbance[] = []
+  readonly hosts = new Map<string, Set<HostName>>()
+  readonly failedAtMs = new Map<string, number>()
+  busyAtMs = -Infinity
+  calmAtMs = 0
+  readonly uses = new Map<DrillException, number>()
+  readonly #counted = new Set<string>()
+  readonly #now: () => number
+  #running: readonly Placement[] = []
+
+  constructor(now: () => number) {
+    this.#now = now
+  }
+
+  get nowMs(): number {
+    return this.#now()
+  }
+
+  /** Infinity while a fault lasts. */
+  get repairedMs(): number {
+    return Math.max(...this.disturbances.filter(({ fault }) => fault).map(({ repairedMs }) => repairedMs))
+  }
+
+  /** Call this before the disturbance begins, and the result once it is repaired. */
+  disturb(kind: Disturbance['kind'], host?: HostName, fault?: Fault['kind']): () => void {
+    const elsewhere = new Set(this.#running.filter((each) => each.host !== host).map(({ role }) => role))
+    const soleHostOf = this.#running.map(({ role }) => role).filter((role) => !elsewhere.has(role))
+    const disturbance = { kind, host, fault, soleHostOf, startMs: this.nowMs, repairedMs: Infinity }
+    this.disturbances.push(disturbance)
+    this.history.push(disturbance)
+    return () => {
+      disturbance.repairedMs = Math.min(disturbance.repairedMs, this.nowMs)
+    }
+  }
+
+  /** From now on, the disturbances so far excuse no failed request or command. */
+  declareCalm(): void {
+    this.calmAtMs = this.nowMs
+    this.disturbances = []
+    this.hosts.clear()
+    this.see(this.#running)
+  }
+
+  see(running: readonly Placement[]): void {
+    this.#running = running
+    for (const { role, host } of running) this.place(role, host)
+  }
+
+  place(role: string, host: HostName): void {
+    this.hosts.set(role, (this.hosts.get(role) ?? new Set<HostName>()).add(host))
+  }
+
+  hostsOf(...roles: readonly string[]): readonly HostName[] {
+    return roles.flatMap((role) => [...(this.hosts.get(role) ?? [])])
+  }
+
+  /** @param operation Such as `deploy app` or `move db`. */
+  record(operation: string, outcome: 'succeeded' | 'failed'): void {
+    if (outcome === 'failed') this.failedAtMs.set(operation, this.nowMs)
+    else this.failedAtMs.delete(operation)
+  }
+
+  /**
+   * The exception that covers the finding, if there is one.
+   * @param key Names a finding that is looked at repeatedly, so that it counts once.
+   */
+  excuse<Type extends keyof Findings>(type: Type, finding: Findings[Type], key?: string): DrillException | undefined {
+    const exception = exceptions.find(({ covers }) => covers[type]?.(finding, this))
+    if (exception === undefined || this.#counted.has(`${exception.name} ${key}`)) return exception
+    if (key !== undefined) this.#counted.add(`${exception.name} ${key}`)
+    this.uses.set(exception, (this.uses.get(exception) ?? 0) + 1)
+    return exception
+  }
+}

@@ -1,0 +1,64 @@
+/** Progress: a terminal on which every command must end, and may fail only with a code that an exception lists. */
+import { isSkeinError, messageOf, SkeinError } from '../../../lib/base/errors.js'
+import type { DeployFlags } from '../../../lib/frontends/cli/commands/stacks/stack-deploy.js'
+import { jsonFailure } from '../../../lib/frontends/cli/failure.js'
+import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
+import type { Task } from '../../../lib/protocol/contract/tasks.js'
+import { failureCode, findOverdue, judgeExit, type Typed } from '../judge/commands.js'
+import { type Outcome, Terminal } from './terminal.js'
+import type { World } from './world.js'
+
+export class JudgedTerminal extends Terminal {
+  readonly #world: World
+  readonly #open = new Set<Typed>()
+
+  constructor(world: World) {
+    super(world)
+    this.#world = world
+    world.time.clock.every(10_000, () => {
+      const overdue = findOverdue(this.#open, world.judge.journal)
+      if (overdue !== undefined) world.judge.breaks('progress', overdue)
+    })
+  }
+
+  override run(line: string, given?: Typed['given']): Promise<Outcome> {
+    return this.#judge(line, () => super.run(line), given)
+  }
+
+  override deploy(stack: Stack, flags: DeployFlags, given?: Typed['given']): Promise<Outcome> {
+    return this.#judge('stack deploy', () => super.deploy(stack, flags), given)
+  }
+
+  /**
+   * Judges calls of the library like the command `line`.
+   * @param done The code which says that an earlier attempt has done the work.
+   */
+  call(line: string, work: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND'): Promise<Outcome> {
+    return this.#judge(line, async () => {
+      try {
+        await work()
+        return { isDone: true }
+      } catch (error) {
+        if (!(error instanceof SkeinError)) throw error
+        return { isDone: error.code === done, error }
+      }
+    })
+  }
+
+  async #judge(line: string, command: () => Promise<Outcome>, given?: Typed['given']): Promise<Outcome> {
+    const { judge, time } = this.#world
+    const typed = { line, given, startMs: time.nowMs }
+    this.#open.add(typed)
+    const outcome = await command().finally(() => this.#open.delete(typed))
+    const unexpected = judgeExit(typed, outcome.isDone ? undefined : codeOf(outcome.error), judge.journal)
+    if (unexpected !== undefined) judge.breaks('progress', `${unexpected}: ${messageOf(outcome.error)}`)
+    return outcome
+  }
+}
+
+function codeOf(error: unknown): string {
+  if (error === undefined) return failureCode()
+  const { code, reason } = jsonFailure(error).error
+  const task = isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK') ? (error.detail.task as Task | undefined) : undefined
+  return failureCode(code, task?.serviceName.endsWith('-pre-deploy') ? 'pre-deploy' : reason)
+}
