@@ -37,9 +37,9 @@ t.test('each failed request is charged to one exception, and a client on a healt
   for (let count = 0; count < 50; count++) fail('h1')
   for (let count = 0; count < 9; count++) fail('h2')
   t.same([...requests.failures.values()], [50, 9])
-  t.throws(() => fail('h2'), { promise: 'service' })
+  t.throws(() => fail('h2'), /no exception covers/)
   journal.declareCalm()
-  t.throws(() => fail('h1'), { promise: 'service' })
+  t.throws(() => fail('h1'), /no exception covers/)
 })
 
 t.test('the alert of a failed move counts once, and must clear when the move succeeds', async (t) => {
