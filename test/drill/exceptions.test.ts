@@ -142,7 +142,12 @@ const table: readonly [name: RegExp, given: readonly Disturbance[], inside: read
     [command('node rm', 'NOT_FOUND', 120)],
     [command('node rm', 'NOT_FOUND', 121), under(lost('h1', 'reinstall'), command('node rm', 'NOT_FOUND'))],
   ],
-  [/removed node/, [during('removal', 'h1')], [unexplained(135)], [unexplained(136), under([during('removal', 'h2')], unexplained(110))]],
+  [
+    /removed node/,
+    [during('removal', 'h1')],
+    [unexplained(135)],
+    [unexplained(136), under([during('removal', 'h2')], unexplained(110))],
+  ],
   [/is starting/, [], [unexplained(110, true)], [unexplained(110)]],
   [
     /cannot work/,

@@ -109,7 +109,8 @@ const outages: readonly DrillException[] = [
     name: 'a client uses a removed node, and nothing is listed',
     why: 'The host is no part of the cluster until it has joined again.',
     covers: {
-      'unexplained outage': ({ door }, at) => at.disturbances.some((each) => each.kind === 'removal' && each.host === door && isFelt(each, at.nowMs)),
+      'unexplained outage': ({ door }, at) =>
+        at.disturbances.some((each) => each.kind === 'removal' && each.host === door && isFelt(each, at.nowMs)),
     },
   },
   {

@@ -7,6 +7,7 @@ import type { Admission } from '../../lib/model/data/volume.js'
 import type { ServiceSpec } from '../../lib/model/spec/service.js'
 import type { Problem } from '../../lib/protocol/contract/insight/problems.js'
 import { Store } from '../../lib/protocol/store/index.js'
+import { RaftRunner } from '../../lib/raft/runner/raft-runner.js'
 import { shrink, simulate, yearOf } from './simulated/index.js'
 import { formatStep, kinds, parseSteps, type Step } from './steps.js'
 
@@ -164,6 +165,24 @@ t.test('a canary that fails a third of its requests is rolled back with its numb
 t.test('a task that started early after failed pulls passes no delay on to its replacement', async (t) => {
   const steps = parseSteps('reinstall leader + 0s registry-away 30s; restart-peer cache stop-tasks')
   t.equal((await simulate({ seed: 4562, steps })).broken, undefined)
+})
+
+t.test("a read is retried if the leader's log fails while it waits", async (t) => {
+  const { read } = RaftRunner.prototype
+  const restore = () => Object.assign(RaftRunner.prototype, { read })
+  t.teardown(restore)
+  let failures = 0
+  falsify(t, 'nodes.get', (node) => {
+    if (failures > 0) return node
+    RaftRunner.prototype.read = () => {
+      restore()
+      failures++
+      return Promise.reject(new SkeinError('ERR_SKEIN_STORAGE', 'no space left on device', { file: 'log' }))
+    }
+    return node
+  })
+  t.equal(await promiseBrokenBy('drain h1 2s'), undefined)
+  t.ok(failures > 0)
 })
 
 t.test('a service grows, sleeps and is woken, also by a new leader', async (t) => {

@@ -535,7 +535,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       isStopped: () => this.#isStopped,
       leaderNode: () => this.leaderNode(),
       leaderChange: (waitMs, signal) => this.waitForChange(waitMs, signal),
-      linearizable: (deadlineMs) => this.raft.read({ deadlineMs }),
+      linearizable: (deadlineMs) => this.raft.read({ deadlineMs }).catch(rethrowAsStop),
       invite: (role) => this.invite(role),
       managerAddresses: () => addressesFor(this.managers(), o.node),
       rotateToken: (role, request) => this.#join.rotateToken(role, request),
@@ -584,4 +584,10 @@ export class Manager<Offers extends Hooks = Hooks> {
   invite(role: NodeRole): string {
     return joinStringFor(role, this.store.view(), this.managers(), this.#o)
   }
+}
+
+/** A failure of its log stops this manager. Another manager can serve the read, so the caller gets an error that it retries. */
+function rethrowAsStop(error: unknown): never {
+  if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) throw error
+  throw new SkeinError('ERR_SKEIN_STOPPED', `this manager has stopped: ${error.message}`, { what: 'peer' }, { cause: error })
 }
