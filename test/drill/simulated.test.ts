@@ -123,10 +123,16 @@ t.test('an alert that never clears breaks the promise of rest', async (t) => {
 })
 
 t.test('a good version that is rolled back breaks the promise of progress, also during a fault', async (t) => {
-  falsifyUpdate(t, (spec) => ({ ...spec, task: { ...spec.task, image: 'registry.test/shop:v9-crashing' } }))
+  falsifyUpdate(t, (spec) =>
+    spec.task.image?.includes('-good') ? { ...spec, task: { ...spec.task, image: 'registry.test/shop:v9-crashing' } } : spec,
+  )
   const { broken, story } = await simulate({ seed: 1, steps: parseSteps('deploy good + 1s restart-engine cache') })
   t.match(broken, { promise: 'progress', text: /stack deploy failed with ROLLED_BACK,/ })
-  t.equal(story.filter((line) => line.includes('$ skein stack deploy')).length, 2, 'before the deploy is repeated')
+  const before = story.slice(
+    0,
+    story.findIndex((line) => line.includes('BROKEN')),
+  )
+  t.equal(before.filter((line) => line.includes('$ skein stack deploy')).length, 2, 'before the deploy is repeated')
 })
 
 t.test('a deploy that never ends breaks the promise of progress', async (t) => {
