@@ -14,13 +14,6 @@ const clearsMs = 75_000
 /** A failed move or restore is listed for ten minutes. */
 const failedTransferMs = 600_000
 
-const lasting = /^(rollout\/.* was rolled back|volume\/.* has failed|(host\/\w+\/log|lag\/\w+|crashes\/\w+|elections) .*)$/
-
-function findFalseAlarm(problems: readonly Problem[]): string | undefined {
-  const alarm = problems.find(({ id, title }) => !lasting.test(`${id} ${title}`))
-  return alarm && `all is well, but the list of problems says: ${alarm.title}: ${alarm.detail}`
-}
-
 export class CandourJudge {
   readonly #world: World
   #outage: { readonly failingMs: number; readonly lastMs: number } | undefined
