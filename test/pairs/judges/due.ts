@@ -71,6 +71,13 @@ export class DueJudge {
     return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
+  #hostsFor(duty: Duty, sinceMs: number): readonly string[] {
+    // The autoscaler decides without any particular host.
+    if (duty === 'growth' || duty === 'a shrink') return []
+    const ofTransfers = duty === 'a scheduled copy' ? this.#world.records.hostsOf(names.volume, sinceMs) : []
+    return [...this.#world.hostsOf(undefined, sinceMs), ...ofTransfers]
+  }
+
   async #expectProblem({ id }: Service, duty: Duty, sinceMs: number): Promise<void> {
     const world = this.#world
     const { items } = await world.operator.insist(() => world.cluster.problems())
@@ -83,8 +90,7 @@ export class DueJudge {
       promise: 'due',
       kind: duty === 'a scheduled copy' ? 'late-snapshot' : 'late',
       sinceMs,
-      // The autoscaler decides without any particular host.
-      hosts: duty === 'growth' || duty === 'a shrink' ? [] : world.hostsOf(undefined, sinceMs),
+      hosts: this.#hostsFor(duty, sinceMs),
       text: `${duty} is ${lateMs / 1_000} s late, and no problem says so`,
     })
   }
