@@ -21,7 +21,8 @@ export function drainsOutsideSlot(view: View, task: Task): boolean {
   const spec = service && view.spec(service.id, service.specVersion)
   if (service === undefined || spec === undefined || own === undefined || spec.mode.job !== undefined) return false
   if (holdsVolumeOrHostPort(own) || task.specVersion <= (service.imageVolumesVersion ?? 0)) return false
-  if (!isReachable(own) || own.selfFenceAfterMs !== undefined || policyOf(service, spec).order !== 'start-first') return false
+  if (!isReachable(own) || own.selfFenceAfterMs !== undefined || policyOf(view, service, spec).order !== 'start-first')
+    return false
   const { namespace } = service
   return namespace === undefined || fits.get(view, namespace, () => isWithinSurge(view, namespace))
 }

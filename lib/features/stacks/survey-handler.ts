@@ -8,6 +8,7 @@ import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
 import type { HostSurvey, surveyVerbs } from '../../protocol/contract/stack-survey.js'
+import { mayHaveImageData } from '../../protocol/store/nouns/volume/image-data.js'
 import { lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
 
@@ -44,7 +45,7 @@ function lastRunsOf(view: View, namespace: string, stack: string) {
     .filter((service) => namespaceOf(service) === namespace && service.spec.labels?.[stackLabel] === stack)
     .map((service) => ({
       service: service.spec.name,
-      hasImageData: (service.imageVolumesVersion ?? 0) >= (service.rollout?.specVersion ?? 1),
+      hasImageData: mayHaveImageData(view, service, service.rollout?.specVersion ?? 1),
       nodes: new Set(slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)),
     }))
 }

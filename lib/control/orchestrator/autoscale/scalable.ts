@@ -37,7 +37,7 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
   for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks
   const { cohorts, unsteady } = view.taskCounts(id)
   const isRolling = rollout !== undefined && !hasEnded(rollout)
-  const { order, minRunning } = policyOf(service, resolved)
+  const { order, minRunning } = policyOf(view, service, resolved)
   // A stop-first update could stop no task of a service that has shrunk to its budget.
   const spare = isRolling && order === 'stop-first' && minRunning > 0 ? minRunning + 1 : 0
   return {

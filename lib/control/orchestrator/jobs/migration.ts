@@ -36,6 +36,6 @@ function deadlinesOfDependents(view: View, job: Service): readonly number[] {
       ?.map(resolveDependency)
       .some(({ service, condition }) => service === job.spec.name && condition === 'service_completed_successfully')
     const spec = waits ? view.spec(other.id, other.specVersion) : undefined
-    return spec === undefined ? [] : policyOf(other, spec).progressDeadlineMs
+    return spec === undefined ? [] : policyOf(view, other, spec).progressDeadlineMs
   })
 }

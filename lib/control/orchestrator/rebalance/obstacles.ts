@@ -25,7 +25,7 @@ export interface Pace {
 const waveMax = 250
 
 export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec): Pace {
-  const policy = { ...policyOf(service, spec), order: orderAcrossNodes(service, spec) }
+  const policy = { ...policyOf(view, service, spec), order: orderAcrossNodes(service, spec) }
   let serving = 0
   for (const { node, steady } of sharesOf(view.taskCounts(service.id)))
     if (view.node(node)?.state !== 'down') serving += steady.size

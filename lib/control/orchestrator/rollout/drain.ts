@@ -14,7 +14,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { roomFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'
 import { isLingering, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
-import { policyOf } from './policy.js'
+import { policyOf, policyOfSpec } from './policy.js'
 
 /**
  * The operations that follow the `node.update` of a drain.
@@ -96,7 +96,7 @@ function leastRunningInDrain(view: View, service: Service, drained: Node): numbe
   const stranded = leaving - Math.min(leaving - bound.length, room)
   const { replicas } = spec.mode
   // Slots that are down for a moment only delay a stop-first move, so judge that by the replicas.
-  if (stranded === 0) return policyOf(service, spec).order === 'stop-first' ? replicas - 1 : replicas
+  if (stranded === 0) return policyOf(view, service, spec).order === 'stop-first' ? replicas - 1 : replicas
   return Math.min(running, replicas) - stranded
 }
 
@@ -108,7 +108,7 @@ export function refuseUpdateOverBudget(view: View, was: Service, spec: ServiceSp
   // The autoscaler adds the replica that a stop-first update needs.
   const replicas = spec.autoscale?.max ?? resolved.mode.replicas
   if (minRunning !== replicas) return
-  if (policyOf({ spec }, resolved).order === 'start-first') return
+  if (policyOfSpec({ spec }, resolved).order === 'start-first') return
   const words = `lets none of the ${replicas} tasks stop, so a stop-first update cannot begin; expected at most ${replicas - 1}, or update.order start-first`
   throw invalid('availability.minRunning', words, minRunning)
 }

@@ -8,6 +8,8 @@ import { defaultMonitorMs, lastGood } from '../../../model/tasks/rollout.js'
 import type { UpdateOrder, UpdatePolicy } from '../../../model/tasks/rollout-policy.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { defaultOrder } from '../../../model/tasks/update-order.js'
+import { mayHaveImageData } from '../../../protocol/store/nouns/volume/image-data.js'
+import type { View } from '../../../protocol/store/view.js'
 
 export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
   /** Undefined: one slot first, then as many as are done. Infinity: all. */
@@ -22,18 +24,23 @@ const defaultProgressDeadlineMs = 60_000
 /** The part of the slots that may be interrupted at once by default. More is quicker, but takes more capacity away. */
 const defaultInterruptedPart = 0.1
 
+export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec): Policy {
+  // A start-first successor would begin with an empty volume at its image's VOLUME.
+  const hasImageData = mayHaveImageData(view, service, lastGood(service.kept)?.specVersion ?? 1)
+  return policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)
+}
+
 /** The rollback policy applies until a rollback has ended, and the update policy at all other times. */
-export function policyOf(
-  { spec: given, rollout, kept, imageVolumesVersion = 0 }: Pick<Service, 'spec' | 'rollout' | 'kept' | 'imageVolumesVersion'>,
+export function policyOfSpec(
+  { spec: given, rollout }: Pick<Service, 'spec' | 'rollout'>,
   { task }: ResolvedServiceSpec,
+  usualOrder = defaultOrder(task),
 ): Policy {
   const { update = {} } = given
   const rollback = rollout?.phase === 'rolled-back' ? undefined : rollout?.rollback
   const own: UpdatePolicy = rollback === undefined ? update : (rollback.policy ?? given.rollback ?? {})
   const rows = specFields[rollback === undefined ? 'update' : 'rollback'].fields
   const givenDeadlineMs = own.progressDeadlineMs ?? update.progressDeadlineMs
-  // A start-first successor would begin with an empty volume at its image's VOLUME.
-  const usualOrder = imageVolumesVersion >= (lastGood(kept)?.specVersion ?? 1) ? 'stop-first' : defaultOrder(task)
   return {
     parallelism: own.parallelism === 0 ? Number.POSITIVE_INFINITY : own.parallelism,
     delayMs: own.delayMs ?? rows.delayMs.default,

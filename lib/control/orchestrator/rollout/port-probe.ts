@@ -61,7 +61,7 @@ export function opsAfterProbe(view: View, probe: PortProbe, problems: readonly (
   if (task === undefined || spec === undefined) return []
   const op = { op: 'service.probed', id, specVersion, task: taskId(task) } as const
   if (accepting !== undefined) return [{ ...op, state: 'accepted', why: '' }]
-  const [name, { progressDeadlineMs }] = [nameOf({ view, spec }, task), policyOf(service, spec)]
+  const [name, { progressDeadlineMs }] = [nameOf({ view, spec }, task), policyOf(view, service, spec)]
   if (ageMs >= progressDeadlineMs && !known?.hasFailed && rollout?.phase !== 'paused') {
     const limit = `${progressDeadlineMs / 1000} s (${rollout?.rollback ? 'rollback' : 'update'}.progressDeadlineMs)`
     return [{ ...op, state: 'failed', why: `${name} accepted no connection within ${limit}: ${problems[0]}` }]

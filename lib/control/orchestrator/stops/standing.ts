@@ -43,7 +43,7 @@ export class Standings {
     this.view = view
     this.service = service
     this.spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
-    this.policy = policyOf(service, this.spec)
+    this.policy = policyOf(view, service, this.spec)
     this.#nowMs = nowMs
   }
 

@@ -91,7 +91,7 @@ function watchMs(view: View, { service: id, specVersion }: Task): number {
   const [service, spec] = [view.service(id), view.spec(id, specVersion)]
   if (service === undefined || spec === undefined) return 0
   const { command, http, tcp } = spec.task.health ?? {}
-  return (command ?? http ?? tcp) === undefined ? policyOf(service, spec).monitorMs : 0
+  return (command ?? http ?? tcp) === undefined ? policyOf(view, service, spec).monitorMs : 0
 }
 
 export function isJobTask(view: View, { service, specVersion }: Task): boolean {

@@ -2,16 +2,17 @@ import t from 'tap'
 import {
   hasTooManyFailures,
   movesAllowed,
-  policyOf,
+  policyOfSpec,
   stopsAllowed,
   updatesAllowed,
 } from '../../../../lib/control/orchestrator/rollout/policy.js'
+import { Standings } from '../../../../lib/control/orchestrator/stops/standing.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import { defaultOrder } from '../../../../lib/model/tasks/update-order.js'
 import { served, World } from './world.js'
 
 const resolve = (rest: object) => resolveServiceSpec({ name: 'web', task: { command: ['x'] }, ...rest })
-const policy = (rest: object) => policyOf(resolve(rest), resolve(rest).resolved)
+const policy = (rest: object) => policyOfSpec(resolve(rest), resolve(rest).resolved)
 
 t.test('start-first is the default only where two tasks cannot collide', async (t) => {
   const image = { image: 'nginx' }
@@ -63,4 +64,16 @@ t.test('a field that is out of range or contradictory is named with its accepted
     [{ task: { command: ['x'], selfFenceAfterMs: 5_000 }, update: { order: 'start-first' } }, 'update.order', /stop-first/],
   ] as const)
     t.throws(() => resolve(rest), { code: 'ERR_SKEIN_INVALID_SPEC', detail: { path }, message }, path)
+})
+
+t.test("a rollback that keeps the old tasks does not forget their image's VOLUME", async (t) => {
+  const world = new World({ ...served, task: { image: 'db:1' } }, { level: 7, drivers: ['docker'] })
+  const order = () => new Standings(world.tables, world.web, world.nowMs).policy.order
+  world.apply({ op: 'service.imageVolumes', id: world.id, specVersion: 1 })
+  for (const image of ['db:typo', 'db:other-typo']) world.deploy('missing', { task: { image } }).run()
+  t.strictSame([world.rollout.phase, world.running(world.id).map(({ specVersion }) => specVersion)], ['rolled-back', [1]])
+  world.deploy('v2', { task: { image: 'stateless:2' } })
+  t.equal(order(), 'stop-first')
+  world.run().deploy('v3', { task: { image: 'stateless:3' } })
+  t.equal(order(), 'start-first', 'an image without a VOLUME ends that')
 })
