@@ -1,7 +1,7 @@
 /** All findings that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
 import type { Exception } from '../support/exceptions.js'
 import type { Finding } from './judges/finding.js'
-import { isUnplanned, type Outage, since } from './world/outages.js'
+import { isUnplanned, noticeMs, type Outage, since } from './world/outages.js'
 import { names, progressDeadlineMs } from './world/shapes.js'
 import type { World } from './world/world.js'
 
@@ -12,8 +12,6 @@ export type Rule = Exception & {
   covers(finding: Located, world: World): boolean
 }
 
-/** From a change in a container until the leader and the proxies know of it. */
-const noticeMs = 1_000
 /** From a fault until the leader counts the host as down. */
 const detectionMs = 10_000
 /** From a decision until the new task serves. */
@@ -67,7 +65,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the last serving task turns unready',
     why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
     kinds: unserved,
-    covers: (finding, world) => hadNoTask(finding, world) && world.ledger.lastUnready.size > 0,
+    covers: (finding, world) => world.outages.hadNoTask(finding.sinceMs) && world.ledger.lastUnready.size > 0,
   },
   {
     name: "the visitor's own host is down",
@@ -80,7 +78,7 @@ export const exceptions: readonly Rule[] = [
     why: 'The failure must be detected before a replacement starts.',
     kinds: unserved,
     covers: (finding, world) =>
-      hadNoTask(finding, world) &&
+      world.outages.hadNoTask(finding.sinceMs) &&
       world.outages.hosts.some(
         (outage) =>
           isUnplanned(outage) &&
@@ -92,14 +90,14 @@ export const exceptions: readonly Rule[] = [
     name: 'the host with the data of all replicas is unavailable',
     why: 'A task waits for its data, instead of starting elsewhere without it.',
     kinds: unserved,
-    covers: (finding, world) => hadNoTask(finding, world) && lacksAllData(finding, world),
+    covers: (finding, world) => world.outages.hadNoTask(finding.sinceMs) && lacksAllData(finding, world),
   },
   {
     name: 'no leader can start a task',
     why: 'Without a majority, no task can be assigned safely. Tasks that run must keep serving.',
     kinds: unserved,
     covers: ({ sinceMs }, { outages }) =>
-      since(outages.leaderless, sinceMs - startMs).some((period) => since(outages.gaps, period.sinceMs - noticeMs).length > 0),
+      since(outages.leaderless, sinceMs - startMs).some((period) => outages.hadNoTask(period.sinceMs)),
   },
   {
     name: 'a canary fails its share',
@@ -250,15 +248,10 @@ function lacksAllData({ sinceMs }: Located, { judge, outages }: World): boolean 
   return hosts.length > 0 && hosts.every((host) => outages.of([host], sinceMs - startMs).length > 0)
 }
 
-/** No exception covers a visitor of a healthy host while a task was ready on another. */
-function hadNoTask({ sinceMs }: Located, { outages }: World): boolean {
-  return since(outages.gaps, sinceMs - noticeMs).length > 0
-}
-
 function gapSinceMs({ outages }: World): number {
   return outages.gaps.at(-1)?.sinceMs ?? 0
 }
 
 function replacesLoneTask(finding: Located, world: World): boolean {
-  return hadNoTask(finding, world) && world.setting.shape !== 'start-first' && world.ledger.replacesLoneTask
+  return world.outages.hadNoTask(finding.sinceMs) && world.setting.shape !== 'start-first' && world.ledger.replacesLoneTask
 }

@@ -9,6 +9,7 @@ export class ShareJudge {
   readonly #world: World
   /** By version, the answers above its share. */
   readonly #excess = new Map<string, number>()
+  #wasAlone = false
 
   constructor(world: World) {
     this.#world = world
@@ -16,6 +17,10 @@ export class ShareJudge {
 
   answered(answer: Answer, { host, sinceMs }: Visitor): void {
     if (answer.version === undefined) return
+    // What a canary has answered without a promoted task beside it is judged by itself.
+    const isAlone = this.#world.outages.hadNoTask(this.#world.time.nowMs)
+    if (this.#wasAlone && !isAlone) this.#excess.clear()
+    this.#wasAlone = isAlone
     for (const [version, percent] of this.#world.ledger.unpromoted) {
       const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(answer.version === version) - percent / 100)
       this.#excess.set(version, excess > excessMax ? 0 : excess)

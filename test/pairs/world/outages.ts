@@ -13,6 +13,9 @@ export interface Outage extends Period {
   readonly cause: 'fault' | 'stall' | 'reboot' | 'drain'
 }
 
+/** From a change in a container until the leader and the proxies know of it. */
+export const noticeMs = 1_000
+
 export class Outages {
   readonly hosts: Outage[] = []
   /** The periods in which outages left no leader with a majority. */
@@ -39,6 +42,11 @@ export class Outages {
   /** The outages of these hosts that were not over at that time. */
   of(hosts: readonly string[], sinceMs: number): readonly Outage[] {
     return since(this.hosts, sinceMs).filter(({ host }) => hosts.includes(host))
+  }
+
+  /** True if the proxies could know of no serving task at some moment since that time. */
+  hadNoTask(sinceMs: number): boolean {
+    return since(this.gaps, sinceMs - noticeMs).length > 0
   }
 
   look(): void {
