@@ -148,7 +148,9 @@ export class Operator {
 
   /** The value that a command prints, or undefined if it fails. The story leaves such questions out. */
   async read<T>(...words: readonly string[]): Promise<T | undefined> {
-    const { code, stdout } = await this.desk.run(['skein', ...words, '--format', 'json', '--timeout', '10s'])
+    const timeout = words.includes('--timeout') ? [] : ['--timeout', '10s']
+    const { code, stdout, stderr } = await this.desk.run(['skein', ...words, '--format', 'json', ...timeout])
+    if (code !== 0) this.story.tell(`    skein ${words.join(' ')}: exit ${code}: ${(stderr || stdout).trim()}`)
     return code === 0 ? (JSON.parse(stdout) as T) : undefined
   }
 
