@@ -80,7 +80,7 @@ export async function findImagePin(
       world,
       namespace,
       reference,
-      can.store ? found[0]?.node : 'leader',
+      can.store ? found.map(({ node }) => node) : 'leader',
       Math.max(1, Math.min(withinMs, endMs - clock.now())),
     ),
   )
@@ -150,19 +150,21 @@ function lastDeployed(view: View, image: string, name: string, namespace: string
 
 /**
  * Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet.
- * @param node 'leader' for a driver that has no engine to wait for.
+ * @param nodes The next one is asked if an engine goes away. 'leader' for a driver that has no engine to wait for.
  */
 async function askRegistry(
   world: ImageWorld,
   namespace: string,
   image: string,
-  node: Node | 'leader' | undefined,
+  nodes: readonly Node[] | 'leader',
   withinMs: number,
 ): Promise<RegistryAnswer | undefined> {
-  const { engines } = world
+  const { engines, clock } = world
+  const [node, ...others] = nodes === 'leader' ? [] : nodes
+  const endMs = clock.now() + withinMs
   const reference = parseImage(image)
   const credentials = credentialsFor(world, reference.registry, namespace)
-  if (typeof node === 'object' && (credentials === undefined || node.role === 'manager')) {
+  if (node !== undefined && (credentials === undefined || node.role === 'manager')) {
     return await engines
       .ask(
         node.id,
@@ -170,9 +172,13 @@ async function askRegistry(
         { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) },
         withinMs,
       )
-      .catch((error: unknown): RegistryAnswer => ({ type: 'unreachable', why: messageOf(error) }))
+      .catch((error: unknown) => {
+        const leftMs = endMs - clock.now()
+        if (others.length > 0 && leftMs > withinMs / 2) return askRegistry(world, namespace, image, others, leftMs)
+        return { type: 'unreachable', why: messageOf(error) } as const
+      })
   }
-  if (node !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
+  if (nodes !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
   const { lookUpTag } = await import('./index.js')
   return await engines.within(withinMs, async (signal) =>
     lookUpTag(reference, { credentials, signal, isInsecure: await isInsecure(engines, reference.registry) }),
