@@ -2,10 +2,10 @@
 
 import type { Service } from '../../../model/spec/service.js'
 import { hasEnded, isUnderWay, lastGood, wasGood } from '../../../model/tasks/rollout.js'
-import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/tasks/task.js'
+import { endedByNodeDeathOrStop, endedWithNode, rank, type Task } from '../../../model/tasks/task.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, type Slot } from '../slots.js'
-import { isMeantToRun, isServing } from '../task-facts.js'
+import { isAway, isMeantToRun, isServing } from '../task-facts.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
 
@@ -80,7 +80,18 @@ function versionDuringTrial(context: RolloutContext, tasks: readonly Task[]): nu
   const last = tasks.at(-1)
   if (rollout?.phase !== 'updating' || rollout.done > 0 || last === undefined || last.desired === 'remove') return undefined
   if (context.freshness.isCurrent(last)) return undefined
-  return wasGood(kept, last.specVersion) && isOnTrial(context) ? last.specVersion : undefined
+  return wasGood(kept, last.specVersion) && (isOnTrial(context) || leavesTrialToAnother(context, tasks))
+    ? last.specVersion
+    : undefined
+}
+
+/** A node that goes down can take all slots at once, before any has begun the trial. Only the lowest then tries the new version. */
+function leavesTrialToAnother({ view, service }: RolloutContext, tasks: readonly Task[]): boolean {
+  // Its replacement may exist already.
+  const lost = tasks.slice(-2).find((task) => isAway(view, task) || endedWithNode(task))
+  if (lost === undefined) return false
+  for (const { slot, desired } of view.tasksOfService(service.id)) if (slot < lost.slot && desired !== 'remove') return true
+  return false
 }
 
 const trials = new WeakMap<RolloutContext, boolean>()
