@@ -173,14 +173,20 @@ export const exceptions: readonly Rule[] = [
       withoutData.includes(reason) && outages.of([...hosts, ...records.hostsOf(names.volume, sinceMs)], sinceMs).length > 0,
   },
   {
+    name: 'a deploy is refused while the only host of its stack is down',
+    why: 'The image may exist only there, and no other host may run it. Repeating the deploy must succeed.',
+    kinds: ['failure'],
+    covers: ({ reason, about = '', sinceMs }, { ledger, outages }) =>
+      reason === 'PRECONDITION/image-unavailable' && outages.of([ledger.homes.get(about) ?? ''], sinceMs).length > 0,
+  },
+  {
     name: 'a good version waits for its data beyond its deadline',
     why: 'The data is on an unavailable host, and the operator has set the deadline. Repeating the deploy must succeed.',
     kinds: ['failure'],
-    covers: ({ reason = '', about, sinceMs }, { outages, judge, time }) =>
+    covers: ({ reason = '', about, sinceMs }, { outages, judge, time, ledger }) =>
       pastDeadline.includes(reason) &&
-      about === undefined &&
       outages
-        .of(judge.data.hosts(), sinceMs)
+        .of(about === undefined ? judge.data.hosts() : [ledger.homes.get(about) ?? ''], sinceMs)
         .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, sinceMs) >= progressDeadlineMs),
   },
   {

@@ -29,6 +29,7 @@ async function play(world: World, meanwhile: Meanwhile): Promise<void> {
   const first = await filesOf(stack, port, 1)
   await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }), stack)
   const home = (await labels())?.[modeLabels.node] ?? ''
+  world.ledger.homes.set(stack, home)
   const give = async (words: string, command: () => Promise<unknown>): Promise<void> => {
     world.tell(`$ stack ${words} ${stack}, in Compose mode on ${home}`)
     await operator.insist(command, stack)

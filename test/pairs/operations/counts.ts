@@ -71,11 +71,13 @@ export const counts = {
 async function returningToSlots(world: World, stopAndStart: (count: number) => Promise<void>): Promise<void> {
   const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
   const [before, { ledger, judge }] = [slotsInUse(), world]
+  // An overlapping scale-up may have slots that have not started yet.
+  const known = [...before, ...world.records.wanted]
   ledger.stoppedUntilMs = Number.POSITIVE_INFINITY
   await stopAndStart(Math.max(1, before.length))
   const after = slotsInUse()
   // An overlapping command may add slots or remove some, but exchanges none.
-  if (after.some((slot) => !before.includes(slot)) && before.some((slot) => !world.records.keeps(slot)))
+  if (after.some((slot) => !known.includes(slot)) && before.some((slot) => !world.records.keeps(slot)))
     judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${after.join()} have started` })
 }
 

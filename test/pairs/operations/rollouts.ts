@@ -53,8 +53,9 @@ export const rollouts = {
       // It pauses the rollout that is open, or else its own.
       if (!isRolling(await operator.read())) await underWay(world, await deploy(world, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
+      const askedAtMs = world.time.nowMs
       const refusal = await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
-      await (refusal === undefined ? judgePause(world, meanwhile) : meanwhile())
+      await (refusal === undefined ? judgePause(world, askedAtMs, meanwhile) : meanwhile())
       ledger.pausedUntilMs = world.time.nowMs
       await (await roll(world, 'resume', () => services.resumeRollout(names.service))).ended
     },

@@ -17,6 +17,8 @@ export class Ledger {
   slotsToRemove = 0
   /** The slots that skein has chosen for those commands, until they start again. */
   readonly removedSlots = new Set<number>()
+  /** The host of each stack in Compose mode. */
+  readonly homes = new Map<string, string>()
   /** The host that is between its shutdown and the return of its tasks. */
   rebooting: string | undefined
   /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */
