@@ -37,7 +37,7 @@ export async function watchCandour(world: World, cluster: Cluster): Promise<neve
 export async function readAlerts({ hosts }: World, cluster: Cluster): Promise<readonly Alert[]> {
   const { items } = await cluster.problems()
   const names = new Map<string, string>()
-  for (const view of hosts.flatMap(({ peer }) => peer?.manager.store.view() ?? [])) {
+  for (const view of hosts.flatMap(({ peer }) => (peer?.isOpen ? peer.manager.store.view() : []))) {
     for (const { id, name } of view.nodes()) names.set(id, name)
     for (const { id, spec } of view.services()) names.set(id, spec.name)
   }

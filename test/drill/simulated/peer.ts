@@ -76,6 +76,10 @@ export class Peer {
     return this.#manager
   }
 
+  get isOpen(): boolean {
+    return this.#manager !== undefined
+  }
+
   get isLeading(): boolean {
     return this.#manager?.leading === true
   }
