@@ -49,6 +49,7 @@ const deploying =
   (each: Case): Case =>
   (disturbances) =>
     each(disturbances, 'deploy')
+const rebalance = (second: number) => command('service rebalance', 'PRECONDITION/not-applicable', second)
 const spent = (requests: number, ms: number) => ({ spent: { requests, ms } })
 const [job, moveFailed] = [{ kind: 'job', role: 'report' }, 'PRECONDITION/transfer-failed']
 
@@ -184,6 +185,13 @@ const table: readonly [name: RegExp, given: readonly Disturbance[], inside: read
       command('volume move', 'PRECONDITION/in-use', 110, { store: 'db' }),
     ],
   ],
+  [
+    /backup loses/,
+    lost('h1'),
+    [command('backup', 'LINK_LOST', 110)],
+    [command('backup', 'LINK_LOST', 111), command('stack deploy', 'LINK_LOST')],
+  ],
+  [/rebalance is refused/, lost('h1'), [rebalance(165)], [rebalance(166), under(lost('h3'), rebalance(110))]],
   [
     /not yet known/,
     lost('h1', 'reinstall'),

@@ -165,6 +165,24 @@ const commands: readonly DrillException[] = [
     },
   },
   {
+    name: 'a backup loses the manager that sends it',
+    why: 'The backup is one state of that manager, and part of it has been delivered. The command can be repeated.',
+    covers: {
+      command: ({ command, code, startMs }, at) =>
+        command === 'backup' && code === 'LINK_LOST' && faults(at).some((each) => startMs <= each.startMs + detectionMs),
+    },
+  },
+  {
+    name: 'a rebalance is refused during a failover of its service',
+    why: 'Nobody knows yet which tasks of the failed host still run. Nothing is changed.',
+    covers: {
+      command: ({ command, code, startMs }, at) =>
+        command === 'service rebalance' &&
+        code === 'PRECONDITION/not-applicable' &&
+        faultsOf(['app'], at).some((each) => isFelt(each, startMs)),
+    },
+  },
+  {
     name: 'a destroyed node is not yet known to be down',
     why: 'Until the failure is detected, its removal could leave tasks running that nobody manages.',
     covers: {

@@ -180,6 +180,13 @@ export const exceptions: readonly Rule[] = [
       reason === 'PRECONDITION/image-unavailable' && outages.of([ledger.homes.get(about) ?? ''], sinceMs).length > 0,
   },
   {
+    name: 'a snapshot finds no other host',
+    why: 'Both other hosts are down or drained, and a snapshot beside its volume would not survive that disk.',
+    kinds: ['failure'],
+    covers: ({ reason, sinceMs }, { outages }) =>
+      reason === 'PRECONDITION/transfer-refused' && new Set(since(outages.hosts, sinceMs).map(({ host }) => host)).size >= 2,
+  },
+  {
     name: 'a good version waits for its data beyond its deadline',
     why: 'The data is on an unavailable host, and the operator has set the deadline. Repeating the deploy must succeed.',
     kinds: ['failure'],
@@ -224,6 +231,16 @@ export const exceptions: readonly Rule[] = [
     why: 'No process outlives its host or its engine.',
     kinds: ['killed-migration'],
     covers: onHostWith('fault'),
+  },
+  {
+    name: 'a host fails while its engine looks up an image',
+    knownIssue: 'A deploy is rejected if a node fails during its image lookup',
+    kinds: ['failure'],
+    covers: ({ reason, sinceMs }, { outages, time }) =>
+      reason === 'PRECONDITION/image-unavailable' &&
+      // An engine that fails at once is passed over.
+      time.nowMs - sinceMs > noticeMs &&
+      outages.hosts.some((outage) => outage.cause !== 'drain' && outage.sinceMs >= sinceMs),
   },
   {
     name: 'a canary is blamed for the outage of its engine',

@@ -70,7 +70,9 @@ function importArchive(world: World): Promise<Given> {
 
 async function restoreNewest(world: World, kind: SpareCopy['kind']): Promise<Given> {
   const { volumes } = world.cluster
-  const copy = (await world.operator.insist(() => volumes.copies())).items.find((each) => each.kind === kind)?.id
+  const copy = (await world.operator.insist(() => volumes.copies())).items.find(
+    (each) => each.kind === kind && each.volumes.includes(names.volume),
+  )?.id
   const [content] = contentsOf(world, `skein-copy-${copy}`)
   if (content === undefined) return { isAccepted: false, ended: Promise.resolve(undefined) }
   return await replace(world, `restore the ${kind}`, content, (call) =>
