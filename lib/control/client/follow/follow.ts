@@ -183,8 +183,11 @@ class GoalTracker {
       return this.#fail(error as Error)
     } finally {
       const tookMs = this.#clock.now() - beginMs
+      // A poll of few tasks is slow only because it has waited, as for an election. That is no reason to rest.
+      const slots = Math.max(this.#last?.desired ?? 0, this.#last?.slots.length ?? 0, this.#last?.ending?.length ?? 0)
+      const restMs = Math.min(restFactor * tookMs, Math.max(lookEveryMs, slots * restPerSlotMs))
       // Leave time for a final poll before the deadline.
-      this.#restUntilMs = Math.min(beginMs + (1 + restFactor) * tookMs, this.#endMs - 2 * tookMs)
+      this.#restUntilMs = Math.min(beginMs + tookMs + restMs, this.#endMs - 2 * tookMs)
     }
   }
 
