@@ -120,9 +120,16 @@ export const exceptions: readonly Rule[] = [
   },
   {
     name: 'work waits for a leader',
-    why: 'Without a majority, nothing can be committed. The work gets its usual time after the election.',
+    why: 'Without a majority, nothing can be committed. The work gets its usual time once the workers have found the new leader.',
     kinds: ['late', 'late-rollout', 'late-snapshot', 'unguarded'],
-    covers: ({ sinceMs }, { outages }) => since(outages.leaderless, sinceMs).length > 0,
+    covers: ({ sinceMs }, { outages }) => since(outages.leaderless, sinceMs - startMs).length > 0,
+  },
+  {
+    name: 'a failover waits because a second host is unresponsive too',
+    why: 'The leader may be the one that is cut off, and would then start every task twice.',
+    kinds: ['late-failover'],
+    covers: ({ hosts, sinceMs }, { outages }) =>
+      since(outages.hosts, sinceMs).some(({ host, cause }) => cause !== 'drain' && !hosts.includes(host)),
   },
   {
     name: 'work waits for its host',

@@ -30,6 +30,7 @@ export interface Finding {
     | 'too-few'
     | 'failure'
     | 'late'
+    | 'late-failover'
     | 'late-rollout'
     | 'late-snapshot'
     | 'killed-migration'

@@ -28,8 +28,9 @@ export const faults = {
         if (!world.setting.shape.endsWith('volume') && world.records.newestTasks().some(({ host }) => host === name))
           world.judge.finds({
             promise: 'due',
-            kind: 'late',
-            sinceMs: world.time.nowMs - failoverMs / 2,
+            kind: 'late-failover',
+            hosts: [name],
+            sinceMs: world.time.nowMs - failoverMs,
             text: `a task of ${name} is not replaced`,
           })
       }

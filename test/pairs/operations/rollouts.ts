@@ -121,6 +121,8 @@ export function roll(
     words,
     async write(before) {
       const service = await write(before)
+      // The autoscaler may have shrunk the service just before the write.
+      world.ledger.replacesLoneTask ||= version !== undefined && service.desired <= 1
       if (words === 'rollback' || words === 'abort') judge.evidence.wentBack(words, before, service)
       return service
     },
