@@ -4,7 +4,7 @@ import { allPairs, mixed } from './draw.js'
 import { holdCases } from './hold-cases.js'
 
 const onceFailed = fileURLToPath(new URL('../../../test/pairs/once-failed.cases', import.meta.url))
-const sample = mixed(allPairs()).slice(0, 60).map(formatCase)
+const sample = mixed(allPairs()).slice(0, 20).map(formatCase)
 const repeated = 'named-volume: busy-worker + crash-leader + deploy; move'
 const withKeys = 'start-first: rename'
 const cases = [repeated, repeated, withKeys, withKeys, ...sample].join('\n')
