@@ -1,8 +1,8 @@
 /** Rejects a deploy or a rollback whose mode would show tasks other data than they have written. */
 
-import { placeOf } from '../../../model/data/data-switch.js'
 import { copyPathOf } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
+import { isSystemPath, sourceWords } from '../../../model/data/places.js'
 import { dataOf, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -10,7 +10,7 @@ import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-cop
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { refuseHiddenData } from './home.js'
-import { bindsOf, hostsFor, isMounted, isSystemPath, type Site } from './site.js'
+import { bindsOf, hostsFor, isMounted, type Site } from './site.js'
 
 /**
  * Copies outlive their stack, so this also applies to a first deploy.
@@ -57,9 +57,9 @@ export function refuseSwitchedData(stack: string, final: readonly ServiceSpec[],
 function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: ServiceSpec, site: Site): readonly string[] {
   return (before.task.mounts ?? []).flatMap((was) => {
     const next = mounts.find(({ target }) => target === was.target)
-    if (next === undefined || !holdsData(was, site) || mounts.some((each) => placeOf(each) === placeOf(was))) return []
+    if (next === undefined || !holdsData(was, site) || mounts.some((each) => sourceWords(each) === sourceWords(was))) return []
     const remedy = 'change the mount in a separate deploy, and move the data with `skein volume export` and `skein volume import`'
-    return `${name} has written ${was.target} to ${placeOf(was)}, and would get ${placeOf(next)}; ${remedy}`
+    return `${name} has written ${was.target} to ${sourceWords(was)}, and would get ${sourceWords(next)}; ${remedy}`
   })
 }
 

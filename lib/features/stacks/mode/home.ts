@@ -3,6 +3,7 @@
 import { basename } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { isCopyPath } from '../../../model/data/files.js'
+import { isSystemPath } from '../../../model/data/places.js'
 import { dataOf, dataWords, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { invalidOption } from '../../../model/options.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
@@ -10,7 +11,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import type { Home } from './rules.js'
-import { bindsOf, followsStack, type Host, hostsFor, isSystemPath, type Site } from './site.js'
+import { bindsOf, followsStack, type Host, hostsFor, type Site } from './site.js'
 
 /** Data that a service would lose sight of on any other node. */
 interface Anchor {

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { BindMount } from '../../../model/data/mount.js'
+import { isSystemPath } from '../../../model/data/places.js'
 import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
@@ -12,7 +13,7 @@ import { type ComposeDifference, modeLabels, modeOfService } from '../../../mode
 import { chosenReplicas } from '../../../model/traffic/handover.js'
 import type { Port } from '../../../model/traffic/port.js'
 import { parsePorts } from '../../../model/traffic/short-ports.js'
-import { bindsOf, followsStack, type Host, hostsFor, isBound, isSystemPath, mapBinds, type Site } from './site.js'
+import { bindsOf, followsStack, type Host, hostsFor, isBound, mapBinds, type Site } from './site.js'
 
 /** Where a stack in Compose mode runs. */
 export interface Home {

@@ -35,11 +35,6 @@ export function isMounted(path: string, { running }: Site): boolean {
   return running.flatMap(bindsOf).some(({ source }) => source === path)
 }
 
-/** Every host has its own sockets, devices and clock, so these tie a task to none. */
-export function isSystemPath(path: string): boolean {
-  return /^\/(?:dev|proc|sys|lib\/modules|etc\/(?:localtime|timezone))(?:\/|$)|\.sock$/.test(path)
-}
-
 /** False if the file says where the service runs, or gives it to a driver that only some nodes may have. */
 export function followsStack({ mode, placement = {}, task }: ServiceSpec): boolean {
   const isPlaced = Object.values(placement).some((value) => (Array.isArray(value) ? value.length > 0 : value))

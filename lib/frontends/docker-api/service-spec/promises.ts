@@ -1,6 +1,6 @@
 /** Compares what a service promises before and after a write by one of Docker's clients. Pure. */
 import { parseRule } from '../../../features/stacks/compose/traefik/traefik-labels.js'
-import { placeOf } from '../../../model/data/data-switch.js'
+import { sourceWords } from '../../../model/data/places.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { promisesOf } from '../../../model/spec/spec-promises.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
@@ -33,7 +33,7 @@ export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly
   return (task.mounts ?? []).flatMap((mount) => {
     const copy = copies.find((each) => standsFor(each, mount))
     if (copy === undefined) return []
-    return `${name}: ${mount.target} shows ${placeOf(mount)}, and other services have ${placeOf(copy)}; to share that copy, use \`skein stack deploy\``
+    return `${name}: ${mount.target} shows ${sourceWords(mount)}, and other services have ${sourceWords(copy)}; to share that copy, use \`skein stack deploy\``
   })
 }
 

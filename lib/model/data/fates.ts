@@ -1,0 +1,114 @@
+/** The one table of what each operation does to each kind of place. A new kind or operation does not compile without its cells. */
+
+import type { Place, PlaceKind } from './places.js'
+
+export const dataOperations = [
+  'restart',
+  'update',
+  'start-first',
+  'remount',
+  'stop',
+  'scale-down',
+  'reboot',
+  'drain',
+  'move',
+  'failover',
+  'remove',
+  'purge',
+  'snapshot',
+  'backup',
+] as const
+
+/**
+ * What can happen to a task. `remount` mounts something else at the path, `stop` is a scale to 0 or sleep, and `move` is a drain
+ * with `moveVolumes`. `remove` is the removal, pruning or renaming of the service, and `purge` is that of its namespace.
+ */
+export type DataOperation = (typeof dataOperations)[number]
+
+/**
+ * What an operation does to data.
+ * - `kept`: the next task sees it, or the snapshot or backup holds it. After a removal, it stays on its node.
+ * - `moved`: it is copied to the task's next node.
+ * - `waits`: the task, or the deploy, waits until the data is there.
+ * - `named`: it stays where it is, the next task or the backup lacks it, and skein says so.
+ * - `retired`: it is kept for seven days, and can be restored.
+ * - `erased`: it is deleted.
+ */
+export type Fate = 'kept' | 'moved' | 'waits' | 'named' | 'retired' | 'erased'
+
+type Row = Readonly<Record<DataOperation, Fate>>
+
+const bound: Row = {
+  restart: 'kept',
+  update: 'kept',
+  'start-first': 'kept',
+  remount: 'named',
+  stop: 'kept',
+  'scale-down': 'kept',
+  reboot: 'waits',
+  drain: 'waits',
+  move: 'moved',
+  failover: 'waits',
+  remove: 'kept',
+  purge: 'erased',
+  snapshot: 'kept',
+  backup: 'kept',
+}
+
+const ofImage: Row = {
+  ...bound,
+  'start-first': 'retired',
+  'scale-down': 'retired',
+  drain: 'named',
+  failover: 'named',
+  remove: 'retired',
+  snapshot: 'named',
+  backup: 'named',
+}
+
+/** Nothing records where such data is, so a task that changes its node gets that node's. */
+const ofNode: Row = {
+  ...bound,
+  update: 'named',
+  'start-first': 'named',
+  stop: 'named',
+  drain: 'named',
+  move: 'named',
+  failover: 'named',
+  purge: 'kept',
+  snapshot: 'named',
+  backup: 'named',
+}
+
+const everywhere: Row = { ...always('kept'), remount: 'named', snapshot: 'named', backup: 'named' }
+
+const fates: Readonly<Record<PlaceKind, Row>> = {
+  volume: bound,
+  directory: { ...bound, purge: 'kept' },
+  image: ofImage,
+  database: { ...ofImage, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits' },
+  inner: { ...bound, 'start-first': 'retired', remove: 'retired' },
+  anonymous: { ...always('retired'), purge: 'erased', snapshot: 'named', backup: 'named' },
+  'compose-anonymous': { ...ofImage, update: 'retired', remount: 'retired' },
+  host: ofNode,
+  'read-only-host': { ...always('kept'), snapshot: 'named', backup: 'named' },
+  project: { ...bound, remount: 'kept', purge: 'kept', snapshot: 'named' },
+  upload: { ...always('kept'), remove: 'erased', purge: 'erased' },
+  'per-node': { ...ofNode, purge: 'erased' },
+  shared: everywhere,
+  network: everywhere,
+  process: { ...always('named'), restart: 'kept' },
+  system: always('kept'),
+  scratch: always('erased'),
+  unknown: always('named'),
+}
+
+export const placeKinds = Object.keys(fates) as readonly PlaceKind[]
+
+export function fateOf({ kind }: Pick<Place, 'kind'>, operation: DataOperation): Fate {
+  return fates[kind][operation]
+}
+
+function always(fate: Fate): Row {
+  return Object.fromEntries(dataOperations.map((operation) => [operation, fate])) as Row
+}

@@ -1,0 +1,116 @@
+/** The inventory of a task: every place to which it can write or from which it reads files, with its kind. Pure. */
+
+import { posix } from 'node:path'
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import { modeLabels, modeOfService } from '../stacks/stack-mode.js'
+import { copyPathOf } from './files.js'
+import type { BindMount, Mount, VolumeMount } from './mount.js'
+import { isWithin } from './transfer.js'
+import { dataOf, imagePathsOf, isOnNodeDisk, mountAround, type SlotData } from './volume.js'
+
+/** What kind of storage a task sees at a path. docs/guides/task-data.md says what each operation does to each kind. */
+export type PlaceKind =
+  | 'volume'
+  | 'directory'
+  | 'image'
+  | 'database'
+  | 'inner'
+  | 'anonymous'
+  | 'compose-anonymous'
+  | 'host'
+  | 'read-only-host'
+  | 'project'
+  | 'upload'
+  | 'per-node'
+  | 'shared'
+  | 'network'
+  | 'process'
+  | 'system'
+  | 'scratch'
+  | 'unknown'
+
+export interface Place {
+  /** The spec alone never gives `database`, which depends on the files. `placesOfSlot` adds what the tables know. */
+  readonly kind: PlaceKind
+  /** The normalised path in the container. */
+  readonly target: string
+  /** Names the data for messages, such as `the volume shop_db`. Two places with equal words show the same data. */
+  readonly source: string
+  /** Absent for a process's folder, and for a VOLUME of the image at which nothing is mounted. */
+  readonly mount?: Mount
+  /** Set if a binding records where the data is. */
+  readonly data?: SlotData
+}
+
+/** Stands for the VOLUME paths of an image that no node has reported yet. */
+const unknownTarget = '/…'
+
+/**
+ * The mounts in their order, and then the image's VOLUME paths and a process's folder.
+ * @param declared The image's VOLUME paths, or `unknown`.
+ */
+export function placesOf(
+  spec: ResolvedServiceSpec,
+  declared: readonly string[] | 'unknown' = [],
+  { service, slot } = { service: 'new', slot: 1 },
+): readonly Place[] {
+  const { mounts = [], files } = spec.task
+  const imagePaths = declared === 'unknown' ? [] : imagePathsOf(declared, mounts)
+  const mounted = mounts.flatMap((mount): Place[] => {
+    const target = posix.resolve('/', mount.target)
+    const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
+    // A plain anonymous volume at a VOLUME path is that VOLUME.
+    if (imagePaths.includes(target)) return []
+    return [{ kind: kindOf(spec, mount, data), target, source: sourceWords(mount), mount, ...(data && { data }) }]
+  })
+  const ofImage = imagePaths.map((target): Place => {
+    const around = mounted.find(({ mount }) => mount === mountAround(target, mounts))
+    return { kind: around?.data?.binds ? 'inner' : 'image', target, source: `the image's VOLUME ${target}` }
+  })
+  const others: Place[] = []
+  if (declared === 'unknown') others.push({ kind: 'unknown', target: unknownTarget, source: "the image's VOLUME paths" })
+  if (files !== undefined) others.push({ kind: 'process', target: '.', source: "the process's folder" })
+  return [...mounted, ...ofImage, ...others]
+}
+
+function kindOf(spec: ResolvedServiceSpec, mount: Mount, data: SlotData | undefined): PlaceKind {
+  if (mount.type === 'tmpfs') return 'scratch'
+  if (mount.type === 'volume') return kindOfVolume(spec, mount, data)
+  if (mount.type === 'bind') return kindOfPath(spec, mount, data)
+  if (mount.readOnly === true) return 'upload'
+  if (mount.shared === true) return 'shared'
+  return spec.mode.isGlobal ? 'per-node' : 'volume'
+}
+
+function kindOfVolume(spec: ResolvedServiceSpec, mount: VolumeMount, data: SlotData | undefined): PlaceKind {
+  if (!isOnNodeDisk(mount)) return 'network'
+  if (mount.source === undefined) {
+    if (mount.readOnly === true) return 'scratch'
+    return modeOfService(spec) === 'compose' ? 'compose-anonymous' : 'anonymous'
+  }
+  if (mount.shared === true) return 'shared'
+  return data === undefined ? 'per-node' : 'volume'
+}
+
+function kindOfPath(spec: ResolvedServiceSpec, mount: BindMount, data: SlotData | undefined): PlaceKind {
+  if (isSystemPath(mount.source)) return 'system'
+  if (mount.shared === true) return 'shared'
+  if (mount.readOnly === true) {
+    const project = modeOfService(spec) === 'compose' ? spec.labels[modeLabels.dir] : undefined
+    return project !== undefined && isWithin(posix.resolve(mount.source), project) ? 'project' : 'read-only-host'
+  }
+  if (data?.binds) return 'directory'
+  return spec.mode.isGlobal ? 'per-node' : 'host'
+}
+
+/** Every host has its own sockets, devices and clock, so these tie a task to none. */
+export function isSystemPath(path: string): boolean {
+  return /^\/(?:dev|proc|sys|lib\/modules|etc\/(?:localtime|timezone))(?:\/|$)|\.sock$/.test(path)
+}
+
+/** Names the data of a mount, for messages. */
+export function sourceWords(mount: Mount): string {
+  if (mount.type === 'files') return mount.copy === undefined ? `the sent ${mount.source}` : `the copy ${copyPathOf(mount.copy)}`
+  if (mount.type === 'bind') return `the node's ${mount.source}`
+  return mount.type === 'volume' && mount.source !== undefined ? `the volume ${mount.source}` : 'a temporary directory'
+}
