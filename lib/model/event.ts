@@ -55,7 +55,7 @@ export function groupOf({ kind, action, by }: Pick<StoredEvent, 'kind' | 'action
   if (kind === 'service' && (action === 'autoscaled' || action === 'limited')) return 'scalings'
   if (kind === 'service' && (action === 'lacks-nodes' || action === 'has-nodes' || (by === '' && action.startsWith('rebalanc'))))
     return 'scalings'
-  if (kind === 'task') return 'tasks'
+  if (kind === 'task' || (kind === 'volume' && (action === 'retired' || action === 'evicted'))) return 'tasks'
   return (kind === 'node' || kind === 'leader') && by === '' ? 'nodes' : 'changes'
 }
 

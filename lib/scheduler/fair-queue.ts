@@ -4,9 +4,11 @@
  * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, algorithm 1 and §4.3.
  */
 
-import { dataOf } from '../model/data/volume.js'
+import { writesUnboundData } from '../model/data/fates.js'
 import type { Resources } from '../model/spec/resources.js'
 import { defaultNamespace, namespaceOf } from '../model/tenants/namespace.js'
+import { followsData } from '../protocol/store/nouns/volume/queries.js'
+import { hasOwnVolumes } from '../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../protocol/store/view.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
@@ -110,8 +112,9 @@ export class FairQueue {
 
   /** True unless a task may be tied to a node of its own. If one task of such a group fits nowhere, none does. */
   #areAlike({ service, spec }: Group): boolean {
-    const mayStay = this.#view.service(service)?.imageVolumesVersion !== undefined
-    return !spec.mode.isGlobal && !mayStay && dataOf(spec, service, 1).length === 0
+    const record = this.#view.service(service)
+    const mayStay = (record !== undefined && hasOwnVolumes(record, spec)) || writesUnboundData(spec)
+    return !spec.mode.isGlobal && !mayStay && !followsData(this.#view, service, spec)
   }
 
   /** Reports on what is left, in the order in which it would get the next room. */

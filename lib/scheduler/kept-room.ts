@@ -1,10 +1,9 @@
 /** Keeps the room of the tasks that a move or a restore has stopped, until their successors have a node. Pure. */
 
 import { isHolding } from '../model/data/transfer.js'
-import { dataOf } from '../model/data/volume.js'
 import type { Task } from '../model/tasks/task.js'
 import { usesData } from '../protocol/store/nouns/transfer/queries.js'
-import { homeOf } from '../protocol/store/nouns/volume/queries.js'
+import { followsData, homeOf } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { type Group, holdsResources } from './groups.js'
 
@@ -18,7 +17,7 @@ export class KeptRoom {
   constructor(view: View, groups: readonly Group[]) {
     this.#view = view
     const transfers = [...view.transfers()].filter(({ kind }) => kind !== 'copy')
-    const withData = transfers.length === 0 ? [] : groups.filter(({ spec, service }) => dataOf(spec, service, 1).length > 0)
+    const withData = transfers.length === 0 ? [] : groups.filter(({ spec, service }) => followsData(view, service, spec))
     for (const task of withData.flatMap(({ tasks }) => tasks.flatMap((handle) => view.task(handle) ?? []))) {
       // The first task of a slot had no room to keep.
       if (task.generation === 1) continue

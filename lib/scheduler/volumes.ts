@@ -1,10 +1,10 @@
 /** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
 
-import { dataOf, keyOf } from '../model/data/volume.js'
+import { keyOf } from '../model/data/volume.js'
 import type { Task } from '../model/tasks/task.js'
 import { rebuildHold } from '../protocol/store/nouns/cluster/rebuild.js'
 import { transferHolding } from '../protocol/store/nouns/transfer/queries.js'
-import { boundVolumesOfTask, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
+import { boundVolumesOfTask, followsData, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { type Group, groupKeyOf } from './groups.js'
 import { neighbourOf, tiedVolumes } from './neighbours.js'
@@ -43,7 +43,7 @@ export class VolumePlacer {
       ? { ...given, tasks: given.tasks.filter((each) => isDue(this.#view.task(each))) }
       : given
     if (all.tasks.length === 0) return
-    if (dataOf(all.spec, all.service, 1).length === 0) return yield this.#place(all)
+    if (!followsData(this.#view, all.service, all.spec)) return yield this.#place(all)
     const isFree = (task: Task | undefined): boolean => task === undefined || transferHolding(this.#view, task) === undefined
     const group = { ...all, tasks: all.tasks.filter((handle) => isFree(this.#view.task(handle))) }
     const unbound = yield* this.#placeBound(group)

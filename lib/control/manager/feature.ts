@@ -1,7 +1,8 @@
 /** What a feature adds to a manager. `features/manager-list` names the features; the core imports none of them. */
 
+import type { DataFate } from '../../model/data/fates.js'
 import type { Node } from '../../model/nodes/node.js'
-import type { ServiceSpec } from '../../model/spec/service.js'
+import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { AnyVerb } from '../../protocol/contract/control.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
@@ -36,6 +37,8 @@ export interface Hooks {
   routeCertificates(): readonly RouteCertificate[]
   /** True while an off-site backup waits for its turn to read the binding. */
   readonly isAwaitedByBackup: (name: string) => boolean
+  /** What a drain of the node with this id does to the data of these services. */
+  dataFates(services: readonly Service[], node: string): Promise<readonly DataFate[]>
   /** What `task why` adds to `reason` about the task's data. */
   dataNote(task: Task, reason: string): string
   /** The operations with which a deploy of these specs would bind their data. */

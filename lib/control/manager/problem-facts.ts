@@ -79,6 +79,7 @@ export type Topic =
   | 'listener'
   | 'blobs'
   | 'unsaved'
+  | 'missedData'
   | 'backupPause'
   | 'snapshotPause'
   | 'snapshotSpace'

@@ -6,7 +6,7 @@ import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
-import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
+import { awaitsBoot, awaitsNode, bootAwaitedBy, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
@@ -53,9 +53,11 @@ export function parkedText(view: View, task: Task): string | undefined {
   const last = giver?.node ?? ''
   const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
   const holder = giver?.node ?? home?.id ?? ''
-  if (awaitsBoot(view, holder, giver) && homesOfTask(view, task).length === 0) {
-    const { name, shutdownAtMs } = view.node(holder) ?? {}
-    return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has the data of its image's VOLUME; drain that node to start elsewhere without the data`
+  const booting = awaitsBoot(view, holder, giver) ? holder : bootAwaitedBy(view, task)
+  if (booting !== undefined && homesOfTask(view, task).length === 0) {
+    const { name, shutdownAtMs } = view.node(booting) ?? {}
+    const data = booting === holder ? "its image's VOLUME" : 'its mounts'
+    return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has the data of ${data}; drain that node to start elsewhere without the data`
   }
   if (isUnresponsive(view, last) && homesOfTask(view, task).length === 0)
     return `waits for ${view.node(last)?.name} to respond, which has the data of its image's VOLUME; pause that node to start elsewhere without the data`

@@ -143,6 +143,8 @@ function loseData(tables: Tables, { volumes, withoutData }: RunFacts): void {
     return { ...lostBinding(name, nodeName), ...(leftBy && { leftBy }) }
   }
   for (const { id } of [...tables.spares()]) tables.write({ kind: 'spare', key: id, record: undefined })
+  // The backup has named these as left out. A machine that still has one gives it to its slot again.
+  for (const { name } of [...tables.automaticVolumes()]) tables.write({ kind: 'volume', key: name, record: undefined })
   for (const { name, node, nodeName, hasData, awaits } of [...tables.volumes()]) {
     const isEmpty = !hasData || awaits === 'creation' || withoutData.includes(name)
     if (node !== undefined) tables.write({ kind: 'volume', key: name, record: isEmpty ? undefined : lost(name, nodeName) })

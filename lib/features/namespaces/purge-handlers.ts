@@ -21,7 +21,7 @@ export function purgeHandlers(
     refuseDefault(name, 'removed')
     findNamespace(view(), name)
     // Only the engines know the volumes of global services.
-    const { items } = await volumes['volumes.list']({}, { ...context, namespace: name, isClusterWide: false })
+    const { items } = await volumes['volumes.list']({ loose: true }, { ...context, namespace: name, isClusterWide: false })
     const isDown = (node = ''): boolean => view().node(node)?.state === 'down'
     // Only a driver with a store can delete data.
     const left = items.filter(({ node = '' }) => {
@@ -34,6 +34,9 @@ export function purgeHandlers(
         .filter((each) => !left.includes(each))
         .map((each) => (isDown(each.node) ? `${each.name} on ${each.nodeName} which is down` : each.name)),
       'volumes whose data stays, because their driver cannot delete it': left.map((each) => `${each.name} on ${each.nodeName}`),
+      'retired volumes': [...view().spares()].flatMap((each) =>
+        each.retired && each.namespace === name && !each.isDropped ? each.id : [],
+      ),
       'data on nodes that are away': volumeHolders(view(), name, store.time.now()).flatMap((node) =>
         node.state === 'ready' ? [] : node.name,
       ),

@@ -6,6 +6,7 @@ import type { ControlServer } from '../../control/manager/api/control-server.js'
 import type { Engines } from '../../control/manager/engines/engines.js'
 import { type KeeperLoop, type KeeperWorld, keeper } from '../../control/manager/keepers/keeper.js'
 import type { NamespaceRef } from '../../model/tenants/namespace.js'
+import { scopeOf } from '../../model/tenants/scope.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { Store } from '../../protocol/store/store.js'
 import { listWithinMs } from '../volumes/handlers.js'
@@ -14,7 +15,7 @@ import { awaitedNodes, isDataGivenUp, nextPurgeOps, volumeHolders } from './purg
 interface PurgeWorld extends KeeperWorld {
   readonly store: Store
   readonly control: Pick<ControlServer, 'carryOut'>
-  readonly engines: Pick<Engines, 'ask'>
+  readonly engines: Pick<Engines, 'ask' | 'askAll' | 'nodes'>
 }
 
 /** Between two looks at tasks that are stopping. After an error the pause doubles, because each attempt asks every engine. */
@@ -69,6 +70,15 @@ export class PurgeKeeper {
     return isDeepStrictEqual(plan(), ops) ? pauseMs.least : 0
   }
 
+  /** The list of volumes leaves out those of slots, and an older node's have no record. */
+  async #removeSlotVolumes({ id, name: namespace }: NamespaceRef): Promise<void> {
+    const [{ engines }, { signal }] = [this.#world, this.loop]
+    const scope = scopeOf({ namespace, namespaceId: id })
+    for (const { node, answer } of await engines.askAll(engines.nodes(), 'listSlotVolumes', {}, listWithinMs, signal))
+      for (const { name } of answer)
+        if (name.startsWith(scope)) await engines.ask(node.id, 'removeVolume', { name }, removeWithinMs, signal)
+  }
+
   /** A volume that cannot be deleted yet does not keep the others. */
   async #finish(namespace: NamespaceRef): Promise<void> {
     const { store, control, engines } = this.#world
@@ -87,6 +97,7 @@ export class PurgeKeeper {
       const force = isDataGivenUp(store.view(), node, store.time.now())
       await control.carryOut('volumes.remove', { name, force }, head()).catch((error: unknown) => failures.push(error))
     }
+    await this.#removeSlotVolumes(namespace).catch((error: unknown) => failures.push(error))
     if (failures.length > 0) throw failures[0]
     const [awaited] = awaitedNodes(store.view(), namespace.name, store.time.now())
     if (awaited !== undefined) throw new Error(`node ${awaited.name} still has some of its data`)

@@ -12,6 +12,7 @@ import { isInUse, nodeOfSpare } from '../../protocol/store/nouns/transfer/querie
 import { namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
 import type { RowKind } from '../../protocol/store/rows.js'
 import type { View } from '../../protocol/store/view.js'
+import { retireOp } from '../volumes/slots/plan.js'
 
 /** A larger command would hold the event loop of every manager for more than a few milliseconds. */
 const rowsPerCommand = 500
@@ -22,10 +23,9 @@ type Step = (view: View, namespace: string, wallMs: number) => readonly Op[] | '
 /**
  * What a purge does with each kind of row, in order. A new kind does not compile without a line here.
  * - `follows`: the row goes with a row of another kind, or with `namespace.remove`.
- * - `engines`: the keeper has the nodes delete the data, after all steps.
  * - `cluster`: the row belongs to no namespace, or outlives it.
  */
-const fates: Readonly<Record<RowKind, Step | 'follows' | 'engines' | 'cluster'>> = {
+const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   service: (view, namespace) => first(view.servicesIn(namespace)).map(({ id }) => ({ op: 'service.retire', id })),
   transfer: (view, namespace) =>
     first([...view.transfers()].filter((each) => each.namespace === namespace)).map((each) =>
@@ -63,7 +63,11 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'engines' | 'cluster'>>
       [...view.networksIn(namespace)].filter(({ name }) => name !== defaultNetwork.name),
       20,
     ).map(({ id }) => ({ op: 'network.remove', id })),
-  volume: 'engines',
+  // The step for spares then deletes these. The keeper has the nodes delete all other volumes.
+  volume: (view, namespace) =>
+    first([...view.automaticVolumes()].filter(({ name }) => namespaceOfData(view, name) === namespace)).map((binding) =>
+      retireOp(view, binding, { expires: true }),
+    ),
   spec: 'follows',
   slot: 'follows',
   claim: 'follows',

@@ -9,7 +9,11 @@ export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
   return {
     volumes: {
       ...transfersOver(calls),
-      list: (o) => call('volumes.list', {}, o),
+      list: (o) => call('volumes.list', { ...(o?.loose && { loose: true }) }, o, { own: ['loose'] }),
+      async plan(operation, o) {
+        const params = { operation, ...(o?.services && { services: [...o.services] }), ...(o?.node && { node: o.node }) }
+        return (await call('volumes.plan', params, o, { own: ['services', 'node'] })).items
+      },
       get: (name, o) => call('volumes.get', { name }, o),
       bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),
       reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),

@@ -7,6 +7,7 @@ import type { Writer } from '../../control/manager/api/writer.js'
 import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
 import { holdsCopy } from '../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../model/data/mount.js'
+import { isSlotVolume, withoutEngineName } from '../../model/data/slot-volume.js'
 import {
   clusterLabel,
   dataOf,
@@ -27,17 +28,23 @@ import { isTerminal } from '../../model/tasks/task.js'
 import { inNamespace, namespaceOf, sees, type Visibility } from '../../model/tenants/namespace.js'
 import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/data/volumes.js'
 import type { Op } from '../../protocol/store/command.js'
-import { findNode } from '../../protocol/store/index.js'
+import { findNode, findService } from '../../protocol/store/index.js'
 import { restorePointsOf } from '../../protocol/store/nouns/backup/restore-points.js'
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../protocol/store/nouns/namespace/quotas.js'
 import { unboundVolumesIn } from '../../protocol/store/nouns/namespace/volume-count.js'
 import { refuseBusy } from '../../protocol/store/nouns/transfer/ends.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
+import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
+import { within } from '../../protocol/store/within.js'
 import { isDescribed, knownCopies } from './disks/copies.js'
+import { fatesOf } from './fates.js'
+import { slotOf } from './slots/facts.js'
+import { refuseHiddenDatabase } from './slots/hidden-database.js'
+import { slotBindingNamed } from './slots/names.js'
 import { admitTask } from './transfers/admit.js'
-import { adoptVolumes, plannedIn } from './transfers/adopt.js'
+import { adoptVolumes, type Planned, plannedIn } from './transfers/adopt.js'
 import { type BindOp, rebindOps } from './transfers/rebind.js'
 import { reserveOps } from './transfers/reserve.js'
 import { checkedOps, keptOps, releasedCopy } from './transfers/sent-files.js'
@@ -51,9 +58,14 @@ type VolumeWorld = Pick<ControlWorld, 'store' | 'engines' | 'clock'>
 export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
   const view = () => world.store.view()
   return {
-    'volumes.list': async (_params, context) => {
-      const items = (await listVolumes(world)).filter((volume) => sees(context, volume)).map(shown)
-      return { items, version: view().version, stale: false }
+    'volumes.list': async ({ loose }, context) => {
+      const all = (await listVolumes(world)).filter((volume) => sees(context, volume) && (loose || volume.binding !== 'loose'))
+      return { items: all.map(shown), version: view().version, stale: false }
+    },
+    'volumes.plan': async ({ operation, services: refs, node }, context) => {
+      const named = refs?.map((ref) => findService(within(view(), context), ref))
+      const services = named ?? [...view().services()].filter((service) => sees(context, service))
+      return { items: await fatesOf(world, services, operation, node === undefined ? undefined : findNode(view(), node).id) }
     },
     'volumes.get': async ({ name }, context) => {
       const volume = await findVolume(world, bindingNamed(view(), context, name))
@@ -127,10 +139,13 @@ export async function bindingsFor(
   specs: readonly ServiceSpec[],
   namespace: string,
 ): Promise<readonly Op[]> {
-  const planned = specs.map((spec) => {
-    const was = store.view().serviceByName(spec.name, namespace)
-    return plannedIn(store.view(), namespace, was?.id ?? '', newServiceSpec(spec, was?.spec))
-  })
+  const planned: Planned[] = []
+  for (const given of specs) {
+    const was = store.view().serviceByName(given.name, namespace)
+    const spec = newServiceSpec(given, was?.spec)
+    await refuseHiddenDatabase({ store, engines }, was, spec)
+    planned.push(plannedIn(store.view(), namespace, was?.id ?? '', spec))
+  }
   const adopted = await adoptVolumes(store.view(), engines, planned)
   return hasMarks(store.view()) ? [...adopted, ...reserveOps(store.view(), planned, adopted)] : adopted
 }
@@ -142,6 +157,10 @@ export async function bindingsFor(
 export function bindingNamed(view: View, { namespace }: Visibility, given: string): string {
   const name = scopedData(scopedIn(view, namespace), given)
   const isOwn = (each: string): boolean => namespaceOfData(view, each) === namespace
+  // The engine's name in such a binding is never the caller's choice.
+  if (isSlotVolume(name) && view.volume(name) === undefined) throw noSuchVolume(given, given)
+  const ofSlot = slotBindingNamed(view, namespace, name, given)
+  if (ofSlot !== undefined && isOwn(ofSlot)) return ofSlot
   const isExact = !(isPath(given) || isRelative(given)) || view.volume(name) !== undefined
   const bound = isExact ? [] : [...view.volumes()].map((each) => each.name).filter((each) => isCalled(each, given) && isOwn(each))
   if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
@@ -153,7 +172,7 @@ export function bindingNamed(view: View, { namespace }: Visibility, given: strin
 
 /** Until here a volume has the name of its binding. */
 function shown(volume: Volume): Volume {
-  return volume.namespace === undefined ? volume : { ...volume, name: unscopedData(volume.name) }
+  return { ...volume, name: volume.namespace === undefined ? withoutEngineName(volume.name) : unscopedData(volume.name) }
 }
 
 /**
@@ -161,7 +180,9 @@ function shown(volume: Volume): Volume {
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export async function refuseUnboundVolumes(world: VolumeWorld, namespace: string): Promise<void> {
-  const left = (await listVolumes(world)).filter((volume) => volume.namespace === namespace).map((volume) => shown(volume).name)
+  const left = (await listVolumes(world))
+    .filter((volume) => volume.namespace === namespace && !volume.binding)
+    .map((volume) => shown(volume).name)
   if (left.length === 0) return
   const words = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty', reason: 'not-empty' })
@@ -197,6 +218,10 @@ async function bindingFor(
   const { id: node, name: nodeName } = findNode(store.view(), ref)
   const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
   if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
+  if (isSlotVolume(name) && slotOf(name) === 0) {
+    const words = `the ${dataWords(name)} belongs to a global service, which has its own data on each node; mount a named volume instead`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume', reason: 'not-applicable' })
+  }
   const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
   const bind = { op: 'volume.bind', name, node, hasData: true } as const
   if (finding === undefined || finding.state === 'missing') {
@@ -245,7 +270,7 @@ async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<read
   const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()
   const known = new Set([...knownBefore, ...knownCopies(view)])
-  const copies = new Map<string, VolumeCopy[]>([...view.volumes()].map(({ name }) => [name, []]))
+  const copies = new Map<string, VolumeCopy[]>([...view.volumes(), ...view.automaticVolumes()].map(({ name }) => [name, []]))
   // A copy of sent files is listed under its bindings, if it has any.
   const ofPaths = new Set([...copies.keys()].filter(isPath).map(sourceOf))
   for (const { node, answer } of answers) {
@@ -263,7 +288,7 @@ async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<read
   const figuresOf = figuresOfData(view, clock.wallMs())
   return [...copies.keys()].sort().map((name) => {
     const { node, nodeName } = homeOf(view, name) ?? {}
-    const services = [...(users.get(name) ?? [])].sort()
+    const [services, automatic] = [[...(users.get(name) ?? [])].sort(), view.volume(name)?.automatic]
     return {
       name,
       ...inNamespace(namespaceOfData(view, name)),
@@ -272,6 +297,7 @@ async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<read
       services,
       copies: copies.get(name) ?? [],
       ...(view.volume(name)?.isUnchanged && { isUnchanged: true }),
+      ...(automatic && { binding: automatic.hold === 'database' ? 'database' : 'loose', ...figuresOf(sourceOf(name)) }),
       ...figuresOf(name),
     }
   })
@@ -290,7 +316,9 @@ function usersByVolume(view: View): ReadonlyMap<string, ReadonlySet<string>> {
       users.set(name, (users.get(name) ?? new Set<string>()).add(user))
     }
   }
-  for (const { id, specVersion, spec, previous } of view.services()) {
+  for (const service of view.services()) {
+    const { id, specVersion, spec, previous } = service
+    for (const { name } of slotVolumesOf(view, service)) users.set(name, new Set([spec.name]))
     if (spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
     add(id, specVersion, 1)
     for (const task of view.tasksOfService(id)) {

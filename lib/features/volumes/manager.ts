@@ -1,11 +1,14 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
-import type { ServiceSpec } from '../../model/spec/service.js'
+import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { DiskKeeper } from './disks/disk-keeper.js'
+import { fatesOf } from './fates.js'
 import { bindingsFor, volumeHandlers } from './handlers.js'
 import { volumeProblems } from './problems.js'
+import { refuseHiddenDatabase } from './slots/hidden-database.js'
+import { SlotVolumeKeeper } from './slots/keeper.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
 import { FinishedTransfers } from './transfers/finished.js'
 import { transferHandlers } from './transfers/handlers.js'
@@ -21,7 +24,12 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
     start: () => finished.start(),
     stop: () => finished.stop(),
     handlers: { ...volumeHandlers(world, writer), ...transferHandlers(world, writer, finished) },
-    keepers: [() => volumeKeeper(world), () => new DiskKeeper(world).loop, () => new TransferKeeper(world).loop],
+    keepers: [
+      () => volumeKeeper(world),
+      () => new SlotVolumeKeeper(world).loop,
+      () => new DiskKeeper(world).loop,
+      () => new TransferKeeper(world).loop,
+    ],
     problems: volumeProblems,
     offers: {
       bindingsFor: (specs: readonly ServiceSpec[], namespace: string) =>
@@ -30,13 +38,16 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
           specs.filter(({ task }) => task.mounts !== undefined),
           namespace,
         ),
+      dataFates: (services: readonly Service[], node: string) => fatesOf(world, services, 'drain', node),
       dataNote: (task: Task, reason: string) =>
         homesNote(store.view(), task, reason) + copyNote(store.view(), task, store.time.peek()),
     },
     prepareSpec({ service, spec, context }) {
       if (spec.task.image === undefined || spec.task.mounts === undefined) return undefined
       const planned = plannedIn(store.view(), context.namespace, service, spec)
-      return adoptVolumes(store.view(), engines, [planned]).then((ops) => ({ ops }))
+      return refuseHiddenDatabase(world, store.view().service(service), spec).then(async () => ({
+        ops: await adoptVolumes(store.view(), engines, [planned]),
+      }))
     },
   })
 }

@@ -15,6 +15,7 @@ import { namespaceOf } from '../../model/tenants/namespace.js'
 import { activeTransferOf, copiesOf, newestGoodCopyOf, nodeOfSpare } from '../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
 import { endOfFiller, endOfQuota, endOfUnmeasured, findDisks, findEarlierData, findUnmeasured } from './disks/problems.js'
+import { endOfMissedData, findMissedData } from './slots/problems.js'
 import { endOfSnapshotCost, findSnapshotCosts } from './snapshot-problems.js'
 import { isTooCostly } from './transfers/snapshot-costs.js'
 
@@ -24,12 +25,13 @@ const failedTransferMs = 600_000
 const heldTransferMs = 5_000
 
 export const volumeProblems = {
-  finders: [findTransfers, findVolumes, findSnapshotCosts, findDisks, findUnmeasured, findEarlierData],
+  finders: [findTransfers, findVolumes, findSnapshotCosts, findDisks, findUnmeasured, findEarlierData, findMissedData],
   endings: {
     volume: endOfVolume,
     copies: endOfCopies,
     snapshotPause: endOfSnapshotCost,
     snapshotSpace: endOfSnapshotCost,
+    missedData: endOfMissedData,
     disk: endOfFiller,
     volumeBytes: endOfQuota,
     namespace: () => closed('the data was adopted or deleted, or its node was removed'),

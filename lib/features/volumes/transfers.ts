@@ -44,7 +44,7 @@ export function transfersOver(calls: Calls): VolumeTransfers {
       begin('volumes.copy', o, ['to'], (head) =>
         call('volumes.copy', { name, ...(o?.to && { to: o.to }), forExport: false }, head),
       ),
-    copies: (o) => call('volumes.copies', {}, o),
+    copies: (o) => call('volumes.copies', { ...(o?.retired && { retired: true }) }, o, { own: ['retired'] }),
     discard: async (id, o) => void (await call('volumes.discard', { id }, o)),
     restore: (name, o) =>
       begin('volumes.restore', o, ['to', 'copy', 'force', 'all'], (head) => {

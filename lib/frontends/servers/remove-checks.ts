@@ -1,5 +1,7 @@
 /** Asks the cluster whether it can do without the servers that `server rm` names. Changes nothing. */
+
 import { isSkeinError } from '../../base/errors.js'
+import { linesOfFates } from '../../control/client/data-fates.js'
 import { describeFindingReason } from '../../model/reasons/finding.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
@@ -29,7 +31,7 @@ export async function checkRemoval(client: Client | undefined, removal: Removal)
 
 /** Judges the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */
 export async function checkDrain(client: Client, { target, node }: Leaver, { leavers, force }: Removal) {
-  const verdict = { obstacles: [] as unknown[], notes: [] as string[], services: [] as string[] }
+  const verdict = { obstacles: [] as unknown[], notes: [] as string[], services: [] as string[], hasDatabase: false }
   if (node === undefined || node.state === 'down') return verdict
   const plans = await client.nodes.planDrain(node.id).catch((error: unknown): readonly DrainedService[] => {
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION')) verdict.obstacles.push(error)
@@ -41,6 +43,12 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
   for (const plan of plans) {
     const [name, { unplaced, steps }] = [qualifiedName(plan, plan.name), plan]
     verdict.services.push(name)
+    const data = plan.data ?? []
+    const hasDatabase = data.some(({ kind }) => kind === 'database')
+    verdict.hasDatabase ||= hasDatabase
+    verdict.notes.push(...linesOfFates(data.filter(({ fate }) => fate !== 'waits')))
+    // Its task waits only until its volume has moved.
+    if (hasDatabase) continue
     if (unplaced !== undefined) {
       const words = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
       if (force) verdict.notes.push(`STRAND: ${words}`)

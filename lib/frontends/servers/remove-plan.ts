@@ -1,7 +1,9 @@
 /** Decides what `server rm` does, and what forbids it. Pure. */
+
 import { messageOf } from '../../base/errors.js'
 import { parseHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
+import { isSlotVolumeShown } from '../../model/data/slot-volume.js'
 import { clusterLabel, isPath, sourceOf } from '../../model/data/volume.js'
 import type { SpareCopy } from '../../protocol/contract/data/transfers.js'
 import type { Volume } from '../../protocol/contract/data/volumes.js'
@@ -23,7 +25,7 @@ export interface Removal {
   /** Undefined if there is no cluster to ask. */
   readonly cluster: string | undefined
   readonly staying: readonly Node[]
-  readonly volumes: readonly Pick<Volume, 'name' | 'namespace' | 'node' | 'isUnchanged' | 'copies'>[]
+  readonly volumes: readonly Pick<Volume, 'name' | 'namespace' | 'node' | 'isUnchanged' | 'binding' | 'copies'>[]
   readonly copies: readonly Pick<SpareCopy, 'nodeName' | 'volumes'>[]
   readonly purge: boolean
   readonly force: boolean
@@ -67,7 +69,10 @@ function boundData({ target, node }: Leaver, { volumes, staying, force }: Remova
       return `no server is left for it; add --force, which keeps the data unless you add --purge, or delete it with ${command('rm', name)}`
     return `move it first: ${command('move', name, '--to', to?.name ?? 'NODE')}`
   }
-  return boundTo(node, volumes).map((each) => serverError(target, 'data', `${each.name} has its data there; ${remedyOf(each)}`))
+  // A database in an image's VOLUME moves with the drain, and blocks no removal.
+  return boundTo(node, volumes)
+    .filter(({ binding }) => binding === undefined)
+    .map((each) => serverError(target, 'data', `${each.name} has its data there; ${remedyOf(each)}`))
 }
 
 function boundTo(node: Node | undefined, volumes: Removal['volumes']): Removal['volumes'] {
@@ -118,10 +123,17 @@ export function removalPlan(removal: Removal, notes: readonly string[] = []): Se
 function* stepsOf({ facts, node }: Leaver, { cluster, staying, purge, volumes }: Removal): Generator<string> {
   const moving = node?.state === 'down' ? '' : `move its tasks (${node?.tasks}) and stored images away, and `
   if (node && staying.length > 0) yield `${moving}remove the ${node.role} ${node.name}`
-  for (const { name, copies } of boundTo(node, volumes)) {
+  for (const { name, copies, binding } of boundTo(node, volumes)) {
+    if (binding !== undefined && moving !== '' && staying.length > 0) {
+      yield `move the data of ${name} to another server`
+      continue
+    }
     // A purge spares the volumes that Compose or an earlier cluster created.
     const isAdopted = copies.some((each) => each.node === node?.id && each.labels[clusterLabel] !== cluster)
-    const isDeleted = purge && facts !== undefined && (isPath(sourceOf(name)) ? name.startsWith(`${facts.dir}/`) : !isAdopted)
+    const isDeleted =
+      purge &&
+      facts !== undefined &&
+      (isPath(sourceOf(name)) && !isSlotVolumeShown(name) ? name.startsWith(`${facts.dir}/`) : !isAdopted)
     yield `${isDeleted ? 'DELETE' : 'LEAVE BEHIND'} the data of ${name}`
   }
   if (facts === undefined) return yield 'forget it; it is not responding'

@@ -164,11 +164,11 @@ async function moveTasks(client: Client, leaver: Leaver, removal: Removal, o: Re
   const { target, node } = leaver
   if (node === undefined || node.state === 'down') return
   // The tasks of the server before may have used up the capacity.
-  const { obstacles, services } = await checkDrain(client, leaver, removal)
+  const { obstacles, services, hasDatabase } = await checkDrain(client, leaver, removal)
   if (obstacles.length > 0) throw obstacles[0]
   const list = async () => (await client.namespace(allNamespaces).services.list()).items
   const before = await list()
-  const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal })
+  const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
   for (const task of drain?.stopped ?? []) o.onProgress?.(`${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
     const own = before.filter((each) => qualifiedName(each, each.name) === name)

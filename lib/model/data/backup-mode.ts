@@ -6,7 +6,7 @@ export type BackupMode = 'pause' | 'live' | 'skip' | 'command'
 
 /** The backup mode of one mount. It applies to off-site backups; snapshots always pause the tasks. */
 export interface MountBackup {
-  /** The mount's path in the container. With `skip`, it may also be a VOLUME of the image. */
+  /** The mount's path in the container. It may also be a VOLUME of the image, which any mode but `skip` then binds to its node. */
   readonly target: string
   /**
    * `pause` copies the files while the tasks are paused. `live` reads them while the tasks run, which is unsafe for databases.

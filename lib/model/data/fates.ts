@@ -1,6 +1,7 @@
 /** The one table of what each operation does to each kind of place. A new kind or operation does not compile without its cells. */
 
-import type { Place, PlaceKind } from './places.js'
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import { type Place, type PlaceKind, placesOf } from './places.js'
 
 export const dataOperations = [
   'restart',
@@ -36,6 +37,28 @@ export type DataOperation = (typeof dataOperations)[number]
  */
 export type Fate = 'kept' | 'moved' | 'waits' | 'named' | 'retired' | 'erased'
 
+/** What an operation does to one place of one slot. */
+export interface DataFate {
+  /** The service's namespace. Absent in `default`. */
+  readonly namespace?: string
+  /** The service's name. */
+  readonly service: string
+  /** The replica's number. */
+  readonly slot: number
+  /** The path in the container. */
+  readonly target: string
+  /** What kind of storage the task sees there. */
+  readonly kind: PlaceKind
+  /** What becomes of the data. */
+  readonly fate: Fate
+  /** The name of the node that has the data. */
+  readonly nodeName: string
+  /** The name under which `volumes` knows the data, if it has a binding. */
+  readonly volume?: string
+  /** The same in a sentence, with the way back. */
+  readonly text: string
+}
+
 type Row = Readonly<Record<DataOperation, Fate>>
 
 const bound: Row = {
@@ -69,6 +92,7 @@ const ofImage: Row = {
 /** Nothing records where such data is, so a task that changes its node gets that node's. */
 const ofNode: Row = {
   ...bound,
+  restart: 'named',
   update: 'named',
   'start-first': 'named',
   stop: 'named',
@@ -89,7 +113,7 @@ const fates: Readonly<Record<PlaceKind, Row>> = {
   database: { ...ofImage, 'start-first': 'kept', remount: 'waits', drain: 'waits', failover: 'waits' },
   inner: { ...bound, 'start-first': 'retired', remove: 'retired' },
   anonymous: { ...always('retired'), purge: 'erased', snapshot: 'named', backup: 'named' },
-  'compose-anonymous': { ...ofImage, update: 'retired', remount: 'retired' },
+  'compose-anonymous': { ...ofImage, update: 'retired', remount: 'retired', drain: 'retired', failover: 'retired' },
   host: ofNode,
   'read-only-host': { ...always('kept'), snapshot: 'named', backup: 'named' },
   project: { ...bound, remount: 'kept', purge: 'kept', snapshot: 'named' },
@@ -107,6 +131,11 @@ export const placeKinds = Object.keys(fates) as readonly PlaceKind[]
 
 export function fateOf({ kind }: Pick<Place, 'kind'>, operation: DataOperation): Fate {
   return fates[kind][operation]
+}
+
+/** True if the tasks write data on their node of which no binding knows, such as a path of the host. */
+export function writesUnboundData(spec: ResolvedServiceSpec): boolean {
+  return spec.task.mounts !== undefined && placesOf(spec).some((place) => place.mount && fateOf(place, 'stop') === 'named')
 }
 
 function always(fate: Fate): Row {

@@ -1,5 +1,7 @@
 /** Moves, copies and restores of bound data, and the spare copies that they leave on nodes. */
+
 import type { InNamespace } from '../tenants/namespace.js'
+import type { Retirement } from './slot-volume.js'
 import { isPath, sourceOf } from './volume.js'
 
 /** `return` takes a move back, to the source that was kept. An import ends with a `restore`. */
@@ -28,6 +30,8 @@ export interface TransferPart {
   readonly overwrites?: boolean
   /** For a restore of some of a copy's parts: the position of this part in the copy. */
   readonly index?: number
+  /** For a restore of a retired volume: that volume's name in the engine. From level 8. */
+  readonly origin?: string
 }
 
 /**
@@ -107,7 +111,7 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
  * - `copy`, `upload`: a state of the data, in a volume of its own.
  * - `source`: what a move has left, until the tasks are healthy.
  * - `replaced`: what a restore or a return has left, and a directory that has moved. It may be newer than the bound data, so only an
- *   operator discards it.
+ *   operator discards it. With `retired`, a slot's own volume that has lost its task.
  * - `partial`: what a transfer has written before it failed.
  */
 export type SpareKind = 'copy' | 'upload' | 'source' | 'replaced' | 'partial'
@@ -137,6 +141,8 @@ export interface Spare extends NodeRef, InNamespace, SnapshotCosts {
   readonly isTried?: boolean
   /** Of a `copy`: what a restore has overwritten. It has `expiresAtMs`, counts towards no quota or `keep`, and blocks no removal. */
   readonly isUndo?: boolean
+  /** It counts towards no quota, and blocks no removal. From level 8. */
+  readonly retired?: Retirement
   /** Its node is to delete it. This is never taken back. */
   readonly isDropped?: boolean
 }

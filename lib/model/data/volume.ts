@@ -8,6 +8,7 @@ import { fillTemplates, hasTemplate, withServiceFacts } from '../tasks/task-temp
 import { ownerOf, type Scoped, scopeOf } from '../tenants/scope.js'
 import { copyNameOf, copyPathOf, filesVolumeOf, isCopyPath } from './files.js'
 import type { Mount, VolumeMount } from './mount.js'
+import { type AutomaticBinding, isSlotVolume, slotVolumeOf, withoutEngineName } from './slot-volume.js'
 
 /** From this level on, paths are bound too, and bindings have `mark` and `awaits`. */
 export const marksLevel = 5
@@ -17,7 +18,7 @@ export const clusterLabel = 'skein.cluster'
 
 /** The replicated record of where the data of a volume or a path is. */
 export interface VolumeBinding {
-  /** A volume's name in the engine, or `PATH@SERVICE.SLOT`. In a namespace, the scope precedes the volume's or the service's name. */
+  /** A volume's name in the engine, `PATH@SERVICE.SLOT`, or a `slotBindingName`. In a namespace, the scope precedes the volume's or the service's name. */
   readonly name: string
   /** The node's id. Undefined for an existing volume that turned out to be network storage. */
   readonly node: string | undefined
@@ -36,6 +37,8 @@ export interface VolumeBinding {
   readonly isUnchanged?: true
   /** The slot that had this data when its service was removed, and its place in the order in which the slots return. */
   readonly leftBy?: { readonly slot: number; readonly turn: number }
+  /** Set for a slot's own volume that nobody has bound. Backups, scheduled snapshots and quotas of bindings leave it out. */
+  readonly automatic?: AutomaticBinding
 }
 
 /** The mark of a path that the engine has, but that its peer cannot see. */
@@ -46,7 +49,7 @@ export function waitsForData(task: Explained): boolean {
   return hasReason(task, 'waiting-for-data')
 }
 
-/** The action of the event that names the VOLUME paths of an image whose data does not follow the task. */
+/** The action of the event that names the data that does not follow a task. */
 export const unboundAction = 'unbound'
 
 /** A volume or a path on the node's disk, as one slot mounts it. */
@@ -111,24 +114,8 @@ export function mountAround(path: string, mounts: readonly Mount[] = []): Mount 
   return mount?.type !== 'tmpfs' && mount?.source !== undefined && mount.readOnly !== true ? mount : undefined
 }
 
-/** Undefined unless one of the image's VOLUME paths lies inside a mount, which then seems to hold its data. */
-export function innerWords(paths: readonly string[], mounts: readonly Mount[] | undefined): string | undefined {
-  const inner = paths.filter((path) => mountAround(path, mounts) !== undefined)
-  return inner.length === 0
-    ? undefined
-    : unboundWords(inner, 'is no part of the mount around it, and is deleted with the service')
-}
-
 function isPlainAnonymous(mount: Mount): boolean {
   return mount.type === 'volume' && Object.keys(mount).every((key) => key === 'type' || key === 'target')
-}
-
-/** Tells a user what becomes of the data at an image's VOLUME paths. */
-export function unboundWords(
-  paths: readonly string[],
-  fate = 'does not follow the task to another node or through a start-first update',
-): string {
-  return `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; mount a named volume there to keep its data`
 }
 
 /** With another driver or with driver options, the data is taken to be reachable from every node. */
@@ -142,7 +129,8 @@ export function isPath(name: string): boolean {
 }
 
 /** The volume's name or the path in a binding's name. */
-export function namedSourceOf(name: string): string {
+export function namedSourceOf(binding: string): string {
+  const name = withoutEngineName(binding)
   return isPath(name) && name.includes('@') ? name.slice(0, name.lastIndexOf('@')) : name
 }
 
@@ -156,9 +144,9 @@ export function isCalled(binding: string, given: string): boolean {
   return source === (isRelative(given) ? copyPathOf(copyNameOf(source.split('/')[2] ?? '', given)) : given)
 }
 
-/** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files is bound as a path, but is a volume. */
+/** Where a node has a binding's data: a volume of its engine, or a path. A copy of sent files and a slot's own volume are bound as paths, but are volumes. */
 export function sourceOf(name: string): string {
-  const source = namedSourceOf(name)
+  const source = slotVolumeOf(name)?.volume ?? namedSourceOf(name)
   return isCopyPath(source) ? filesVolumeOf(ownerOfData(name), source) : source
 }
 
@@ -179,7 +167,8 @@ export function scopedData(owner: Scoped, plain: string): string {
 }
 
 /** The name of a binding as the users of its namespace know it. */
-export function unscopedData(name: string): string {
+export function unscopedData(binding: string): string {
+  const name = withoutEngineName(binding)
   const at = scopeAt(name)
   return name.slice(0, at) + name.slice(at + scopeOf(ownerOfData(name)).length)
 }
@@ -194,6 +183,7 @@ function scopeAt(name: string): number {
 
 /** `volume NAME` or `directory PATH`, for messages. */
 export function dataWords(name: string): string {
+  if (isSlotVolume(name)) return `volume ${unscopedData(name)}`
   return `${isPath(name) ? 'directory' : 'volume'} ${shownSourceOf(name)}`
 }
 
@@ -221,4 +211,10 @@ function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, s
 export type Admission =
   | { readonly type: 'wait' }
   /** `existing`: the paths that have data, and that the engine must not create again. */
-  | { readonly type: 'go'; readonly existing: readonly string[]; readonly isGlobal: boolean }
+  | {
+      readonly type: 'go'
+      readonly existing: readonly string[]
+      readonly isGlobal: boolean
+      /** By path, the engine's name for each VOLUME and anonymous volume. If it is absent, the node chooses and deletes them. */
+      readonly volumes?: Readonly<Record<string, string>>
+    }

@@ -1,6 +1,9 @@
 /** The level that a spec needs, by the column `level` of `spec-fields`. A field without a row counts as this release's level. */
 
+import { posix } from 'node:path'
 import { releaseLevel } from '../../base/version.js'
+import type { MountBackup } from '../data/backup-mode.js'
+import { slotVolumesLevel } from '../data/slot-volume.js'
 import { isWildcard } from '../traffic/http-route.js'
 import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
@@ -15,6 +18,9 @@ export interface NewestField {
 
 export function newestFieldOf(spec: ServiceSpec): NewestField {
   const newest = newestIn(spec, specFields)
+  // Older managers bind no volume for a backup mode.
+  if (Array.isArray(spec.backupModes) && spec.backupModes.some((setting) => isOfSlotVolume(spec, setting)))
+    return { path: 'a backup mode without a named volume', level: Math.max(newest.level, slotVolumesLevel) }
   if (newest.level > 5) return newest
   // Older managers refuse mounts without an image.
   if (spec.task?.image === undefined && spec.task?.mounts?.length) return { path: 'task.mounts', level: 5 }
@@ -33,6 +39,11 @@ export function levelOfSpec(spec: ServiceSpec): number {
 /** A worker below this level would ignore a field of the task. */
 export function levelOfTaskFields(resolved: ResolvedServiceSpec['task']): number {
   return newestIn(resolved, resolvedTaskFields).level
+}
+
+function isOfSlotVolume({ task }: ServiceSpec, { target, mode }: MountBackup): boolean {
+  const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
+  return mode !== 'skip' && (mount === undefined || (mount.type === 'volume' && mount.source === undefined))
 }
 
 function newestIn(value: unknown, table: Readonly<Record<string, Facts>>): NewestField {

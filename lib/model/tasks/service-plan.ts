@@ -1,5 +1,6 @@
 /** What a change to a service would do, if every task starts and the cluster stays as it is. */
 
+import type { DataFate } from '../data/fates.js'
 import type { ServiceSpec } from '../spec/service.js'
 import type { UpdateOrder } from './rollout-policy.js'
 
@@ -29,6 +30,8 @@ export interface ServicePlan {
 export interface DrainedService extends Pick<ServicePlan, 'name' | 'steps' | 'isCut' | 'leastRunning' | 'unplaced'> {
   /** The service's namespace. Absent in `default`. */
   readonly namespace?: string
+  /** The data that the drain leaves behind, or for which a task then waits. Absent if there is none. */
+  readonly data?: readonly DataFate[]
 }
 
 /** The values of environment variables are left out, because they may be secret. */

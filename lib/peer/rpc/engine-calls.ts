@@ -17,7 +17,10 @@ const requestSchema = v.object({ method: v.string(), params: v.looseObject({}) }
 export async function callEngine(drivers: readonly RuntimeDriver[], request: unknown, signal: AbortSignal): Promise<unknown> {
   const { method, params } = read(requestSchema, request)
   const store = drivers.find(({ store }) => store !== undefined)?.store
-  const calls = [store?.calls, store?.disk?.()].find((each) => each && Object.hasOwn(each, method)) ?? (await store?.data?.())
+  if (method === 'findSlotVolumes' && store?.slots === undefined) return null
+  const calls =
+    [store?.calls, store?.disk?.(), store?.slots?.()].find((each) => each && Object.hasOwn(each, method)) ??
+    (await store?.data?.())
   if (calls === undefined || !Object.hasOwn(calls, method))
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `no engine here answers ${method}`, {
       what: 'engine',

@@ -23,6 +23,8 @@ export interface InnerVolume extends Scoped {
   readonly slot: string
   /** In the container. */
   readonly path: string
+  /** The slot's retired volumes, which its next task does not get. */
+  readonly retired?: readonly string[]
   /** Relative to the place. */
   readonly below: string
 }

@@ -7,6 +7,7 @@ import type { HostProblem } from '../../model/nodes/host-problem.js'
 import type { Scoped } from '../../model/tenants/scope.js'
 import type { DataCalls, DataHost } from './engine-data.js'
 import type { DiskCalls } from './engine-disk.js'
+import type { SlotCalls } from './engine-slots.js'
 import type { TaskBlobs } from './task-blobs.js'
 
 /** What a registry said about a tag or a login. */
@@ -50,7 +51,7 @@ export interface SlotVolume {
 }
 
 /** method → [parameters, result]. */
-export interface EngineCalls extends DataCalls, DiskCalls {
+export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   /**
    * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
    * built image a digest too: containerd's store, where it equals the id, and Podman, which sets `isUnproven`.
@@ -123,7 +124,9 @@ export interface EngineStore {
   readonly data?: () => Promise<Answering<Exclude<keyof DataCalls, 'readPause'>> & Partial<Answering<'readPause'>>>
   /** Without these calls, the node's volumes have no sizes, and a restored cluster does not find its copies. */
   readonly disk?: () => Answering<keyof DiskCalls>
-  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | 'surveyHost'>> &
+  /** Without these calls, the node chooses its slots' volumes itself, and they are deleted instead of retired. */
+  readonly slots?: () => Answering<keyof SlotCalls>
+  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost'>> &
     Partial<Answering<'surveyHost'>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void

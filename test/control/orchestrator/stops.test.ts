@@ -10,7 +10,7 @@ import {
 } from '../../../lib/control/orchestrator/index.js'
 import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
-import { hasLostItsSlot } from '../../../lib/features/volumes/volume-keeper.js'
+import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
 import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
 import { restoreOps, World } from './rollout/world.js'
@@ -119,7 +119,7 @@ t.test('slots with data return to their nodes, the last to go first', async (t) 
   const world = worldWith({ autoscale })
   const { id, tables } = world
   const places = () => world.running(id).map(({ slot, node }) => `${slot} ${node}`)
-  const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { name: '', service: id, slot })]
+  const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { service: id, slot })]
   withData(world)
   scaled(scaled(unready(world, 1, 2), 1), 0)
   t.same([places(), [1, 2, 3].filter(isLost)], [[], []])
@@ -141,7 +141,7 @@ t.test("a restore starts the slots that an operator's scale has left", async (t)
   const { id, tables } = world
   tables.write({ kind: 'service', key: id, record: parkedForBackup(tables, world.web) })
   world.apply(...restoreOps(tables, id))
-  t.notOk(hasLostItsSlot(tables, { name: '', service: id, slot: 3 }))
+  t.notOk(hasLostItsSlot(tables, { service: id, slot: 3 }))
   for (const node of world.nodeIds) world.nodeState(node, 'ready')
   t.same([runningSlots(world.run()), world.web.parked], [[1, 3], undefined])
 })
@@ -170,7 +170,7 @@ t.test('a parked slot waits for its node, and says so, until the node is paused'
 })
 
 t.test("a trial does not choose whose data an operator's scale gives up, and a rollback gives up none", async (t) => {
-  const lost = ({ tables, id }: World) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { name: '', service: id, slot }))
+  const lost = ({ tables, id }: World) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { service: id, slot }))
   t.same(lost(withData(worldWith()).deploy('v2').run(4_000).deploy('v2', { replicas: 2 }).run()), [3])
   const world = scaled(
     withData(worldWith({ replicas: 1 }))

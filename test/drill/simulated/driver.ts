@@ -3,17 +3,23 @@
 import type { Clock } from '../../../lib/base/clock.js'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
+import { imagePathsOf } from '../../../lib/model/data/volume.js'
 import type { DriverStatus } from '../../../lib/model/nodes/node.js'
 import { pauseOrThrow } from '../../../lib/runtime/agent/waits.js'
+import { volumeLabel } from '../../../lib/runtime/drivers/docker/labels.js'
+import { namedVolume } from '../../../lib/runtime/drivers/docker/slot-volumes.js'
 import type { Assigned, DriverDescription, DriverHost, RuntimeDriver, Unit } from '../../../lib/runtime/drivers/driver.js'
 import type { EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Container, isRunning } from './engine.js'
 import { engineStoreOf } from './engine-store.js'
 import type { Host } from './host.js'
 import type { Site } from './site.js'
-import { chooseSlotVolume, dropSuperseded } from './slot-volumes.js'
+import { chooseSlotVolume, dropSuperseded, slotCallsOf } from './slot-volumes.js'
 import { dataCallsOf, type TransferParts } from './transfers.js'
 import { unitOf } from './unit.js'
+
+/** Begins the name of a volume that the engine deletes with its container. */
+const anonymousPrefix = 'anonymous-'
 
 export class PretendedDriver implements RuntimeDriver {
   readonly name = 'docker'
@@ -25,6 +31,8 @@ export class PretendedDriver implements RuntimeDriver {
   readonly #isOld: boolean
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
+  /** The leader records the slots' volumes, so the node deletes none of them. */
+  #isRecorded = false
 
   constructor(world: Site, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
     this.#world = world
@@ -32,13 +40,21 @@ export class PretendedDriver implements RuntimeDriver {
     this.#clock = clock
     this.#leader = leader
     this.#isOld = host.release === 'previous'
-    const fetchImage: TransferParts['fetchImage'] = ({ spec }, signal) =>
+    const fetchImage: TransferParts['fetchImage'] = ({ spec, withVolumes }, signal) =>
       this.#pull(spec.image ?? '', signal).then(
-        () => null,
+        () =>
+          withVolumes && !this.#isOld
+            ? [world.programOf({ spec, secrets: new Map() } as unknown as Assigned).volumePath ?? []].flat()
+            : null,
         (error: Error) => Promise.reject(new SkeinError('ERR_SKEIN_TASK_REJECTED', error.message, { task: '' })),
       )
     const data = dataCallsOf(world, host, { ...leader, clock, confirm, fetchImage })
-    this.store = { ...engineStoreOf(world, host.engine, leader), data: async () => data }
+    const slots = slotCallsOf(world, host.engine, leader.cluster, () => (this.#isRecorded = true))
+    this.store = {
+      ...engineStoreOf(world, host.engine, leader),
+      data: async () => data,
+      ...(host.release === 'present' && { slots }),
+    }
   }
 
   attach({ statusChanged }: DriverHost): void {
@@ -68,24 +84,29 @@ export class PretendedDriver implements RuntimeDriver {
     this.#refuseInTrouble()
     await this.#pull(task.spec.image ?? '', signal)
     const program = this.#world.programOf(task)
-    const paths = program.volumePath === undefined ? [] : [program.volumePath]
-    const existing = (source ?? paths[0]) === undefined || this.#isOld ? [] : await this.#admitted(task, paths, signal)
+    const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
+    const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
+    const mayAsk = (source ?? paths[0]) !== undefined || (isAnonymous && this.#host.release === 'present')
+    const { existing = [], volumes = {} } = mayAsk && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#world.takesMs(20, 300), signal)
     this.#refuseInTrouble()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
     // An earlier start of this peer may have prepared the same task.
     for (const each of this.#own()) if (each.task === task.id) engine.containers.delete(each)
     const wanted = this.#own().filter((each) => this.#tasks.has(each.task))
-    const held = chooseSlotVolume(engine, task, this.#leader, paths, wanted)
+    const owner = { cluster: this.#leader.cluster, node: this.#leader.node, slot: `${task.service}.${task.slot}` }
+    const [named] = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
+    const held = named ?? chooseSlotVolume(engine, task, this.#leader, paths, wanted)
+    const labels = held && { ...held.labels, ...(isAnonymous && { [volumeLabel.anonymous]: 'true' }) }
     const facts = {
       task: task.id,
       node: this.#leader.node,
       service: task.service,
       slot: Number(task.slot),
       program,
-      source: held?.source ?? source,
+      source: held?.source ?? (isAnonymous ? anonymousPrefix + task.id : source),
     }
-    return this.#unit(engine.create(facts, this.#isOld ? undefined : this.#leader.cluster, held?.labels))
+    return this.#unit(engine.create(facts, this.#isOld ? undefined : this.#leader.cluster, labels))
   }
 
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
@@ -110,12 +131,11 @@ export class PretendedDriver implements RuntimeDriver {
     engine.images.add(image)
   }
 
-  /** Resolves with the paths that the engine must not create. */
-  async #admitted({ id }: Assigned, paths: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+  async #admitted({ id }: Assigned, paths: readonly string[], signal: AbortSignal) {
     for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
       try {
         const admission = await this.#leader.admit(id, paths, signal)
-        if (admission.type === 'go') return admission.existing
+        if (admission.type === 'go') return admission
       } catch (error) {
         if (!(error instanceof SkeinError)) this.#world.judge.escaped(error)
         if (!this.#host.engine.isUp) this.#refuseInTrouble()
@@ -127,8 +147,12 @@ export class PretendedDriver implements RuntimeDriver {
   #unit(container: Container): Unit {
     const { engine } = this.#host
     this.#tasks.add(container.task)
+    const isOfSlot = engine.data.get(container.source ?? '')?.labels !== undefined
     const isInTheWay = (other: Container): boolean =>
-      other.service === container.service && other.source === container.source && isRunning(other) && !this.#tasks.has(other.task)
+      other.service === container.service &&
+      other.source === container.source &&
+      isRunning(other) &&
+      (isOfSlot || !this.#tasks.has(other.task))
     return unitOf(engine, container, this.#clock, {
       awaitPredecessors: async (signal) => {
         while (container.source !== undefined && this.#own().some(isInTheWay)) await pauseOrThrow(this.#clock, 250, signal)
@@ -136,7 +160,7 @@ export class PretendedDriver implements RuntimeDriver {
       release: () => {
         this.#tasks.delete(container.task)
         this.#sweep()
-        if (engine.isUp) dropSuperseded(engine, container)
+        if (engine.isUp && !this.#isRecorded) dropSuperseded(engine, container)
       },
     })
   }
@@ -145,11 +169,16 @@ export class PretendedDriver implements RuntimeDriver {
     return [...this.#host.engine.containers].filter(({ node }) => node === this.#leader.node)
   }
 
+  #remove(container: Container): void {
+    this.#host.engine.containers.delete(container)
+    if (container.source?.startsWith(anonymousPrefix)) this.#host.engine.removeVolume(container.source)
+  }
+
   #sweep(): void {
     const { engine } = this.#host
     for (const container of engine.isUp ? this.#own() : []) {
       if (this.#tasks.has(container.task)) continue
-      if (!isRunning(container)) engine.containers.delete(container)
+      if (!isRunning(container)) this.#remove(container)
       else void container.exit.promise.then(() => pause(this.#clock, 1)).then(() => this.#sweep())
       engine.stop(container)
     }

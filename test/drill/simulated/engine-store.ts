@@ -29,7 +29,7 @@ export function engineStoreOf(world: Site, engine: Engine, { cluster, node }: En
     inspectData: async ({ sources }) => sources.map(inspect),
     listVolumes: async () =>
       [...engine.data]
-        .filter(([name]) => !isPath(name))
+        .filter(([name, { labels }]) => !isPath(name) && labels === undefined)
         .map(([name, data]) => ({
           name,
           driver: 'local',

@@ -16,7 +16,7 @@ export interface Data {
   written?: number
   /** Only data with a size is reported as measured. */
   sizeBytes?: number
-  /** Set for an image's own VOLUME. */
+  /** Set for an image's own VOLUME, and for an anonymous volume that the leader has named. */
   readonly labels?: Readonly<Record<string, string>>
 }
 
@@ -138,6 +138,8 @@ export class Engine {
     const data = this.data.get(source)
     if (data === undefined) return
     const content = this.#world.serial()
+    const files = this.#world.files.get(data.content)
+    if (files !== undefined) this.#world.files.set(content, files)
     Object.assign(data, { isEmpty: false, content, written: content })
   }
 

@@ -20,7 +20,8 @@ export class Host {
   engine: Engine
   directory: Directory | undefined
   peer: Peer | undefined
-  release: 'previous' | 'present' = 'present'
+  /** `previous` is 0.4.0, and `last` is 0.7.0. Only their workers are pretended. */
+  release: 'previous' | 'last' | 'present' = 'present'
   /** Faults overlap, so each obstacle is counted. */
   readonly #obstacles = { peer: 0, engine: 0, disk: 0 }
   #stopped: Promise<void> | undefined

@@ -21,7 +21,7 @@ import type { Site, SiteProxy } from './site.js'
 import { type StallingClock, stallingClock } from './stalling-clock.js'
 import type { ProcessClock } from './time.js'
 
-const previousSoftware = { version: '0.4.0', level: 4 }
+const softwares = { previous: { version: '0.4.0', level: 4 }, last: { version: '0.7.0', level: 7 }, present: ownSoftware }
 
 export class Peer {
   readonly node: string
@@ -176,7 +176,7 @@ export class Peer {
     const knowsLeader = (): boolean => manager.leaderNode() !== undefined && manager.store.view().node(this.node) !== undefined
     while (!knowsLeader() && !signal.aborted) await manager.waitForChange(200, signal)
     if (signal.aborted) return
-    const software = host.release === 'previous' ? previousSoftware : ownSoftware
+    const software = softwares[host.release]
     this.#agent = new Agent({
       ...common,
       clock: this.workerClock,

@@ -47,6 +47,8 @@ export abstract class Site {
   readonly story: string[] = []
   /** Every container that has become healthy, in that order. */
   readonly healed: Container[] = []
+  /** By the number that stands for a content, the names of the files that a test has put there. Later contents keep them. */
+  readonly files = new Map<number, readonly string[]>()
   registryOutages = 0
   #serial = 0
   #wholeSinceMs = Number.POSITIVE_INFINITY

@@ -1,9 +1,11 @@
 /** An image's own VOLUME in a pretended engine. It follows `lib/runtime/drivers/docker/slot-volumes`, whose choice of a volume it uses. */
+import { databaseMarkers } from '../../../lib/model/data/database-markers.js'
 import { volumeLabel } from '../../../lib/runtime/drivers/docker/labels.js'
 import { chooseVolumes, type HeldVolume } from '../../../lib/runtime/drivers/docker/slot-volumes.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
-import type { EngineStoreHost, SlotVolume } from '../../../lib/runtime/drivers/engine-store.js'
+import type { EngineStore, EngineStoreHost, SlotVolume } from '../../../lib/runtime/drivers/engine-store.js'
 import { type Container, type Engine, isRunning } from './engine.js'
+import type { Site } from './site.js'
 
 /** @param wanted The containers that are no leftovers. */
 export function chooseSlotVolume(
@@ -32,6 +34,38 @@ export function dropSuperseded(engine: Engine, { service, slot, source = '' }: C
 export function listSlotVolumes(engine: Engine): readonly SlotVolume[] {
   return [...engine.data].flatMap(([name, { labels }]) => {
     const [service, slot] = labels?.[volumeLabel.slot]?.split('.') ?? []
-    return service === undefined ? [] : { name, service, slot: Number(slot) }
+    return service === undefined ? [] : { name, service, slot: Number(slot), path: labels?.[volumeLabel.path] ?? '' }
+  })
+}
+
+/** @param recorded Called when the leader takes the volumes over. */
+export function slotCallsOf(world: Site, engine: Engine, cluster: string, recorded: () => void): EngineStore['slots'] & {} {
+  return () => ({
+    async findSlotVolumes({ slot }) {
+      recorded()
+      const volumes = listSlotVolumes(engine).filter(
+        (each) => (slot ?? `${each.service}.${each.slot}`) === `${each.service}.${each.slot}`,
+      )
+      return volumes.map(({ path = '', ...volume }) => {
+        const { id = 0, labels, cluster: owner } = engine.data.get(volume.name) ?? {}
+        const users = [...engine.containers].flatMap(({ source, task }) => (source === volume.name ? task : []))
+        return {
+          ...volume,
+          path,
+          isAnonymous: labels?.[volumeLabel.anonymous] !== undefined,
+          isOurs: owner === cluster,
+          createdAtMs: id,
+          users,
+        }
+      })
+    },
+    lookAtVolumes: async ({ names }) =>
+      names.map((name) => {
+        const data = engine.data.get(name)
+        if (data === undefined || data.isEmpty) return { state: data === undefined ? 'missing' : 'empty' }
+        const isDatabase = world.files.get(data.content)?.some((file) => databaseMarkers.includes(file))
+        return { state: 'data', sizeBytes: data.sizeBytes ?? 1e6, diskBytes: 1e9, ...(isDatabase && { database: '' }) }
+      }),
+    noteRetired: async () => null,
   })
 }

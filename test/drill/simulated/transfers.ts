@@ -3,6 +3,7 @@ import type { Clock } from '../../../lib/base/clock.js'
 import { messageOf } from '../../../lib/base/errors.js'
 import { pause } from '../../../lib/base/pause.js'
 import { isPath } from '../../../lib/model/data/volume.js'
+import { volumeLabel } from '../../../lib/runtime/drivers/docker/labels.js'
 import type { DataCalls, DataHost, PassReport } from '../../../lib/runtime/drivers/engine-data.js'
 import type { EngineStore } from '../../../lib/runtime/drivers/engine-store.js'
 import type { HostName } from '../steps.js'
@@ -37,8 +38,14 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
       if (!engine.isUp || host.isFull) throw new Error(`${host.name} cannot write`)
       return data.content
     }
-    const [content, source] = [read(), place?.source ?? '']
-    const data = engine.data.get(source) ?? { id: world.serial(), cluster, isEmpty: false, content }
+    const [content, { source = '', labels } = {}] = [read(), place]
+    const data = engine.data.get(source) ?? {
+      id: world.serial(),
+      cluster,
+      isEmpty: false,
+      content,
+      ...(labels?.[volumeLabel.slot] && { labels }),
+    }
     // Until the pass ends, the data is neither the old nor the new.
     engine.data.set(source, Object.assign(data, { content: world.serial() }))
     await pause(clock, world.takesMs(300, 3_000), signal)
@@ -93,7 +100,8 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
     },
     discardData: async ({ id, places }, signal) => {
       passes.get(id)?.ending.abort()
-      if (await confirm(id, undefined, signal)) for (const { source } of places) engine.data.delete(source)
+      if (!(await confirm(id, undefined, signal))) return null
+      for (const { source } of places) if (!engine.removeVolume(source)) throw new Error(`a container uses ${source}`)
       return null
     },
     offerUpload: async ({ id, places: [place] }) =>

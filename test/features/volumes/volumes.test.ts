@@ -1,12 +1,12 @@
 import t from 'tap'
 import type { Engines } from '../../../lib/control/manager/engines/engines.js'
+import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
 import { chooseCopies } from '../../../lib/features/volumes/transfers/adopt.js'
 import { imageVolumeWarning } from '../../../lib/features/volumes/transfers/foresee.js'
 import { homesNote } from '../../../lib/features/volumes/transfers/homes-note.js'
 import { rebindOps } from '../../../lib/features/volumes/transfers/rebind.js'
 import { reserveOps } from '../../../lib/features/volumes/transfers/reserve.js'
 import { type DataQuestion, judgeData } from '../../../lib/features/volumes/transfers/verdict.js'
-import { hasLostItsSlot } from '../../../lib/features/volumes/volume-keeper.js'
 import { bindCommand } from '../../../lib/model/data/volume.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { Task } from '../../../lib/model/tasks/task.js'
@@ -152,7 +152,7 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
 t.test('an image volume goes with its slot, but not while a restored service has no tasks yet', async (t) => {
   const { cluster } = clusterOfThree(5)
   const db = cluster.service('db', mounting(2, []))
-  const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { name: 'v', service: db, slot }))
+  const lost = () => [1, 2].filter((slot) => hasLostItsSlot(cluster.tables, { service: db, slot }))
   t.same(lost(), [])
   cluster.settle()
   t.same(lost(), [])

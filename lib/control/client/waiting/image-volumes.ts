@@ -1,4 +1,4 @@
-/** Warns of data that an image keeps outside the mounts of its service. */
+/** Warns of data that a deployed service no longer sees, or that its image keeps outside its mounts. */
 
 import { unboundAction } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -11,11 +11,11 @@ export async function warnOfImageVolumes(
 ): Promise<void> {
   const containers = services.filter(({ spec }) => spec.task.image !== undefined)
   if (containers.length === 0) return
-  const lines = new Map<string, string>()
+  const lines = new Set<string>()
   for await (const { kind, action, name, detail, at } of flow.cluster.events()) {
     if (kind !== 'task' || action !== unboundAction) continue
     const service = containers.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
-    if (service !== undefined) lines.set(service.spec.name, `${service.spec.name}: ${detail}`)
+    if (service !== undefined) lines.add(`${service.spec.name}: ${detail}`)
   }
-  for (const words of lines.values()) flow.warn('image', words)
+  for (const words of lines) flow.warn('image', words)
 }

@@ -65,7 +65,14 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const node = findNode(view(), ref)
       refuseDrainOverBudget(view(), node)
       const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
-      return { items: await inSlices(dryRunDrain(store.rows(), node, options), clock, context) }
+      const plans = await inSlices(dryRunDrain(store.rows(), node, options), clock, context)
+      const services = plans.flatMap(({ name, namespace }) => view().serviceByName(name, namespace) ?? [])
+      const fates = await world.features().offers.dataFates(services, node.id)
+      const items = plans.map((plan) => {
+        const data = fates.filter(({ service, namespace }) => service === plan.name && namespace === plan.namespace)
+        return data.length === 0 ? plan : { ...plan, data }
+      })
+      return { items }
     },
     'services.rebalance': async ({ ref }, context) => {
       const service = find(ref, context)

@@ -3,6 +3,7 @@ import { abortable } from '../../../base/async/abort.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { digestForm } from '../../../model/data/image.js'
+import { volumeNameForm } from '../../../model/data/mount.js'
 import { driverProblemOf } from '../../../model/legacy-text/host.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
@@ -87,6 +88,29 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
     }),
   ),
   listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number(), path: v.exactOptional(words) })),
+  findSlotVolumes: v.nullable(
+    v.array(
+      v.object({
+        name: v.pipe(words, v.regex(volumeNameForm)),
+        service: v.pipe(words, v.regex(/^\w{1,64}$/)),
+        slot: size,
+        path: words,
+        isAnonymous: v.boolean(),
+        isOurs: v.boolean(),
+        createdAtMs: v.number(),
+        users: v.array(words),
+      }),
+    ),
+  ),
+  lookAtVolumes: v.array(
+    v.object({
+      state: v.picklist(['missing', 'empty', 'data']),
+      database: v.exactOptional(words),
+      sizeBytes: v.exactOptional(size),
+      diskBytes: v.exactOptional(size),
+    }),
+  ),
+  noteRetired: v.null(),
   removeVolume: v.null(),
   lookAtData: v.array(
     v.object({

@@ -9,6 +9,7 @@ import type { UpdateOrder, UpdatePolicy } from '../../../model/tasks/rollout-pol
 import type { Task } from '../../../model/tasks/task.js'
 import { defaultOrder } from '../../../model/tasks/update-order.js'
 import { mayHaveImageData } from '../../../protocol/store/nouns/volume/image-data.js'
+import { hasHoldingSlotVolume } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export interface Policy extends Required<Omit<UpdatePolicy, 'parallelism' | 'skipPortCheck' | 'canary'>> {
@@ -27,7 +28,11 @@ const defaultInterruptedPart = 0.1
 export function policyOf(view: View, service: Service, spec: ResolvedServiceSpec): Policy {
   // A start-first successor would begin with an empty volume at its image's VOLUME.
   const hasImageData = mayHaveImageData(view, service, lastGood(service.kept)?.specVersion ?? 1)
-  return policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)
+  const policy = policyOfSpec(service, spec, hasImageData ? 'stop-first' : undefined)
+  // A slot has one database, which two tasks must not write at once.
+  return policy.order === 'start-first' && hasHoldingSlotVolume(view, service.id, spec)
+    ? { ...policy, order: 'stop-first' }
+    : policy
 }
 
 /** The rollback policy applies until a rollback has ended, and the update policy at all other times. */

@@ -1,11 +1,12 @@
 /** Finds the backup mode of bound data, which several services may mount. Pure. */
 
 import { type BackupMode, type MountBackup, mountBackupAt } from '../../../model/data/backup-mode.js'
-import { dataOf, isPath, shownSourceOf, sourceOf } from '../../../model/data/volume.js'
+import { isPath, shownSourceOf, sourceOf } from '../../../model/data/volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { placesOfSlot } from '../../../protocol/store/nouns/volume/places.js'
 import { homeOf, namespaceOfData, type SlotRef, slotsInUse } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
@@ -63,13 +64,10 @@ export function commandTasksOf(view: View, { service, binding }: ModeChoice): re
 
 /** The bindings of a slot for which its service names a mode. A tenant has no say over the data of another namespace. */
 function choicesOfSlot(view: View, service: Service, { specVersion, slot }: Omit<SlotRef, 'service'>): readonly ModeChoice[] {
-  const spec = view.spec(service.id, specVersion)
-  return (spec?.task.mounts ?? []).flatMap((mount) => {
-    const setting = mountBackupAt(service.spec, mount.target)
-    if (spec === undefined || setting === undefined) return []
-    return dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service.id, slot)
-      .filter(({ name }) => view.volume(name) !== undefined && namespaceOfData(view, name) === namespaceOf(service))
-      .map(({ name: binding }) => ({ service, binding, setting }))
+  return placesOfSlot(view, { service: service.id, specVersion, slot }).flatMap(({ target, data }) => {
+    const [setting, binding] = [mountBackupAt(service.spec, target), view.volume(data?.name ?? '')]
+    if (setting === undefined || binding === undefined || binding.automatic !== undefined) return []
+    return namespaceOfData(view, binding.name) === namespaceOf(service) ? { service, binding: binding.name, setting } : []
   })
 }
 

@@ -25,8 +25,9 @@ export function* planSpares(view: View, nowMs: number, reports = instantReports)
 function planSpare(view: View, spare: Spare, nowMs: number, reports: Reports): PlanStep {
   const { id, kind, names, node, atMs, expiresAtMs, isDropped, isTried } = spare
   const only = (op: Op): PlanStep => ({ ops: [op], wakeAtMs: undefined })
-  // A copy is found again by its node's name. Other data on a host that joins again is not known to be the same.
-  const isLost = kind === 'copy' || kind === 'upload' ? isDropped && !nodeOfSpare(view, spare) : view.node(node) === undefined
+  // A copy or a retired volume is found again by its node's name. Other data on a host that joins again is not known to be the same.
+  const isLost =
+    kind === 'copy' || kind === 'upload' || spare.retired ? isDropped && !nodeOfSpare(view, spare) : view.node(node) === undefined
   if (isLost) return only({ op: 'spare.forget', id })
   if (isDropped || isInUse(view, spare) || isRunCopy(spare)) return nothing
   // After a restore that was given up midway, the undo copy is the only whole state of the data.

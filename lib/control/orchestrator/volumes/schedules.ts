@@ -48,10 +48,12 @@ function ofService(view: View, service: Service, backup: VolumeBackup): readonly
   return [...found.values()].filter(({ names }) => sourcesWithData(view, names).length > 0)
 }
 
-/** The bindings that the slot writes on its node, and the paths that overlap them. */
+/** The ordinary bindings that the slot writes on its node, and the paths that overlap them. */
 export function copiedWith(view: View, slot: SlotRef & Pick<Task, 'node'>): readonly string[] {
   const { node = '' } = slot
-  const written = boundDataOfTask(view, slot).filter(({ name, isWritten }) => isWritten && homeOf(view, name)?.node === node)
+  const written = boundDataOfTask(view, slot).filter(
+    ({ name, isWritten }) => isWritten && homeOf(view, name)?.node === node && view.volume(name)?.automatic === undefined,
+  )
   return closureOf(
     view,
     written.map(({ name }) => name),

@@ -1,7 +1,7 @@
 /** Decides which nodes can take data, and the tasks that follow it. Pure. */
 
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
-import { marksLevel } from '../../../model/data/volume.js'
+import { dataWords, marksLevel } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { driverObstacle, engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -10,6 +10,7 @@ import { addResources, fits, noResources } from '../../../model/spec/resources.j
 import type { Task } from '../../../model/tasks/task.js'
 import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
+import { recordsSlotVolumes } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasRoomInPlaceOf } from '../../../scheduler/index.js'
 import { judgeStops, type StopVerdict } from '../stops/judge.js'
@@ -35,6 +36,9 @@ export function absenceOf(node: Node): string | undefined {
 /** Why the tasks with this data could not run on the node. Its state does not count. */
 export function unsuitabilityOf(view: View, names: readonly string[], node: Node): string | undefined {
   if (node.availability !== 'active') return `${node.name} is set to ${node.availability}; activate it`
+  const anonymous = names.find((name) => view.volume(name)?.automatic?.kind === 'compose-anonymous')
+  if (anonymous !== undefined && !recordsSlotVolumes(view, node))
+    return `${node.name} would not mount the ${dataWords(anonymous)}; upgrade its peer, and give it a directory`
   const ready: Node = { ...node, state: 'ready' }
   const there = tasksWithData(view, names).filter((task) => task.node === node.id)
   let need = noResources

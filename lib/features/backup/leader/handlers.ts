@@ -11,13 +11,15 @@ import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { blobUses, wordsOfUses } from '../../../protocol/store/nouns/blob/queries.js'
 import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
+import { declaredPathsOf } from '../../../protocol/store/nouns/volume/places.js'
 import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
 import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
-import { hasImagePaths, recordedImagePaths } from './image-paths.js'
+import { hasImagePaths } from './image-paths.js'
 import { rememberOps } from './known-ops.js'
-import { describeBindings, leftOutMounts, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
+import { omissionsOf } from './left-out.js'
+import { describeBindings, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
 import type { RunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
@@ -64,11 +66,11 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
   const asked = [...store.view().services()].some(hasSome) ? engines.nodes() : []
   const answers = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
   const view = store.view()
-  const imagePaths = (service: Service): readonly string[] => {
-    if (hasImagePaths(service)) return recordedImagePaths(service)
+  const imagePaths = (service: Service): readonly string[] | 'unknown' => {
+    if (hasImagePaths(service)) return declaredPathsOf(service)
     const paths = answers.flatMap(({ answer }) => answer.flatMap((each) => (each.service === service.id && each.path) || []))
     const isUnasked = ({ node }: Task) => node !== undefined && !answers.some((each) => each.node.id === node)
-    return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? ['/…'] : paths
+    return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? 'unknown' : paths
   }
   const names = savedBindings(view)
   const skipped = skippedData(view)
@@ -91,6 +93,6 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     ],
     ...(skipped.length > 0 && { skipped }),
     pauses: pausedTasks(view, names),
-    leftOut: leftOutMounts(view, imagePaths),
+    leftOut: omissionsOf(view, imagePaths).map(({ isWritten: _, ...omission }) => omission),
   }
 }

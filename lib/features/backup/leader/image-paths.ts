@@ -1,20 +1,14 @@
 /** Records the VOLUME paths of the services' images, so that the tables alone show which mounts the backups miss. */
+
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
+import { imagePathLimits } from '../../../model/data/slot-volume.js'
 import type { Service } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
 
 const askWithinMs = 30_000
-/** The paths come from a tenant's image, and are stored in the log. */
-const pathsMax = 32
-const pathCharsMax = 512
-
-/** After a change of the image, these are the earlier image's paths until a new task runs. */
-export function recordedImagePaths({ imagePaths, spec }: Service): readonly string[] {
-  return spec.task.image === undefined ? [] : (imagePaths?.paths ?? [])
-}
 
 export function hasImagePaths({ imagePaths, spec }: Service): boolean {
   return imagePaths?.image === spec.task.image
@@ -39,7 +33,9 @@ export function imagePathsKeeper(world: FeatureWorld): KeeperLoop {
         const [{ node, ...question }, { id }, { image = '' }] = [user, service, service.spec.task]
         spawn(`${id} ${image}`, async () => {
           const declared = await engines.ask(node, 'fetchImage', { ...question, withVolumes: true }, askWithinMs, signal)
-          const paths = declared?.slice(0, pathsMax).map((path) => path.slice(0, pathCharsMax).toWellFormed())
+          const paths = declared
+            ?.slice(0, imagePathLimits.count)
+            .map((path) => path.slice(0, imagePathLimits.chars).toWellFormed())
           if (paths === undefined) unable.add(node)
           else await submit([{ op: 'service.imagePaths', id, image, paths }])
         })

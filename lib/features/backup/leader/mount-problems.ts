@@ -12,8 +12,7 @@ import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf, recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
-import { recordedImagePaths } from './image-paths.js'
-import { leftOutMounts } from './plan.js'
+import { omissionsOf } from './left-out.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
 const inUseMs = 8 * 86_400_000
@@ -22,9 +21,9 @@ const notInUse = closed('the cluster no longer takes off-site backups')
 export function* findMissedMounts(facts: Facts): Generator<Found> {
   if (!takesBackups(facts)) return
   const missed = new Map<Service, readonly LeftOut[]>()
-  for (const each of leftOutMounts(facts.view, recordedImagePaths)) {
+  for (const each of omissionsOf(facts.view)) {
     const service = facts.view.serviceByName(each.service, namespaceOf(each))
-    if (service === undefined || isOneOff(service.spec) || isSocket(service, each.mount)) continue
+    if (service === undefined || isOneOff(service.spec) || !each.isWritten) continue
     missed.set(service, [...(missed.get(service) ?? []), each])
   }
   for (const [service, mounts] of missed)
@@ -81,11 +80,4 @@ export function endOfBackupPause(facts: Facts, name: string): Answer {
 function takesBackups({ view, wallMs }: Facts): boolean {
   const isRecent = knownBackups(view.backupHistory()).some(({ atMs }) => wallMs - atMs < inUseMs)
   return recordsRestorePoints(view) && (view.backupSchedule() !== undefined || isRecent)
-}
-
-/** A mount such as the engine's socket is writable, but holds no data. */
-function isSocket({ spec }: Service, path: string): boolean {
-  return (spec.task.mounts ?? []).some(
-    (mount) => mount.target === path && mount.type === 'bind' && mount.source.endsWith('.sock'),
-  )
 }

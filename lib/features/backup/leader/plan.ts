@@ -1,4 +1,4 @@
-/** Finds what a run saves, pauses and leaves out. Pure. */
+/** Finds what a run saves and pauses. Pure. */
 import {
   backupModesOf,
   choicesOf,
@@ -7,15 +7,12 @@ import {
   type ModeChoice,
 } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
-import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
-import type { Mount } from '../../../model/data/mount.js'
 import { isWithin } from '../../../model/data/transfer.js'
-import { dataOf, imagePathsOf, isOnNodeDisk, isPath, mountAround, sourceOf, unscopedData } from '../../../model/data/volume.js'
-import type { Service } from '../../../model/spec/service.js'
+import { isPath, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { inNamespace, qualifiedName } from '../../../model/tenants/namespace.js'
-import type { LeftOut, RunBinding } from '../../../protocol/contract/data/off-site.js'
+import type { RunBinding } from '../../../protocol/contract/data/off-site.js'
 import { closureOf, slotsWithData, sourcesWithData, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -89,7 +86,7 @@ export function describeBindings(view: View, names: readonly string[]): readonly
       binding,
       ...inNamespace(namespaceOfData(view, binding)),
       name: unscopedData(binding),
-      kind: isCopyPath(binding) ? 'sent-folder' : isPath(binding) ? 'directory' : 'volume',
+      kind: isCopyPath(binding) ? 'sent-folder' : isPath(sourceOf(binding)) ? 'directory' : 'volume',
       nodeName,
       services: [...(users.get(binding) ?? [])].sort(),
       ...(heldBy !== binding && { heldBy }),
@@ -114,45 +111,4 @@ export function pausedTasks(view: View, names: readonly string[]): readonly stri
   const nameOf = ({ service: id, slot }: Task, service = view.service(id)) =>
     service ? `${qualifiedName(service, service.spec.name)}.${slot}` : []
   return [...new Set(tasks.flatMap((task) => nameOf(task)))].sort()
-}
-
-/** @param imagePaths The VOLUME paths of a service's image, for which its nodes have volumes. */
-export function leftOutMounts(view: View, imagePaths: (service: Service) => readonly string[]): readonly LeftOut[] {
-  return [...view.services()].flatMap((service) => {
-    const { name, task } = service.spec
-    const found = new Map<string, Pick<LeftOut, 'why' | 'cure'>>()
-    for (const mount of task.mounts ?? []) {
-      const reason = mount.type === 'tmpfs' || mount.readOnly ? undefined : reasonOf(view, service, mount)
-      if (reason !== undefined) found.set(mount.target, { why: reason[0], cure: reason[1] })
-    }
-    for (const path of imagePathsOf(imagePaths(service), task.mounts))
-      if (mountAround(path, task.mounts) === undefined && !found.has(path))
-        found.set(path, { why: "the image's own VOLUME is not bound", cure: mountNamed })
-    for (const path of found.keys()) if (mountBackupAt(service.spec, path)?.mode === 'skip') found.delete(path)
-    return [...found].map(([mount, reason]) => ({ ...inNamespace(service.namespace), service: name, mount, ...reason }))
-  })
-}
-
-const mountNamed = 'mount a named volume there'
-const networkStorage = ['it is network storage', 'back it up on its server'] as const
-
-function reasonOf(view: View, { id, specVersion }: Service, mount: Exclude<Mount, { type: 'tmpfs' }>) {
-  const spec = view.spec(id, specVersion)
-  if (spec === undefined) return undefined
-  const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, id, 1)
-  const binding = data && view.volume(data.name)
-  if (data?.binds) return binding !== undefined && binding.node === undefined ? networkStorage : undefined
-  if (mount.source === undefined) return ['it is an anonymous volume', mountNamed] as const
-  if (mount.type === 'volume' && !isOnNodeDisk(mount)) return networkStorage
-  if (spec.mode.isGlobal)
-    return ['a global service has its own data on each node', 'run a replicated service, or back it up on each host'] as const
-  if (mount.shared) return ['it is marked as shared', 'remove that mark, or back it up where it is stored'] as const
-  if (mount.type === 'bind' && !mount.createSource)
-    return [
-      `${mount.source} is a path of the host`,
-      `${mountNamed}, bind it with create_host_path, or make it read-only`,
-    ] as const
-  // A one-off job follows the bindings of other services.
-  if (data !== undefined && savedBindings(view).some((name) => isWithin(data.source, sourceOf(name)))) return undefined
-  return ['its data is bound to no node', `${mountNamed}, whose name depends on no node or task`] as const
 }

@@ -1,4 +1,5 @@
 /** What the tables say of off-site backups: their status and their problems. Pure. */
+
 import { type Answer, closed, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
 import { isOverdue, nextRunMs } from '../../../model/data/off-site.js'
@@ -8,9 +9,9 @@ import type { BackupStatus } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-points.js'
 import type { View } from '../../../protocol/store/view.js'
 import { labelOf } from '../off-site/manifest.js'
-import { recordedImagePaths } from './image-paths.js'
+import { omissionsOf } from './left-out.js'
 import { endOfBackupPause, endOfMissedMounts, findBackupPauses, findMissedMounts } from './mount-problems.js'
-import { describeBindings, leftOutMounts, savedBindings } from './plan.js'
+import { describeBindings, savedBindings } from './plan.js'
 
 export const backupProblems = {
   finders: [findProblems, findMissedMounts, findBackupPauses],
@@ -52,7 +53,9 @@ export function unsavedData(view: View): readonly string[] {
   return [
     ...describeBindings(view, names).map(labelOf),
     ...stored.map(([name]) => `the cluster's ${name}`),
-    ...leftOutMounts(view, recordedImagePaths).map((each) => `${each.mount} of ${qualifiedName(each, each.service)}`),
+    ...omissionsOf(view)
+      .filter(({ isWritten }) => isWritten)
+      .map((each) => `${each.mount} of ${qualifiedName(each, each.service)}`),
   ]
 }
 

@@ -5,6 +5,7 @@ import { hostname } from 'node:os'
 import { isSkeinError } from '../../../base/errors.js'
 import { machineId } from '../../../base/machine-id.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -18,7 +19,7 @@ export async function readSite(flow: Workflow, stack: Stack, running: readonly S
     readHosts(flow, stack),
     hasMounts ? flow.cluster.volumes.list(flow.call).catch(noneIfOlder) : { items: [] },
   ])
-  return { hosts, running, volumes: volumes.items }
+  return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeShown(name)) }
 }
 
 /** Without an answer from a node's engine, its host name decides whether the caller runs there. */

@@ -2,6 +2,7 @@
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
+import { dataLinesOf } from '../../../control/client/data-fates.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { copyPathOf } from '../../../model/data/files.js'
@@ -51,6 +52,9 @@ export async function removeStacks(
   }
   // Remove services first, because a config in use cannot be removed.
   const services = stacks.flatMap((stack) => stack.services)
+  const containers = services.flatMap(({ id, spec }) => (spec.task.image === undefined ? [] : id))
+  const ofData =
+    containers.length === 0 ? [] : await dataLinesOf(cluster.volumes, 'remove', { ...flow.call, services: containers })
   const claim = async ({ spec }: Service) => writeOf(spec.labels)
   const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
     failed(undefined, error),
@@ -67,6 +71,7 @@ export async function removeStacks(
         else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) failed(name, error)
       }
     }
+  for (const line of ofData) flow.note('removal', line)
   for (const stack of stacks) await warnOfCopies(flow, stack)
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
 }

@@ -1,8 +1,10 @@
 /** Compares the list of copies with what one node's engine has. Pure. */
+
 import * as v from 'valibot'
 import { copyPrefix, copyVolumeOf, holdsCopy, noteLabel, noteSuffix, noteVolumeOf } from '../../../model/data/copy-volume.js'
 import { volumeNameForm } from '../../../model/data/mount.js'
 import { legIdsOf } from '../../../model/data/restore.js'
+import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { isActive, type Spare } from '../../../model/data/transfer.js'
 import { isPath, ownerOfData, sourceOf } from '../../../model/data/volume.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -52,7 +54,9 @@ export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
     inventory.volumes.some(({ name }) => homeOf(view, name)?.node === inventory.node)
   return settled.filter((spare) => {
     const places = placesOf(spare)
-    const isMissing = places.length > 0 && places.every(({ source }) => !isPath(source) && !names.has(source))
+    // The list of volumes leaves out the slots' own.
+    const isMissing =
+      places.length > 0 && !spare.names.some(isSlotVolume) && places.every(({ source }) => !isPath(source) && !names.has(source))
     return isMissing && !isInUse(view, spare) && (spare.kind === 'copy' || hasItsDisk())
   })
 }

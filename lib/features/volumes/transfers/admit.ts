@@ -2,38 +2,21 @@
 
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { Admission } from '../../../model/data/volume.js'
-import {
-  dataWords,
-  innerWords,
-  isPath,
-  shownSourceOf,
-  sourceOf,
-  unboundAction,
-  unboundWords,
-  type VolumeBinding,
-} from '../../../model/data/volume.js'
-import { levelOf } from '../../../model/level.js'
+import { dataWords, isPath, type SlotData, shownSourceOf, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
-import { isOneOff } from '../../../model/spec/one-off.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
-import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
-import {
-  boundVolumesOfTask,
-  dataOfTask,
-  foldersReadBy,
-  hasMarks,
-  homeOf,
-  homesOfTask,
-  lastRunOf,
-} from '../../../protocol/store/nouns/volume/queries.js'
+import { dataOfTask, foldersReadBy, hasMarks, homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { bindingsOfPath } from '../../../scheduler/index.js'
 import { holdWhy } from '../disks/holds.js'
+import { admitSlotVolumes } from '../slots/admit.js'
+import { leftDataOps } from './left-data.js'
 import { displaceOps, rebindOps } from './rebind.js'
 import { type Copy, judgeData } from './verdict.js'
 
@@ -93,12 +76,17 @@ export async function admitTask(
   }
   if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
     ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })
+  const own = await admitSlotVolumes({ store, engines }, task, node, imagePaths)
+  if (own.type === 'displace') return waiting([...own.ops, ...displaceOps(view, [task])])
+  // A move or a database may have bound the slot meanwhile.
+  if (homesOfTask(store.view(), task).some((home) => home.node !== ref)) return waiting()
   const existing = mounted.flatMap(({ binding: { name, hasData, awaits } }) =>
-    isPath(name) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
+    isPath(sourceOf(name)) && hasData && awaits !== 'creation' ? [sourceOf(name)] : [],
   )
   existing.push(...foldersReadBefore(view, task).filter((path) => !sources.includes(path)))
   const isGlobal = view.spec(task.service, task.specVersion)?.mode.isGlobal === true
-  return { admission: { type: 'go', existing, isGlobal }, ops: [...ops, ...unboundOps(view, task, node, imagePaths)] }
+  const admission = { type: 'go', existing, isGlobal, ...(own.volumes && { volumes: own.volumes }) } as const
+  return { admission, ops: [...ops, ...own.ops, ...leftDataOps(view, task, node, imagePaths)] }
 }
 
 /** The task's read-only folders that its service has already had on this node. */
@@ -109,9 +97,14 @@ function foldersReadBefore(view: View, task: Task): readonly string[] {
   return paths.filter((path) => others.some((other) => foldersReadBy(view, other).includes(path)))
 }
 
+/** A task never waits for a loose volume. */
+function checkedDataOf(view: View, task: Task): readonly SlotData[] {
+  return dataOfTask(view, task).filter(({ name, binds }) => binds || !isSlotVolume(name))
+}
+
 /** A task must not take for its data what a transfer is writing, or has left behind. */
 function occupiedWhy(view: View, task: Task): { readonly name: string; readonly why: string } | undefined {
-  for (const { name, source } of dataOfTask(view, task)) {
+  for (const { name, source } of checkedDataOf(view, task)) {
     const occupant = occupantOf(view, task.node ?? '', source)
     if (occupant === undefined) continue
     const remedy = 'phase' in occupant || occupant.isDropped ? 'that finishes automatically' : 'see `skein volume snapshot ls`'
@@ -122,7 +115,7 @@ function occupiedWhy(view: View, task: Task): { readonly name: string; readonly 
 
 /** The task's own bindings. For a path that has no data under its own binding, another service's binding on the node counts. */
 function mountedBy(view: View, task: Task): readonly Mounted[] {
-  return dataOfTask(view, task).flatMap(({ name, isWritten }) => {
+  return checkedDataOf(view, task).flatMap(({ name, isWritten }) => {
     const here = [name, ...(isPath(name) ? bindingsOfPath(view, name) : [])].flatMap((each) =>
       homeOf(view, each)?.node === task.node ? (view.volume(each) ?? []) : [],
     )
@@ -161,44 +154,4 @@ export function explainOps(view: View, task: Task, why: string, binding?: string
   return task.observed === 'preparing' && task.message !== status.message
     ? [{ op: 'tasks.progress', tasks: [task.handle], ...status }]
     : []
-}
-
-/** The event about image volumes that nothing holds: once for each version of a service, and whenever a task has left them behind. */
-function unboundOps(view: View, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
-  const service = view.service(task.service)
-  if (imagePaths.length === 0 || service === undefined || levelOf(view.cluster) < 3) return []
-  if (isOneOff(service.spec)) return []
-  const isHeld = task.pinnedNode !== undefined || boundVolumesOfTask(view, task).length > 0
-  const last = lastRunOf(view, task.service, task.slot)
-  const hasMoved = last !== undefined && last.node !== node.id
-  const isNewVersion = last === undefined || (last.specVersion !== task.specVersion && service.spec.mode?.job === undefined)
-  if (!hasMoved && !(isNewVersion && task.slot === 1)) return []
-  const left = view.node(last?.node ?? '')?.name ?? 'a removed node'
-  const fate = hasMoved ? `stayed on ${left} when the task moved to ${node.name}` : undefined
-  const inner = innerWords(imagePaths, service.spec.task.mounts)
-  const detail = isHeld ? inner && inner + hiddenWords(view, task, service.createdAtMs) : unboundWords(imagePaths, fate)
-  if (detail === undefined) return []
-  return [
-    {
-      op: 'events.add',
-      events: [
-        {
-          kind: 'task',
-          action: unboundAction,
-          name: `${service.spec.name}.${task.slot}`,
-          detail,
-          ...inNamespace(task.namespace),
-        },
-      ],
-    },
-  ]
-}
-
-/** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
-function hiddenWords(view: View, task: Task, createdAtMs: number): string {
-  const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
-  const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))
-  return name === undefined
-    ? ''
-    : `. It hides what was restored there before this deploy; repeat the restore or import of the ${dataWords(name)} with --force`
 }

@@ -1,9 +1,11 @@
 /** Turns an operator's request into the plan of a transfer, or refuses it. It asks the engines, and changes nothing. */
+
 import { SkeinError } from '../../../base/errors.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
+import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { TransferPlan } from '../../../model/data/transfer.js'
 import { dataWords, shellName, sourceOf } from '../../../model/data/volume.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -11,6 +13,7 @@ import { refuseBusy } from '../../../protocol/store/nouns/transfer/ends.js'
 import { checkPlan, taken } from '../../../protocol/store/nouns/transfer/ops.js'
 import { occupantOf, sourcesWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import { slotLabelsOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { judgeData } from './verdict.js'
 
@@ -77,7 +80,8 @@ export async function movePlan(
   if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot be moved: ${obstacle}`)
   const volumes = await world.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
-    const labels = volumes.find((each) => each.name === source)?.labels
+    const own = names.find((name) => isSlotVolume(name) && sourceOf(name) === source)
+    const labels = own === undefined ? volumes.find((each) => each.name === source)?.labels : slotLabelsOf(view, own)
     return { source, ...(labels && { labels }) }
   })
   const places = parts.map(({ source }) => ({ source }))

@@ -37,8 +37,8 @@ export async function* exportFrames(
   const damage = spare && (await damageOf(world, spare, [place], signal))
   if (damage !== undefined && mustBeIntact) throw refusal(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
-  const [id, stillness] = [randomUUID(), spare === undefined && !live ? 'stopped' : 'running'] as const
-  const { places, warnings } = await seenPlaces(world, { node, names: [name] }, [place], signal)
+  const [id, stillness] = [randomUUID(), (spare === undefined && !live) || spare?.retired ? 'stopped' : 'running'] as const
+  const { places, warnings } = await seenPlaces(world, { node, names: spare ? [] : [name] }, [place], signal)
   for (const text of warnings) yield frameOf({ type: 'warning', text })
   try {
     const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)

@@ -1,10 +1,13 @@
 /** Names an image's own VOLUME before any task is created, for plans and for deploys that do not wait. */
 
 import type { Engines } from '../../../control/manager/engines/engines.js'
-import { dataOf, imagePathsOf, innerWords, unboundWords } from '../../../model/data/volume.js'
+import { mountBackupAt } from '../../../model/data/backup-mode.js'
+import { imageWarning } from '../../../model/data/fate-words.js'
+import { placesOf } from '../../../model/data/places.js'
 import { driverOf } from '../../../model/nodes/driver-abilities.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Scoped } from '../../../model/tenants/scope.js'
 
 /** The look-up only serves a warning, so it asks few engines and does not wait for a slow one. */
@@ -18,16 +21,15 @@ export async function imageVolumeWarning(
   owner: Scoped = {},
 ): Promise<string | undefined> {
   const { image, mounts } = spec.task
-  if (image === undefined) return undefined
+  if (image === undefined || spec.mode?.job !== undefined) return undefined
   const { resolved } = resolveServiceSpec(spec)
-  const isHeld = resolved.mode.isGlobal || dataOf(resolved, 'new', 1).some(({ binds }) => binds)
+  const isHeld = resolved.mode.isGlobal || modeOfService(spec) === 'compose' || placesOf(resolved).some(({ data }) => data?.binds)
   if (isHeld && mounts === undefined) return undefined
   const asked = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
   const found = await engines.askAll(asked, 'findImage', { image, ...owner }, withinMs)
-  const paths = imagePathsOf(
-    found.flatMap(({ answer }) => answer.volumes ?? []),
-    mounts,
-  )
-  const words = isHeld || paths.length === 0 ? innerWords(paths, mounts) : unboundWords(paths)
+  const declared = found.flatMap(({ answer }) => answer.volumes ?? [])
+  // A backup mode binds the volume, or says that its data does not matter.
+  const places = placesOf(resolved, declared).filter(({ target }) => mountBackupAt(spec, target) === undefined)
+  const words = imageWarning(places, { isHeld })
   return words && `${spec.name}: ${words}`
 }

@@ -6,16 +6,17 @@ import type { CallContext, Handlers } from '../../../control/manager/api/handler
 import { idFrom } from '../../../control/manager/api/object-id.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import type { Writer } from '../../../control/manager/api/writer.js'
+import { isOrdinary } from '../../../control/manager/keepers/health.js'
 import { isServing } from '../../../control/orchestrator/task-facts.js'
 import { copyPlan, copyTargetFor, noOtherNode } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { copiedWith, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
-import { holdsCopy, isRunCopy } from '../../../model/data/copy-volume.js'
-import { volumeNameForm } from '../../../model/data/mount.js'
+import { isRunCopy } from '../../../model/data/copy-volume.js'
 import { isLost } from '../../../model/data/rebuild.js'
 import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
+import { isSlotVolume, retiredPrefix, withoutEngineName } from '../../../model/data/slot-volume.js'
 import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
-import { dataWords, isPath, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
+import { dataWords, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { levelOf } from '../../../model/level.js'
 import { describeTransferReason } from '../../../model/reasons/transfer.js'
@@ -42,11 +43,14 @@ import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
 import { presentSpares } from '../disks/present-spares.js'
 import { bindingNamed } from '../handlers.js'
+import { surveyNode } from '../slots/keeper.js'
+import { mayBeFilled, takenOf } from '../slots/names.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
 import { newerBackupWords } from './homes-note.js'
 import { arrivalOps, placesInPlace } from './in-place.js'
+import { leavingData } from './leaving.js'
 import { bytesLeftIn, placesOf } from './places.js'
 import { restorePlan } from './restore-plan.js'
 import { destinationOf } from './seen-data.js'
@@ -134,10 +138,12 @@ export function transferHandlers(
     'volumes.evacuate': async ({ node }, context) => {
       const from = findNode(view(), node)
       await once(context, async () => {
+        // A volume from before level 8 may have no record yet.
+        if (from.state === 'ready')
+          await surveyNode(world, from, (ops) => world.store.submit(ops, { by: 'leader' })).catch(noneIfOrdinary)
         const plans: TransferPlan[] = []
-        for (const { name } of [...view().volumes()]) {
-          const isPlanned = plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move'
-          if (homeOf(view(), name)?.node !== from.id || isPlanned) continue
+        for (const name of leavingData(view(), from, world.store.time.now())) {
+          if (plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move') continue
           await awaitDeletions(name, context)
           plans.push(await movePlan(world, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined, plans))
         }
@@ -155,9 +161,9 @@ export function transferHandlers(
       // A backup's copy ends with its own reader, so it cannot be shared.
       const isBackedUp = () => isRunCopy(activeTransferOf(view(), [name]) ?? { id: '' })
       for (let waits = 0; waits < 500 && isBackedUp(); waits++) await pause(clock, 200, context.signal)
-      const from = senderOf(view(), name)
+      const [from, isAutomatic] = [senderOf(view(), name), view().volume(name)?.automatic !== undefined]
       const writers = tasksWithData(view(), [name]).filter(
-        (task) => !isTerminal(task.observed) && copiedWith(view(), task).includes(name),
+        (task) => !isTerminal(task.observed) && (isAutomatic || copiedWith(view(), task).includes(name)),
       )
       if (forExport && writers.length === 0) return null
       const running = activeTransferOf(view(), [name])
@@ -169,7 +175,7 @@ export function transferHandlers(
         const target = forExport ? from : (nodeNamed(to) ?? copyTargetFor(view(), task, from))
         const scheduled = schedulesOf(view()).find(({ names }) => names.includes(name))?.names
         const together = scheduled ?? (task && copiedWith(view(), task)) ?? [name]
-        const names = sameNamespace(view(), name, forExport ? [name] : together)
+        const names = sameNamespace(view(), name, forExport || isAutomatic ? [name] : together)
         const obstacle = target === undefined ? `${noOtherNode}; --to ${from.name} stores it on its own node` : absenceOf(target)
         const { keep, ...plan } = copyPlan(view(), id, names, from, target ?? from, task)
         if (obstacle !== undefined || plan.parts.length === 0)
@@ -195,7 +201,8 @@ export function transferHandlers(
         if (offSite !== undefined && (nodeOfSpare(view(), spare)?.state ?? 'down') === 'down')
           throw refusal(`the snapshot ${spare.id} cannot be read: ${spare.nodeName} is down or gone; ${offSite}`)
         const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
-        const plan = await restorePlan(world, id, spare, { name, to: target, force, all }).catch((error) =>
+        const origin = spare.retired && view().spare(spare.id)?.sources[0]
+        const plan = await restorePlan(world, id, spare, { name, to: target, force, all, origin }).catch((error) =>
           dropIfFull(spare, error),
         )
         const older = passedOver(world.store, name, copy, spare)
@@ -218,8 +225,10 @@ export function transferHandlers(
       const items = [...view().transfers()].sort((a, b) => b.startedAtMs - a.startedAtMs).map((each) => shown(view(), each))
       return { items: items.filter((each) => sees(context, each)), version: view().version, stale: false }
     },
-    'volumes.copies': async (_params, context) => {
-      const spares = [...view().spares()].filter((each) => !each.isDropped && sees(context, each)).sort((a, b) => b.atMs - a.atMs)
+    'volumes.copies': async ({ retired = false }, context) => {
+      const spares = [...view().spares()]
+        .filter((each) => !each.isDropped && sees(context, each) && Boolean(each.retired) === retired)
+        .sort((a, b) => b.atMs - a.atMs)
       return { items: (await presentSpares(world, spares)).map(shownSpare), version: view().version, stale: false }
     },
     'volumes.discard': ({ id }, context) =>
@@ -229,17 +238,17 @@ export function transferHandlers(
         await submit([{ op: 'spare.drop', id, kind: spare.kind }], context)
       }),
     async *'volumes.export'({ name: given, copy, live, have }, context) {
-      const name = bindingNamed(view(), context, given)
-      const spare = copy === undefined ? undefined : copyNamed(view(), context, name, copy)
+      // A retired volume is read under its own name, which its slot may no longer have.
+      const retired = copy?.startsWith(retiredPrefix) ? spareNamed(view(), context, copy) : undefined
+      const name = retired?.names[0] ?? bindingNamed(view(), context, given)
+      const spare = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
       const older = spare && passedOver(world.store, name, copy, spare)
       if (older !== undefined) throw refusal(`${older}; name it with --copy`)
       yield* exportFrames(world, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
     'volumes.upload': async ({ name: given, to, force }, context) => {
       const name = bindingNamed(view(), context, given)
-      // Only a service's mount gives the right to a path of the host.
-      if (isPath(name) ? view().volume(name) === undefined : !volumeNameForm.test(name) || holdsCopy(name))
-        missing('volume', given)
+      if (!mayBeFilled(view(), name)) missing('volume', given)
       // An import over existing data may be the way to clean up.
       if (!view().volume(name)?.hasData)
         refuseOverQuota(view(), context.namespace, 'volumeBytes', { subject: dataWords(name), more: 1 })
@@ -290,23 +299,33 @@ export function transferHandlers(
   }
 }
 
+/** The move itself then says why the engine cannot send. */
+function noneIfOrdinary(error: unknown): undefined {
+  if (!isOrdinary(error)) throw error
+}
+
 function missing(kind: string, ref: string, advice?: string): never {
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${kind} ${ref}: there is none${advice ? `; ${advice}` : ''}`, { kind, ref })
 }
 
 function spareNamed(view: View, visibility: Visibility, id: string): Spare {
   const spare = view.spare(id)
-  return spare !== undefined && !spare.isDropped && sees(visibility, spare) ? spare : missing('copy', id)
+  if (spare !== undefined && !spare.isDropped && sees(visibility, spare)) return spare
+  const expired =
+    'that retired volume has expired, was deleted early, or is in use again (see `skein events`), so nothing was changed'
+  return missing('copy', id, id.startsWith(retiredPrefix) ? expired : undefined)
 }
 
 /** The newest copy is the newest whose node is up. */
 function copyNamed(view: View, visibility: Visibility, name: string, id = 'newest', advice?: string): Spare {
   const all = id === 'newest' ? copiesOf(view, name) : [spareNamed(view, visibility, id)]
   const spare = all.find((each) => nodeOfSpare(view, each)?.state === 'ready') ?? all[0]
-  const isWhole = spare?.kind === 'copy' || (spare?.kind === 'upload' && !spare.isOpen)
-  return isWhole && spare.names.includes(name)
-    ? spare
-    : missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`, advice)
+  const isWhole = spare?.kind === 'copy' || spare?.retired !== undefined || (spare?.kind === 'upload' && !spare.isOpen)
+  const retired = isSlotVolume(name) ? 'name a retired volume of `skein volume snapshot ls --retired` with --copy' : undefined
+  return (
+    (isWhole && takenOf(view, spare, name)) ||
+    missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`, advice ?? retired)
+  )
 }
 
 /** Says why the newest copy was asked for, but an older one was found. */
@@ -319,8 +338,9 @@ function passedOver(store: ControlWorld['store'], name: string, asked: string | 
 
 /** The bindings in a restore's copy that it leaves alone. */
 function untouchedBy(view: View, { spare = '', names }: Transfer): readonly string[] {
-  const { names: all = [], sources = [] } = view.spare(spare) ?? {}
-  return all.filter((name) => !names.includes(name) && sources.includes(sourceOf(name)))
+  const { names: all = [], sources = [], retired } = view.spare(spare) ?? {}
+  const restored = names.map(withoutEngineName)
+  return retired ? [] : all.filter((name) => !restored.includes(withoutEngineName(name)) && sources.includes(sourceOf(name)))
 }
 
 function shownOfRestore(view: View, transfer: Transfer): Partial<VolumeTransfer> {
@@ -360,9 +380,9 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
   }
 }
 
-function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, expiresAtMs }: Spare): SpareCopy {
+function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, retired, expiresAtMs }: Spare): SpareCopy {
   // The data of an earlier namespace keeps its full name.
-  const volumes = namespace === undefined ? names : names.map(unscopedData)
+  const volumes = names.map(namespace === undefined ? withoutEngineName : unscopedData)
   return {
     id,
     ...inNamespace(namespace),
@@ -371,6 +391,7 @@ function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isU
     nodeName,
     sizeBytes,
     takenAt: new Date(atMs),
+    ...(retired && { isRetired: true }),
     ...(expiresAtMs && { expiresAt: new Date(expiresAtMs) }),
   }
 }

@@ -15,6 +15,7 @@ import { taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { copiesDisplacedBy } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { DataPlace, Stillness } from '../../../runtime/drivers/engine-data.js'
 import { faultOfData } from './begin.js'
 import { bytesLeftIn, originOf, routeOf } from './places.js'
 import { damageOf, lackWithoutUndo } from './safeguards.js'
@@ -94,8 +95,7 @@ export async function runPass(
   if (leg === 'revert') await engines.ask(to.node, 'endData', { id: transfer.id }, askWithinMs, signal)
   const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
   if (fault !== undefined) throw new PermanentError(fault)
-  const stillness =
-    phase !== 'syncing' || (kind === 'restore' && leg !== 'save') ? 'running' : kind === 'copy' ? 'paused' : 'stopped'
+  const stillness = stillnessOf(transfer, route.sent)
   const sent = await seenPlaces(world, { ...from, names }, route.sent, signal)
   const seen = await seenPlaces(world, { ...to, names, isWritten: true }, route.received, signal)
   const received = mayLackInner(store.view(), transfer)
@@ -145,6 +145,13 @@ export async function runPass(
     )
     return { changedBytes, totalBytes }
   }
+}
+
+function stillnessOf({ kind, phase, leg, parts }: Transfer, sent: readonly DataPlace[]): Stillness {
+  // The last task of a retired volume may not have exited yet.
+  if (parts.some(({ origin }) => origin === sent[0]?.source)) return 'stopped'
+  if (phase !== 'syncing' || (kind === 'restore' && leg !== 'save')) return 'running'
+  return kind === 'copy' ? 'paused' : 'stopped'
 }
 
 /** A copy that was taken at level 6 records its `keep`. */

@@ -37,8 +37,10 @@ export function routeOf(transfer: Transfer): Route {
 
 /** Where the data lies on the node `from`. */
 export function originOf({ spare, parts }: TransferPlan): readonly DataPlace[] {
-  return parts.map(({ source, index }, at) =>
-    spare === undefined ? { source } : { source: copyVolumeOf(spare), part: index ?? at },
+  return parts.map(({ source, index, origin }, at) =>
+    spare === undefined || origin !== undefined
+      ? { source: origin ?? source }
+      : { source: copyVolumeOf(spare), part: index ?? at },
   )
 }
 

@@ -3,6 +3,7 @@
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
 import { safeguardsLevel } from '../../../model/data/restore.js'
+import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../../../model/data/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
@@ -12,6 +13,7 @@ import { refuseBusy } from '../../../protocol/store/nouns/transfer/ends.js'
 import { taken } from '../../../protocol/store/nouns/transfer/ops.js'
 import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { slotLabelsOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { checkTarget, faultOfData, firstOf, lookWithinMs, refusal, sameNamespace, type World } from './begin.js'
 import { safeguarded } from './safeguards.js'
@@ -22,6 +24,8 @@ interface RestoreRequest {
   readonly to: Node | undefined
   readonly force: boolean
   readonly all?: boolean | undefined
+  /** The engine's name of the retired volume that is restored. */
+  readonly origin?: string | undefined
 }
 
 /** A part of the copy, and the state of the data that it would replace. */
@@ -61,11 +65,12 @@ export async function restorePlan(
       throw refusal(`the tasks also need the ${dataWords(left)}, which is on ${home?.name}; ${remedy}`)
     }
     const parts = chosen.map(
-      ({ source, index, home }, at): TransferPart => ({
+      ({ source, index, home, names: [own = ''] }, at): TransferPart => ({
         source,
-        labels: labelsOf(view, source),
+        labels: isSlotVolume(own) ? slotLabelsOf(view, own) : labelsOf(view, source),
         overwrites: home?.id === target.id,
         ...(index !== at && { index }),
+        ...(request.origin && { origin: request.origin }),
       }),
     )
     const ends = { from: refOf(keeper ?? target), to: refOf(target) }

@@ -78,7 +78,7 @@ async function refuseUnseenUpload({ engines }: World, plan: TransferPlan): Promi
     )
 }
 
-/** Why a copy is not as it was taken. This reads all of its places. Copies that expire have no checksum. */
+/** Why a copy is not as it was taken. This reads all of its places. Retired volumes and copies that expire have no checksum. */
 export async function damageOf(
   { store, engines }: World,
   spare: Spare,
@@ -86,7 +86,7 @@ export async function damageOf(
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   const node = nodeOfSpare(store.view(), spare)
-  if (spare.expiresAtMs !== undefined || !canCheck(node)) return undefined
+  if (spare.expiresAtMs !== undefined || spare.retired || !canCheck(node)) return undefined
   const why = await engines.ask(node.id, 'checkCopy', { places }, timerMaxMs, signal)
   return why === null ? undefined : `the snapshot ${spare.id} on ${node.name} fails its check: ${why}`
 }

@@ -1,14 +1,17 @@
 /** What tasks see of bound data, where that differs from what its volume holds: an image's own VOLUME, and sent files. */
+
 import { posix } from 'node:path'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
-import { dataOf, imagePathsOf, mountAround, sourceOf, unboundWords } from '../../../model/data/volume.js'
+import { isWithin } from '../../../model/data/transfer.js'
+import { dataOf, imagePathsOf, mountAround, sourceOf } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { scopedOf } from '../../../model/tenants/scope.js'
 import { homeOf, lastRunOf, type SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
+import { ownVolumesOfTask, pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { DataPlace, InnerVolume } from '../../../runtime/drivers/engine-data.js'
 import type { Destination } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
@@ -27,8 +30,10 @@ export interface ImageUser {
   readonly slot: number
   readonly spec: ResolvedServiceSpec
   readonly declared: readonly string[]
-  /** The paths with the backup mode `skip`, which are left out without a warning. */
+  /** The paths that are left out without a warning: those with the backup mode `skip`, and those that are copied apart. */
   readonly skipped?: readonly string[]
+  /** The engine's names of the service's volumes that no task gets again. */
+  readonly retired?: readonly string[]
 }
 
 /** One end of a pass. */
@@ -51,7 +56,8 @@ export async function seenPlaces(
 ): Promise<SeenPlaces> {
   const view = world.store.view()
   const users: ImageUser[] = []
-  for (const slot of places.some(({ part }) => part === undefined) ? followersOf(view, end.names) : []) {
+  const isSeen = ({ part, source }: DataPlace) => part === undefined && end.names.some((name) => isWithin(sourceOf(name), source))
+  for (const slot of places.some(isSeen) ? followersOf(view, end.names) : []) {
     const spec = view.spec(slot.service, slot.specVersion)
     if (spec?.task.image === undefined) continue
     const known = users.find(({ service }) => service === slot.service)?.declared
@@ -59,8 +65,16 @@ export async function seenPlaces(
     if (declared === null)
       return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
     const current = view.service(slot.service)?.spec ?? {}
-    const skipped = imagePathsOf(declared, spec.task.mounts).filter((path) => mountBackupAt(current, path)?.mode === 'skip')
-    users.push({ ...slot, spec, declared, skipped })
+    const apart = ownVolumesOfTask(view, slot).flatMap(({ name, automatic }) =>
+      end.names.includes(name) || !automatic ? pathOf(name) : [],
+    )
+    const skipped = imagePathsOf(declared, spec.task.mounts).filter(
+      (path) => apart.includes(path) || mountBackupAt(current, path)?.mode === 'skip',
+    )
+    const retired = [...view.spares()].flatMap((spare) =>
+      spare.retired?.service === slot.service && spare.expiresAtMs ? spare.sources : [],
+    )
+    users.push({ ...slot, spec, declared, skipped, ...(retired.length > 0 && { retired }) })
   }
   return withInnerVolumes(places, users)
 }
@@ -103,7 +117,10 @@ export async function sparingUncopied(
   signal?: AbortSignal,
 ): Promise<SeenPlaces> {
   const all = copy.places.flatMap(({ source, part }, at) =>
-    (seen.places[at]?.inner ?? []).map((inner) => ({ inner, place: { source, folder: `${part}/${inner.below}` } })),
+    (seen.places[at]?.inner ?? []).map((inner) => ({
+      inner,
+      place: { source, folder: posix.join(String(part ?? ''), inner.below) },
+    })),
   )
   if (all.length === 0) return seen
   const looks = await engines.ask(copy.node, 'lookAtData', { places: all.map(({ place }) => place) }, lookWithinMs, signal)
@@ -126,13 +143,21 @@ export function withInnerVolumes(places: readonly DataPlace[], users: readonly I
   for (const { at } of all) counts.set(at, (counts.get(at) ?? 0) + 1)
   const isKept = (at: string | undefined): at is string => at !== undefined && counts.get(at) === 1
   const innerOf = ({ source }: DataPlace): readonly InnerVolume[] =>
-    all.flatMap(({ service, slot, spec, path, at }) =>
+    all.flatMap(({ service, slot, spec, path, at, retired }) =>
       isKept(at) && at.startsWith(`${source}/`)
-        ? { ...scopedOf(spec.task), slot: `${service}.${slot}`, path, below: at.slice(source.length + 1) }
+        ? {
+            ...scopedOf(spec.task),
+            slot: `${service}.${slot}`,
+            path,
+            below: at.slice(source.length + 1),
+            ...(retired && { retired }),
+          }
         : [],
     )
   const warnings = all.flatMap(({ spec, path, at, skipped }) =>
-    isKept(at) || skipped?.includes(path) ? [] : `${spec.name}: ${unboundWords([path], 'is left out')}`,
+    isKept(at) || skipped?.includes(path)
+      ? []
+      : `${spec.name}: the image's VOLUME ${path} is left out; mount a named volume there to keep its data`,
   )
   return {
     places: all.length === 0 ? places : places.map((place) => ({ ...place, inner: innerOf(place) })),

@@ -1,5 +1,7 @@
 /** Turns versions, runs, releases and plans into what the page shows. Pure. */
+
 import { memory } from '../../../base/text/size-text.js'
+import { linesOfFates } from '../../../control/client/data-fates.js'
 import { clipped } from '../../../model/event.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
 import { hiddenValue, isPrivateLabel, withoutValues } from '../../../model/tenants/hidden.js'
@@ -74,7 +76,7 @@ export function releaseRow({ number, at, by, outcome, reason, rollbackTo, change
 
 /** One line for each service, the worst first. */
 export function drainLines(plans: readonly DrainedService[]): Line[] {
-  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced }): Line => {
+  const lines = plans.map(({ name, steps, isCut, leastRunning, unplaced, data = [] }): Line => {
     const tasks = (count: number): string => `${isCut ? 'over ' : ''}${count} ${count === 1 ? 'task' : 'tasks'}`
     const moves = steps.filter(({ to }) => to !== undefined)
     const targets = clipped([...new Set(moves.map(({ to }) => to))].join(', '))
@@ -84,8 +86,12 @@ export function drainLines(plans: readonly DrainedService[]): Line[] {
       steps.length > moves.length && `stops ${tasks(steps.length - moves.length)}`,
       isDown && 'for a moment no task runs',
       unplaced && `${unplaced.count} cannot be placed: ${unplaced.why}`,
+      ...linesOfFates(data),
     ]
-    return { tone: unplaced ? 'bad' : isDown ? 'warn' : 'ok', text: `${name}: ${parts.filter(Boolean).join('; ')}` }
+    return {
+      tone: unplaced ? 'bad' : isDown || data.length > 0 ? 'warn' : 'ok',
+      text: `${name}: ${parts.filter(Boolean).join('; ')}`,
+    }
   })
   return lines.sort((a, b) => compareTones(a.tone, b.tone))
 }

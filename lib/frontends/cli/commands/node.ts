@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { memory } from '../../../base/text/size-text.js'
+import { dataLinesOf, linesOfFates } from '../../../control/client/data-fates.js'
 import { softwareOf } from '../../../model/level.js'
 import { driverTroubles } from '../../../model/nodes/driver-status.js'
 import { ofKind } from '../../../model/nodes/generic.js'
@@ -11,7 +12,7 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
 import { namespaceColumn } from '../print/output.js'
 import { planLines } from '../print/plan-text.js'
-import { type Column, labelTexts } from '../print/print.js'
+import { type Column, labelTexts, printable } from '../print/print.js'
 import { shownCall } from '../print/progress.js'
 import { TransferProgress } from '../print/transfer-progress.js'
 import type { Session } from '../session.js'
@@ -117,9 +118,10 @@ async function drain(
   const { nodes } = await session.cluster()
   if (plan) {
     const plans = await nodes.planDrain(ref, session.call)
-    const lines = plans.flatMap((each) =>
-      planLines({ ...each, name: qualifiedName(each, each.name), action: 'update', changes: [] }),
-    )
+    const lines = plans.flatMap((each) => [
+      ...planLines({ ...each, name: qualifiedName(each, each.name), action: 'update', changes: [] }),
+      ...linesOfFates(each.data ?? []).map((line) => `  ! ${printable(line)}`),
+    ])
     session.output.value(plans, lines.length > 0 ? lines : `${ref} runs no task`, [])
     return exitCodes.done
   }
@@ -128,9 +130,12 @@ async function drain(
     const moves = moveVolumes && { moveVolumes, onProgress: progress.onProgress }
     return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
   }
+  const { volumes } = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
+  const warnings = await dataLinesOf(volumes, moveVolumes ? 'move' : 'drain', { ...session.call, node: ref })
   let node = await begin()
+  for (const line of warnings) session.output.say(`warning: ${line}`)
   if (moveVolumes) {
-    const { items } = await (await session.cluster()).namespace(session.namespace ?? allNamespaces).volumes.copies(session.call)
+    const { items } = await volumes.copies(session.call)
     sayKept(
       session,
       items.filter(({ nodeName }) => nodeName === node.name),

@@ -1,7 +1,9 @@
 /** Validates `backupModes`. */
+
 import { posix } from 'node:path'
 import { type MountBackup, mountBackupAt } from '../../data/backup-mode.js'
-import { dataOf, isDatabasePath, mountAround } from '../../data/volume.js'
+import { placesOf } from '../../data/places.js'
+import { isDatabasePath, mountAround } from '../../data/volume.js'
 import { driverOf, runsOnHost } from '../../nodes/driver-abilities.js'
 import { invalid } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
@@ -32,18 +34,15 @@ function faultOfMount({ target, mode }: MountBackup, resolved: ResolvedServiceSp
   const { task } = resolved
   if (runsOnHost(driverOf(task))) return `the ${driverOf(task)} driver has no volumes to back up; remove the backup mode`
   const mount = task.mounts?.find((each) => posix.resolve(each.target) === posix.resolve(target))
-  if (mount === undefined) {
-    const around = mountAround(posix.resolve(target), task.mounts)
-    if (around !== undefined) return `it is backed up as a part of ${around.target}; mount a separate volume there`
-    // Only the nodes know the image's VOLUME paths.
-    return mode === 'skip' ? undefined : 'nothing is mounted there; mount a named volume'
-  }
-  if (mount.type === 'files' && mount.subpath !== undefined)
+  const around = mount === undefined ? mountAround(posix.resolve(target), task.mounts) : undefined
+  if (around !== undefined) return `it is backed up as a part of ${around.target}; mount a separate volume there`
+  if (mount?.type === 'files' && mount.subpath !== undefined)
     return 'it is a part of an uploaded folder; set the mode of that folder'
   if (mode === 'skip') return undefined
-  // The client names the copy of uploaded files only when it sends them.
-  const named = mount.type === 'files' && !mount.readOnly ? { copy: 'new', ...mount } : mount
-  if (!dataOf({ ...resolved, task: { ...task, mounts: [named] } }, 'new', 1).some(({ binds }) => binds))
+  // Only the nodes know the image's VOLUME paths, so any path without a mount may be one.
+  const place = placesOf(resolved, [target]).find((each) => each.target === posix.resolve(target))
+  const isOfSlot = place?.kind === 'image' || place?.kind === 'anonymous' || place?.kind === 'compose-anonymous'
+  if (place === undefined || (isOfSlot ? resolved.mode.isGlobal : place.kind !== 'volume' && place.kind !== 'directory'))
     return 'backups hold only data that is bound to a node; mount a named volume in a replicated service, or use the mode skip'
   return mode === 'command' && resolved.mode.job !== undefined
     ? 'a backup command needs a task that keeps running, and this service is a job; choose another mode'

@@ -5,7 +5,7 @@ import { invalid } from '../../validate.js'
 import type { ResolvedServiceSpec, ServiceSpec } from '../service.js'
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-export function checkBackup({ backup }: ServiceSpec, resolved: ResolvedServiceSpec): void {
+export function checkBackup({ backup, backupModes = [] }: ServiceSpec, resolved: ResolvedServiceSpec): void {
   if (backup === undefined) return
   const { cron, timezone = defaultTimezone, before } = backup
   const inCron = cronFault(cron)
@@ -16,6 +16,7 @@ export function checkBackup({ backup }: ServiceSpec, resolved: ResolvedServiceSp
     throw invalid('backup.before', 'expected a program and its arguments, like ["redis-cli", "save"]', undefined)
   if (resolved.mode.job !== undefined || resolved.mode.isGlobal)
     throw invalid('backup', 'only the data of a replicated service is copied; remove it', undefined)
-  if (!dataOf(resolved, 'new', 1).some(({ binds, isWritten }) => binds && isWritten))
+  const isBoundByMode = backupModes.some(({ mode }) => mode !== 'skip')
+  if (!isBoundByMode && !dataOf(resolved, 'new', 1).some(({ binds, isWritten }) => binds && isWritten))
     throw invalid('backup', 'the tasks write no data that is bound to a node; mount a named volume, or remove it', undefined)
 }

@@ -45,7 +45,7 @@ export interface StoredRun {
   readonly state: 'complete' | 'incomplete' | 'unfinished' | 'damaged'
 }
 
-/** A writable mount whose data no run holds. */
+/** A mount, a VOLUME of the image or a process's folder whose data no backup holds. */
 export interface LeftOut {
   /** Absent in `default`. */
   readonly namespace?: string

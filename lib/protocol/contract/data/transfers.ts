@@ -68,6 +68,8 @@ export interface SpareCopy {
   readonly sizeBytes: number
   /** When the data was in this state. */
   readonly takenAt: Date
+  /** Set for a `replaced` one that was an image's VOLUME or an anonymous volume. It can be restored into any volume. */
+  readonly isRetired?: boolean
   /** When it is deleted, if it goes by itself. */
   readonly expiresAt?: Date
 }
@@ -130,8 +132,8 @@ export interface VolumeTransfers {
   transfers(o?: Call): Promise<List<VolumeTransfer>>
   /** Takes a copy now, as a service's `backup` does. */
   copy(name: string, o?: TransferCall & { readonly to?: string | undefined }): Promise<VolumeTransfer>
-  /** Lists the spare copies, newest first. */
-  copies(o?: Call): Promise<List<SpareCopy>>
+  /** Lists the spare copies, newest first. With `retired`, lists the retired volumes instead. */
+  copies(o?: Call & { readonly retired?: boolean | undefined }): Promise<List<SpareCopy>>
   /** Deletes a spare copy, as soon as its node answers. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (it is being restored) */
   discard(id: string, o?: Call): Promise<void>
   /**
@@ -212,7 +214,7 @@ export const transferVerbs = {
   }),
   'volumes.copies': verb({
     ...forDeployers,
-    params: nothing,
+    params: v.strictObject({ retired: v.optional(v.boolean()) }),
     result: returns<List<SpareCopy>>(),
     effect: 'read',
     stale: 'marked',

@@ -1,6 +1,7 @@
 /** Volumes, and the nodes that hold their data. */
 
 import * as v from 'valibot'
+import { type DataFate, type DataOperation, dataOperations } from '../../../model/data/fates.js'
 import { reportedPathsMax } from '../../../model/data/files.js'
 import type { RestorePoint } from '../../../model/data/restore-point.js'
 import type { Admission } from '../../../model/data/volume.js'
@@ -8,14 +9,14 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
-import { nothing, shortText, spec } from '../schemas.js'
+import { shortText, spec } from '../schemas.js'
 import type { VolumeTransfers } from './transfers.js'
 
 /** Named data of containers, with the node that holds it and the services that mount it. */
 export interface Volume {
   /** The volume's namespace. Absent in `default`. */
   readonly namespace?: string
-  /** A volume's name, or `PATH@SERVICE.SLOT` for a directory that skein creates. */
+  /** A volume's name, `PATH@SERVICE.SLOT` for a directory that skein creates, or `/skein-image/PATH@SERVICE.SLOT` for a slot's own volume. */
   readonly name: string
   /** The id of the node to which the volume is bound. Undefined for network storage and for volumes of global services. */
   readonly node: string | undefined
@@ -27,6 +28,11 @@ export interface Volume {
   readonly copies: readonly VolumeCopy[]
   /** Set for a copy of sent files that no task has changed. Its slot does not wait for a lost node. */
   readonly isUnchanged?: boolean
+  /**
+   * Set for a slot's own volume that skein has bound by itself. A `loose` one gives way when its task goes to another node. The
+   * task of a `database` waits for its node. Backups hold neither.
+   */
+  readonly binding?: 'loose' | 'database'
   /** The room that the data took at its last measurement. Absent until then, for network storage, and below level 6. */
   readonly sizeBytes?: number
   /** When the newest copy was taken whose node is not down. */
@@ -53,10 +59,23 @@ export interface VolumeCopy {
   readonly labels: Readonly<Record<string, string>>
 }
 
+/** Narrows `volumes.plan`. */
+export interface DataPlanCall extends Call {
+  /** The names or ids of the services. Default: all of the namespace. */
+  readonly services?: readonly string[] | undefined
+  /** Only the data on this node counts. */
+  readonly node?: string | undefined
+}
+
 /** `cluster.volumes`: the data of containers, and the nodes to which it is bound. */
 export interface Volumes extends VolumeTransfers {
-  /** Lists the volumes and bound paths, with their nodes and services. */
-  list(o?: Call): Promise<List<Volume>>
+  /** Lists the volumes and bound paths, with their nodes and services. `loose` adds the slots' own volumes that hold no task. */
+  list(o?: Call & { readonly loose?: boolean | undefined }): Promise<List<Volume>>
+  /**
+   * Says what an operation would do to the data of running services, except for data that it keeps. Needs feature level 8.
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  plan(operation: DataOperation, o?: DataPlanCall): Promise<readonly DataFate[]>
   /**
    * Looks up one volume or bound path by its name.
    * @throws ERR_SKEIN_NOT_FOUND
@@ -94,7 +113,7 @@ const filesReport = v.variant('type', [
 /** @internal */
 export const volumeVerbs = {
   'volumes.list': verb({
-    params: nothing,
+    params: v.strictObject({ loose: v.optional(v.boolean()) }),
     result: returns<List<Volume>>(),
     effect: 'read',
     stale: 'marked',
@@ -102,6 +121,19 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 3,
     isList: true,
+  }),
+  'volumes.plan': verb({
+    params: v.strictObject({
+      operation: v.picklist(dataOperations),
+      services: v.optional(v.array(shortText)),
+      node: v.optional(shortText),
+    }),
+    result: returns<{ readonly items: readonly DataFate[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 8,
   }),
   'volumes.get': verb({
     params: v.strictObject({ name }),

@@ -99,6 +99,7 @@ const requestsAtOnceMax = 8
 /** The driver for one start of one peer. */
 class DockerDriver {
   readonly disk: EngineDisk
+  readonly data: TaskData
   readonly #settings: DockerSettings
   readonly #host: DriverHost
   readonly #engine: Engine
@@ -112,7 +113,6 @@ class DockerDriver {
   readonly #hostCheck: HostCheck
   readonly #dir: string | undefined
   readonly #logStore: LogStore
-  readonly #data: TaskData
   readonly #sent: SentFiles
   readonly #logBounds: LogBounds
   /** By task, the logs that are still in the engine because it was away when their tasks ended. */
@@ -148,7 +148,7 @@ class DockerDriver {
       namesObstacle: () => this.#names.obstacle,
     })
     this.#logBounds = new LogBounds(this.#engine)
-    this.#data = new TaskData({
+    this.data = new TaskData({
       engine: this.#engine,
       node: host.node,
       logger: host.logger,
@@ -157,7 +157,8 @@ class DockerDriver {
     })
     this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
     const root = () => this.#watch.info?.DockerRootDir
-    this.disk = new EngineDisk({ ...host, engine: this.#engine, root, cluster: () => store.host.cluster })
+    const peek = async (volumes: readonly string[], signal: AbortSignal) => (await this.transfers()).peek(volumes, signal)
+    this.disk = new EngineDisk({ ...host, engine: this.#engine, root, peek, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#logStore = new LogStore({
@@ -233,7 +234,7 @@ class DockerDriver {
   /** Never rejects: a node whose engine is down still runs processes. Containers that cannot be adopted are removed later. */
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
     const units = new Map<string, Unit>()
-    await this.#watch.check()
+    await Promise.all([this.#watch.check(), this.disk.retired.open()])
     try {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
         const found = await this.#ownContainer(task)
@@ -241,7 +242,7 @@ class DockerDriver {
         // The last peer died while it took a copy. Its guard may be resuming the container too.
         if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
-        await this.#data.adopt(task, found)
+        await this.data.adopt(task, found)
         this.#sent.adopt(task, found.Image, found.Id)
         this.#tasks.add(task.id)
         if (task.spec.selfFenceAfterMs !== undefined)
@@ -279,7 +280,7 @@ class DockerDriver {
     await (await this.#transfers)?.close()
     await Promise.allSettled(this.#pending)
     if (this.#hasLeftovers) await this.#sweep()
-    if (this.#host.dir === undefined) await this.#data.removeAll().catch((error: unknown) => this.#sweepLater(error))
+    if (this.#host.dir === undefined) await this.data.removeAll().catch((error: unknown) => this.#sweepLater(error))
     clearTimeout(timer)
     this.#engine.close()
     this.#watch.stop()
@@ -297,7 +298,7 @@ class DockerDriver {
       admit(task, info, this.#settings)
       const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
-      const { Mounts, Binds, Tmpfs } = await this.#data.mountsOf(task, imageInfo.Config?.Volumes, signal)
+      const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
       const sent = await this.#sent.mountsOf(task, image, signal)
       const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
       if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
@@ -437,7 +438,7 @@ class DockerDriver {
       entered: (phase) => this.#names.entered(task.id, phase),
       awaitPredecessors: async (signal) => {
         await this.disk.awaitRoom(task, signal)
-        await this.#data.awaitPredecessors(task, signal)
+        await this.data.awaitPredecessors(task, signal)
         await this.#sent.beforeStart(task, id, signal)
       },
       release: () => this.#tracked(this.#release(task, id)),
@@ -455,7 +456,7 @@ class DockerDriver {
     await this.#files.remove(task).catch(later)
     await this.#sent.release(task, container, async () => {
       if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
-      else if (!this.#uncopied.has(task.id)) this.#data.forget(task.id)
+      else if (!this.#uncopied.has(task.id)) this.data.forget(task.id)
     })
     this.#tasks.delete(task.id)
     await this.#leave(task)
@@ -469,14 +470,14 @@ class DockerDriver {
   async #dispose(container: string, task: string): Promise<void> {
     await this.#remove(container, task)
     this.#guard.forget(task)
-    await this.#data.release(task)
+    await this.data.release(task)
   }
 
   /** Removes anonymous volumes too, except those that belong to the slot. */
   async #remove(container: string, task: string): Promise<void> {
     try {
       await this.#engine
-        .call('DELETE', `/containers/${container}`, { query: { force: true, v: !this.#data.hasAnonymous(task) } })
+        .call('DELETE', `/containers/${container}`, { query: { force: true, v: !this.data.hasAnonymous(task) } })
         .catch(ignoring(404))
     } catch (error) {
       if (!messageOf(error).includes('already in progress')) throw error

@@ -1,3 +1,4 @@
+import { slotLabels } from '../../../model/data/slot-volume.js'
 import { clusterLabel } from '../../../model/data/volume.js'
 import type { InNamespace } from '../../../model/tenants/namespace.js'
 
@@ -28,12 +29,10 @@ export const volumeLabel = {
   cluster: clusterLabel,
   /** Tells a volume from a later one of the same name. */
   id: 'skein.volume.id',
-  /** `SERVICE.SLOT`, on a volume that holds an image's own VOLUME. */
-  slot: 'skein.slot',
-  path: 'skein.slot.path',
+  ...slotLabels,
   /** The digest, on a volume that holds a read-only version of sent files. */
   files: 'skein.files',
-  /** The anonymous volume that has the data. Containers of release 0.4.0 have such volumes, and no label can be added to them. */
+  /** The anonymous volume that has the data. Containers of earlier releases have such volumes, and no label can be added to them. */
   standsFor: 'skein.slot.volume',
 } as const
 

@@ -1,16 +1,19 @@
 /**
  * An image's own VOLUME belongs to the slot, and passes to the slot's next container on this engine. The volumes are found by
- * their labels, so they outlast the peer. The leader removes them with the slot.
+ * their labels, so they outlast the peer. From level 8 the leader chooses them, and the anonymous volumes too, and retires them.
+ * Otherwise the node chooses, and the leader removes them with the slot.
  */
 
-import { createHash } from 'node:crypto'
 import type Dockerode from 'dockerode'
+import type { VolumeMount } from '../../../model/data/mount.js'
+import { newVolumeName } from '../../../model/data/slot-volume.js'
 import { type Scoped, scopeOf } from '../../../model/tenants/scope.js'
 import type { Assigned } from '../driver.js'
+import type { FoundVolume } from '../engine-slots.js'
 import type { SlotVolume } from '../engine-store.js'
 import type { Engine } from './engine.js'
 import { label, moverService, namespaceLabels, volumeLabel } from './labels.js'
-import { isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
+import { findVolume, isAnonymous, type ListedVolume, readVolumes, removeVolume } from './volume-mounts.js'
 
 /** A volume of a container, at one of its image's VOLUME paths. */
 export interface HeldVolume {
@@ -55,8 +58,12 @@ function heldOf({ Name, Labels }: Pick<ListedVolume, 'Name' | 'Labels'>): HeldVo
   return { path: Labels[volumeLabel.path] ?? '', name: Name, source: Labels[volumeLabel.standsFor] ?? Name, labels: Labels }
 }
 
-function newVolume(task: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): HeldVolume {
-  const name = `${scopeOf(owner)}skein-${task.replace(/[^-\w.]/g, '_')}-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`
+function newVolume(task: string, owner: SlotOwner, path: string): HeldVolume {
+  return namedVolume(newVolumeName(owner, task, path), owner, path)
+}
+
+/** The labels count only if the volume has to be created. */
+export function namedVolume(name: string, { cluster, node, slot, ...owner }: SlotOwner, path: string): HeldVolume {
   const labels = { [volumeLabel.cluster]: cluster, [label.node]: node, [volumeLabel.slot]: slot, [volumeLabel.path]: path }
   return { path, name, source: name, labels: { ...labels, ...namespaceLabels(owner) } }
 }
@@ -71,34 +78,46 @@ export function isMountedIn(containers: readonly Running[], volume: string): boo
   return containers.some(({ Mounts }) => Mounts?.some(({ Name }) => Name === volume))
 }
 
-export function mountOf({ path, source, labels }: HeldVolume): Dockerode.MountSettings {
-  const VolumeOptions = { NoCopy: false, Labels: labels, DriverConfig: { Name: '', Options: {} } }
+/** @param mount The spec's anonymous volume at this path. */
+export function mountOf({ path, source, labels }: HeldVolume, mount?: VolumeMount): Dockerode.MountSettings {
+  // With skein's own labels, a volume could pass for that of another service.
+  const given = Object.entries(mount?.labels ?? {}).filter(([key]) => !key.startsWith('skein.'))
+  const Labels = { ...Object.fromEntries(given), ...labels, ...(mount && { [volumeLabel.anonymous]: 'true' }) }
+  const VolumeOptions = { NoCopy: mount?.noCopy ?? false, Labels, DriverConfig: { Name: '', Options: {} } }
   return { Type: 'volume', Source: source, Target: path, VolumeOptions }
 }
 
 /** A global service takes the volumes of any slot number. A peer learns only from a current leader that a service is global. */
-export async function volumesOfSlot(engine: Engine, { slot }: SlotOwner, signal: AbortSignal): Promise<readonly ListedVolume[]> {
+export async function volumesOfSlot(
+  engine: Engine,
+  { slot }: Pick<SlotOwner, 'slot'>,
+  signal: AbortSignal,
+): Promise<readonly ListedVolume[]> {
   if (!slot.endsWith('.0')) return await readVolumes(engine, [`${volumeLabel.slot}=${slot}`], signal)
   const all = await readVolumes(engine, [volumeLabel.slot], signal)
   return all.filter(({ Labels }) => Labels[volumeLabel.slot]?.startsWith(slot.slice(0, -1)))
 }
 
-/** The slot volumes of a container that an earlier peer started. Its anonymous volumes at these paths become the slot's. */
+/**
+ * The slot volumes of a container that an earlier peer started. Its anonymous volumes at these paths become the slot's.
+ * @param labels Further labels for those. With `none`, they are left as they are.
+ */
 export async function adoptVolumes(
   engine: Engine,
   task: Assigned,
   owner: SlotOwner,
   paths: readonly string[],
-  { Mounts }: Dockerode.ContainerInspectInfo,
+  { Mounts }: { readonly Mounts: readonly { readonly Name?: string | undefined; readonly Destination: string }[] },
+  labels: Readonly<Record<string, string>> | 'none' = {},
 ): Promise<readonly HeldVolume[]> {
   const known = (await readVolumes(engine, [volumeLabel.slot])).map(heldOf)
   const held: HeldVolume[] = []
   for (const { Name = '', Destination } of Mounts.filter((mount) => paths.includes(mount.Destination))) {
     const found = known.find(({ source }) => source === Name)
     if (found !== undefined) held.push(found)
-    else if (isAnonymous(Name)) {
+    else if (isAnonymous(Name) && labels !== 'none') {
       const fresh = newVolume(task.id, owner, Destination)
-      const Labels = { ...fresh.labels, [volumeLabel.standsFor]: Name }
+      const Labels = { ...fresh.labels, ...labels, [volumeLabel.standsFor]: Name }
       await engine.call('POST', '/volumes/create', { body: { Name: fresh.name, Labels } })
       held.push({ ...fresh, source: Name, labels: Labels })
     }
@@ -123,4 +142,44 @@ export async function listSlotVolumes(engine: Engine, cluster: string, signal: A
     const [, service, slot] = /^(\w+)\.(\d+)$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
     return service === undefined ? [] : [{ name: Name, service, slot: Number(slot), path: Labels[volumeLabel.path] ?? '' }]
   })
+}
+
+/** @param slot `SERVICE.SLOT`. Default: all. */
+export async function findSlotVolumes(
+  engine: Engine,
+  cluster: string,
+  slot: string | undefined,
+  signal: AbortSignal,
+): Promise<readonly FoundVolume[]> {
+  const volumes = await (slot === undefined
+    ? readVolumes(engine, [volumeLabel.slot], signal)
+    : volumesOfSlot(engine, { slot }, signal))
+  if (volumes.length === 0) return []
+  const filters = slot === undefined ? undefined : JSON.stringify({ volume: volumes.map((each) => heldOf(each).source) })
+  const users = new Map<string | undefined, string[]>()
+  for (const { Mounts, Labels } of await engine.read<Dockerode.ContainerInfo[]>('/containers/json', {
+    query: { all: true, filters },
+    signal,
+  }))
+    for (const { Name } of Mounts ?? []) users.set(Name, [...(users.get(Name) ?? []), Labels?.[label.task] ?? ''])
+  const found: FoundVolume[] = []
+  for (const volume of volumes) {
+    const [{ Labels, CreatedAt = '' }, { name, source, path }] = [volume, heldOf(volume)]
+    const [, service, number] = /^(\w{1,64})\.(\d{1,9})$/.exec(Labels[volumeLabel.slot] ?? '') ?? []
+    if (service === undefined || (name !== source && !isAnonymous(source))) continue
+    // The labels of an anonymous volume are on a second one, which goes once the data has gone.
+    if (name !== source && (await findVolume(engine, source)) === undefined) await removeVolume(engine, name, signal)
+    else
+      found.push({
+        name: source,
+        service,
+        slot: slot?.endsWith('.0') ? 0 : Number(number),
+        path,
+        isAnonymous: Labels[volumeLabel.anonymous] !== undefined,
+        isOurs: Labels[volumeLabel.cluster] === cluster,
+        createdAtMs: Date.parse(CreatedAt) || 0,
+        users: users.get(source) ?? [],
+      })
+  }
+  return found
 }

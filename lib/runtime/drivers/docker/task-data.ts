@@ -6,11 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
-import type { Mount } from '../../../model/data/mount.js'
+import type { Mount, VolumeMount } from '../../../model/data/mount.js'
+import { isSystemPath } from '../../../model/data/places.js'
 import type { Admission } from '../../../model/data/volume.js'
-import { imagePathsOf } from '../../../model/data/volume.js'
+import { imagePathsOf, isOnNodeDisk } from '../../../model/data/volume.js'
 import { scopedOf } from '../../../model/tenants/scope.js'
 import type { Assigned } from '../driver.js'
+import type { FoundVolume } from '../engine-slots.js'
 import type { EngineStoreHost } from '../engine-store.js'
 import type { Engine } from './engine.js'
 import { label, volumeLabel } from './labels.js'
@@ -18,9 +20,11 @@ import {
   adoptVolumes,
   chooseVolumes,
   dropSuperseded,
+  findSlotVolumes,
   type HeldVolume,
   isMountedIn,
   mountOf,
+  namedVolume,
   possibleUsers,
   type SlotOwner,
   volumesOfSlot,
@@ -45,7 +49,11 @@ export class TaskData {
   /** The image volumes of each task's container. */
   readonly #held = new Map<string, readonly HeldVolume[]>()
   readonly #withAnonymous = new Set<string>()
+  /** The tasks whose anonymous volumes the engine has named, and that have no labels yet. */
+  readonly #unlabelled = new Map<string, Assigned>()
   #hasHeld = false
+  /** The leader records the slots' volumes, so the node deletes none of them. */
+  #isRecorded = false
 
   constructor(parts: TaskDataParts) {
     this.#parts = parts
@@ -53,30 +61,59 @@ export class TaskData {
 
   /** Resolves once the task may mount its data. @param declared The image's `Config.Volumes`. */
   async mountsOf(task: Assigned, declared: object | null | undefined, signal: AbortSignal): Promise<EngineMounts> {
-    const { engine, host } = this.#parts
+    const { host } = this.#parts
     const { mounts = [] } = task.spec
     const paths = imagePathsOf(Object.keys(declared ?? {}), mounts)
-    const { existing = [], isGlobal = false } =
-      paths.length > 0 || mounts.some(mayBeBound) ? await this.#admitted(task, paths, signal) : {}
-    const others = mounts.filter(({ target }) => !paths.includes(posix.resolve(target)))
-    const given = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
-    if (paths.length === 0) return given
+    const {
+      existing = [],
+      isGlobal = false,
+      volumes = {},
+    } = paths.length > 0 || mounts.some(mayHoldData) ? await this.#admitted(task, paths, signal) : {}
     const owner = this.#ownerOf(task, { isGlobal })
-    const [ofSlot, running] = await Promise.all([volumesOfSlot(engine, owner, signal), this.#running(signal)])
-    const wanted = running.filter((container) => !this.#isLeftover(container))
-    const held = chooseVolumes(task, owner, paths, ofSlot, wanted)
+    const named = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
+    const chosen = await this.#choose(
+      task,
+      owner,
+      paths.filter((path) => volumes[path] === undefined),
+      signal,
+    )
+    const held = [...named, ...chosen]
+    const others = mounts.filter(({ target }) => !held.some(({ path }) => path === posix.resolve(target)))
+    const given = engineMounts(others, { ...scopedOf(task.spec), cluster: host().cluster, volumeId: randomUUID(), existing })
+    if (others.some(isAnonymousMount)) this.#unlabelled.set(task.id, task)
+    if (held.length === 0) return given
     this.#held.set(task.id, held)
     this.#hasHeld = true
-    return { ...given, Mounts: [...given.Mounts, ...held.map(mountOf)] }
+    const anonymousAt = (path: string) =>
+      paths.includes(path) ? undefined : mounts.filter(isAnonymousMount).find(({ target }) => posix.resolve(target) === path)
+    return { ...given, Mounts: [...given.Mounts, ...held.map((each) => mountOf(each, anonymousAt(each.path)))] }
   }
 
   async adopt(task: Assigned, container: Dockerode.ContainerInspectInfo): Promise<void> {
+    const [{ engine }, owner] = [this.#parts, this.#ownerOf(task, { isGlobal: false })]
     const paths = imagePathsOf(Object.keys(container.Config.Volumes ?? {}), task.spec.mounts)
-    if (paths.length === 0) return
-    const held = await adoptVolumes(this.#parts.engine, task, this.#ownerOf(task, { isGlobal: false }), paths, container)
-    this.#held.set(task.id, held)
+    const anonymous = anonymousPathsOf(task).filter((path) => !paths.includes(path))
+    const held = paths.length === 0 ? [] : await adoptVolumes(engine, task, owner, paths, container)
+    const labelled = anonymous.length === 0 ? [] : await adoptVolumes(engine, task, owner, anonymous, container, 'none')
+    if (labelled.length < anonymous.length) this.#unlabelled.set(task.id, task)
+    if (held.length > 0) this.#held.set(task.id, held)
     const named = new Set(container.HostConfig.Mounts?.map(({ Source }) => Source))
-    if (held.some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
+    if ([...held, ...labelled].some(({ source }) => !named.has(source))) this.#withAnonymous.add(task.id)
+  }
+
+  /** Answers the leader, which from now on decides about all these volumes. @param slot `SERVICE.SLOT`. Default: all. */
+  async find(slot: string | undefined, signal: AbortSignal): Promise<readonly FoundVolume[]> {
+    const { engine, host } = this.#parts
+    this.#isRecorded = true
+    for (const container of slot === undefined && this.#unlabelled.size > 0 ? await this.#running(signal) : []) {
+      const task = this.#unlabelled.get(container.Labels[label.task] ?? '')
+      if (task === undefined) continue
+      const owner = this.#ownerOf(task, { isGlobal: false })
+      this.#withAnonymous.add(task.id)
+      await adoptVolumes(engine, task, owner, anonymousPathsOf(task), container, { [volumeLabel.anonymous]: 'true' })
+      this.#unlabelled.delete(task.id)
+    }
+    return await findSlotVolumes(engine, host().cluster, slot, signal)
   }
 
   /** Waits until no container runs with the task's image volumes, and no leftover of its service still writes. */
@@ -96,6 +133,7 @@ export class TaskData {
 
   forget(task: string): void {
     this.#withAnonymous.delete(task)
+    this.#unlabelled.delete(task)
     this.#held.delete(task)
   }
 
@@ -103,7 +141,7 @@ export class TaskData {
   async release(task: string): Promise<void> {
     const held = this.#held.get(task)
     this.forget(task)
-    if (held !== undefined) await dropSuperseded(this.#parts.engine, held)
+    if (held !== undefined && !this.#isRecorded) await dropSuperseded(this.#parts.engine, held)
   }
 
   /** For a peer without a directory, whose node never returns. */
@@ -112,6 +150,14 @@ export class TaskData {
     if (!this.#hasHeld) return
     for (const { Name } of await readVolumes(engine, [volumeLabel.slot, `${label.node}=${node}`]))
       await removeVolume(engine, Name)
+  }
+
+  /** For the paths that the leader has left to the node. */
+  async #choose(task: Assigned, owner: SlotOwner, paths: readonly string[], signal: AbortSignal): Promise<readonly HeldVolume[]> {
+    if (paths.length === 0) return []
+    const [ofSlot, running] = await Promise.all([volumesOfSlot(this.#parts.engine, owner, signal), this.#running(signal)])
+    const wanted = running.filter((container) => !this.#isLeftover(container))
+    return chooseVolumes(task, owner, paths, ofSlot, wanted)
   }
 
   async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
@@ -152,4 +198,17 @@ export class TaskData {
 function mayBeBound(mount: Mount): boolean {
   if (mount.type === 'files') return mount.copy !== undefined
   return mount.type === 'volume' ? mount.source !== undefined : mount.type === 'bind' && mount.createSource === true
+}
+
+/** The leader gives the task its anonymous volumes, and names the host paths that it has left on another node. */
+function mayHoldData(mount: Mount): boolean {
+  return mayBeBound(mount) || isAnonymousMount(mount) || (mount.type === 'bind' && !mount.readOnly && !isSystemPath(mount.source))
+}
+
+function isAnonymousMount(mount: Mount): mount is VolumeMount {
+  return mount.type === 'volume' && mount.source === undefined && mount.readOnly !== true && isOnNodeDisk(mount)
+}
+
+function anonymousPathsOf({ spec }: Assigned): readonly string[] {
+  return (spec.mounts ?? []).filter(isAnonymousMount).map(({ target }) => posix.resolve(target))
 }

@@ -107,11 +107,15 @@ export async function readVolumes(
   return (await engine.read<{ Volumes: readonly ListedVolume[] | null }>('/volumes', { query, signal })).Volumes ?? []
 }
 
+export async function findVolume(engine: Engine, name: string, signal?: AbortSignal): Promise<ListedVolume | undefined> {
+  return await engine.read<ListedVolume>(`/volumes/${encodeURIComponent(name)}`, { signal }).catch(ignoring(404))
+}
+
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, for example while a container uses the volume */
 export async function removeVolume(engine: Engine, name: string, signal?: AbortSignal): Promise<null> {
   const pathOf = (volume: string): string => `/volumes/${encodeURIComponent(volume)}`
   try {
-    const found = await engine.read<ListedVolume>(pathOf(name), { signal }).catch(ignoring(404))
+    const found = await findVolume(engine, name, signal)
     const other = found?.Labels?.[volumeLabel.standsFor] ?? ''
     for (const each of isAnonymous(other) ? [other, name] : [name])
       await engine.call('DELETE', pathOf(each), { signal }).catch(ignoring(404))

@@ -8,6 +8,8 @@ export type MoverCommand =
   | { readonly type: 'hold' }
   /** Answers with JSON: a `RootLook` for each root. */
   | { readonly type: 'look' }
+  /** Answers with JSON: a `Peek` for each root. */
+  | { readonly type: 'peek' }
   /** Answers with JSON: the space that each root takes, and the room on the disks. */
   | { readonly type: 'survey' }
   /** Writes the checksums of a finished copy, or compares the copy with them. */

@@ -2,6 +2,7 @@
  * The program in the mover's container: `node skein-mover.js SOCKET ROOT…`. It has the rights to the data that the peer lacks. Each
  * connection carries one command, then its input, and gets frames in return.
  */
+
 import { once } from 'node:events'
 import { chmodSync, lstatSync, readdirSync, statfsSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
@@ -10,6 +11,7 @@ import { type Attributes, findAttributes } from './attributes.js'
 import { type Change, changesIn, frameOf, framesOf, Refusal } from './changes.js'
 import { commandBytes, type MoverCommand, type RootLook } from './commands.js'
 import { removeTree, survey } from './disk.js'
+import { peekAt } from './peek.js'
 import { Receiver } from './receiver.js'
 import { RemoteIndex } from './remote-index.js'
 import { checkSeals, writeSeals } from './seal.js'
@@ -71,6 +73,8 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
   }
   if (command.type === 'learn') remote = await RemoteIndex.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
+  if (command.type === 'peek')
+    yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(await Promise.all(roots.map(peekAt)))) }
   if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(survey(roots, grafts))) }
   if (command.type === 'seal') writeSeals(roots)
   if (command.type === 'check') checkSeals(roots)

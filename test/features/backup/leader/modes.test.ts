@@ -1,13 +1,7 @@
 import t from 'tap'
 import { backupModesOf } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
-import {
-  leftOutMounts,
-  modeWarnings,
-  pausedTasks,
-  readingOf,
-  savedBindings,
-  skippedData,
-} from '../../../../lib/features/backup/leader/plan.js'
+import { omissionsOf } from '../../../../lib/features/backup/leader/left-out.js'
+import { modeWarnings, pausedTasks, readingOf, savedBindings, skippedData } from '../../../../lib/features/backup/leader/plan.js'
 import { parseStack } from '../../../../lib/features/stacks/compose/index.js'
 import type { BackupMode, MountBackup } from '../../../../lib/model/data/backup-mode.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
@@ -85,7 +79,7 @@ t.test('only the paused volumes are read together, and what is skipped is named'
   t.same(pausedTasks(tables, names), ['s0.1'])
   t.same(skippedData(tables), ['cc', '/1 of s1'])
   t.same(
-    leftOutMounts(tables, () => ['/1']),
+    omissionsOf(tables, () => ['/1']),
     [],
   )
 })

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { planSpares } from '../../../../lib/control/orchestrator/volumes/plan-spares.js'
-import { describeBindings, leftOutMounts, pausedTasks, savedBindings } from '../../../../lib/features/backup/leader/plan.js'
+import { omissionsOf } from '../../../../lib/features/backup/leader/left-out.js'
+import { describeBindings, pausedTasks, savedBindings } from '../../../../lib/features/backup/leader/plan.js'
 import type { Mount } from '../../../../lib/model/data/mount.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
@@ -8,7 +9,8 @@ t.test('every writable mount is saved, or else named with its reason', async (t)
   const cases: readonly (readonly [mount: object, why?: RegExp])[] = [
     [{ type: 'volume', source: 'rows' }],
     [{ type: 'bind', source: '/srv/made', createSource: true }],
-    [{ type: 'bind', source: '/etc', readOnly: true }],
+    [{ type: 'bind', source: '/etc', readOnly: true }, /^\/etc is a path of the host/],
+    [{ type: 'bind', source: '/run/docker.sock' }],
     [{ type: 'tmpfs' }],
     [{ type: 'volume' }, /anonymous/],
     [{ type: 'volume', source: 'nfs', driverOptions: { type: 'nfs' } }, /network storage/],
@@ -20,7 +22,7 @@ t.test('every writable mount is saved, or else named with its reason', async (t)
   const mounts = cases.map(([mount], at) => ({ ...mount, target: `/${at}` }) as Mount)
   cluster.service('app', { replicas: 1, task: { image: 'app', mounts } })
   cluster.settle()
-  const leftOut = leftOutMounts(cluster.tables, () => ['/0', '/0/inner', '/4', '/own'])
+  const leftOut = omissionsOf(cluster.tables, () => ['/0', '/0/inner', '/own'])
   const expected = cases.flatMap(([, why], at) => (why === undefined ? [] : { mount: `/${at}`, why }))
   t.match(leftOut, [...expected, { mount: '/own', why: /image's own VOLUME/ }])
   t.equal(leftOut.length, expected.length + 1)

@@ -59,7 +59,10 @@ export function addTransferCommands(volume: Command, act: Act): void {
     '[volume]',
     'list snapshots and data retained by moves and restores, newest first',
   ))
-    command.addOption(allNamespacesOption()).action(act(copies))
+    command
+      .option('--retired', "list the retired volumes of images' VOLUMEs and anonymous volumes instead")
+      .addOption(allNamespacesOption())
+      .action(act(copies))
   for (const command of withOlderName('rm', 'discard', '<snapshot...>', 'remove snapshots by ID')) command.action(act(discard))
   add('restore <volume>', 'restore a volume from a snapshot or an off-site backup, and start its tasks')
     .addOption(
@@ -69,7 +72,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
       ]),
     )
     .option('--run <name>', 'with --from: the backup to restore (default: the newest that includes the volume)')
-    .option('--copy <id>', 'snapshot to restore (default: the newest)')
+    .option('--copy <id>', 'snapshot or retired volume to restore (default: the newest snapshot)')
     .option('--all', 'also restore the other volumes in the snapshot, even if they are intact')
     .option(...to)
     .option(...force)
@@ -77,7 +80,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
     .action(act(restore))
   add('export <volume> [file]', 'export a volume as a tar archive to stdout or a file')
     .option('-o, --output <file>', 'output file, instead of the argument')
-    .option('--copy <id>', 'export the snapshot with this ID, or `newest`')
+    .option('--copy <id>', 'export the snapshot or retired volume with this ID, or `newest`')
     .addOption(new Option('--live', 'export while tasks are writing, without taking a snapshot first').conflicts('copy'))
     .action(act(exportArchive))
   add('import <volume> [file]', 'import a tar archive into a volume from stdin or a file')
@@ -254,10 +257,14 @@ async function transfers(session: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function copies(session: Session, name: string | undefined): Promise<ExitCode> {
+async function copies(
+  session: Session,
+  name: string | undefined,
+  { retired }: { readonly retired?: boolean },
+): Promise<ExitCode> {
   const columns: readonly Column<SpareCopy>[] = [
     { head: 'ID', text: ({ id }) => id },
-    { head: 'KIND', text: ({ kind }) => kind },
+    { head: 'KIND', text: ({ kind, isRetired }) => (isRetired ? 'retired' : kind) },
     { head: 'NODE', text: ({ nodeName }) => nodeName },
     { head: 'AGE', text: ({ takenAt }) => ageText(session.world.clock.wallMs() - takenAt.getTime()) },
     { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
@@ -267,7 +274,7 @@ async function copies(session: Session, name: string | undefined): Promise<ExitC
       text: ({ expiresAt }) => (expiresAt ? `in ${ageText(expiresAt.getTime() - session.world.clock.wallMs())}` : ''),
     },
   ]
-  const all = await (await session.cluster()).volumes.copies(session.call)
+  const all = await (await session.cluster()).volumes.copies({ ...session.call, retired })
   const items = all.items.filter(
     ({ volumes }) => name === undefined || volumes.some((each) => each === name || isCalled(each, name)),
   )

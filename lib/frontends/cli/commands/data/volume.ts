@@ -12,7 +12,10 @@ import { addTransferCommands } from './volume-transfers.js'
 export function addVolumeCommands(program: Command, act: Act): void {
   const volume = program.command('volume').description('manage volumes and their snapshots')
   const add = (usage: string, words: string): Command => addSharedOptions(volume.command(usage).description(words))
-  add('ls', 'list volumes').addOption(allNamespacesOption()).action(act(list))
+  add('ls', 'list volumes')
+    .option('--loose', "also list images' own VOLUMEs and anonymous volumes")
+    .addOption(allNamespacesOption())
+    .action(act(list))
   add('inspect <volume>', 'show details of a volume as JSON').action(act(inspect))
   add('bind <volume> <node>', 'bind a volume to the node that has its data')
     .option('--empty', 'start with an empty volume if the node does not have the data')
@@ -26,7 +29,7 @@ export function addVolumeCommands(program: Command, act: Act): void {
 const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
   { head: 'NAME', text: ({ name }) => name },
   { head: 'DRIVER', text: ({ copies }) => copies[0]?.driver ?? '-' },
-  { head: 'NODE', text: ({ nodeName }) => nodeName ?? '(unbound)' },
+  { head: 'NODE', text: ({ nodeName = '(unbound)', binding }) => (binding ? `${nodeName} (${binding})` : nodeName) },
   { head: 'SERVICES', text: ({ services }) => services.join(', ') || '-' },
   { head: 'SIZE', text: ({ sizeBytes }) => (sizeBytes === undefined ? '-' : memory(sizeBytes)) },
   {
@@ -37,9 +40,9 @@ const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
   { head: 'NEWEST BACKUP', text: ({ backedUpAt }) => (backedUpAt ? `${ageText(wallMs - backedUpAt.getTime())} ago` : '-') },
 ]
 
-async function list(session: Session): Promise<ExitCode> {
+async function list(session: Session, { loose }: { readonly loose?: boolean }): Promise<ExitCode> {
   session.output.list(
-    await (await session.cluster()).volumes.list(session.call),
+    await (await session.cluster()).volumes.list({ ...session.call, loose }),
     columnsAt(session.world.clock.wallMs()),
     ({ name }) => name,
   )

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { formatHostPort } from '../../../../base/host-port.js'
+import { dataLinesOf } from '../../../../control/client/data-fates.js'
 import { driverOf } from '../../../../model/nodes/driver-abilities.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Endpoint } from '../../../../protocol/contract/networks.js'
@@ -235,12 +236,14 @@ async function changeEach(
 }
 
 async function remove(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
-  const { services } = await session.cluster()
+  const { services, volumes } = await session.cluster()
   const removed: NamedGoal[] = []
   const removal = async (ref: string): Promise<void> => {
     // Follow the service by id, because a new service may take over its name.
-    const { id, name } = await services.get(ref, session.call)
+    const { id, name, spec } = await services.get(ref, session.call)
+    const lines = spec.task.image === undefined ? [] : await dataLinesOf(volumes, 'remove', { ...session.call, services: [id] })
     await services.remove(id, session.call)
+    for (const line of session.output.options.quiet ? [] : lines) session.output.say(line)
     removed.push({ name, goal: { type: 'removed', service: id } })
   }
   return removeEach(session, refs, removal, async () => {

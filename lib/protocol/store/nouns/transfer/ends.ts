@@ -84,5 +84,6 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
 /** A later namespace of the same name must not see these copies. */
 export function dropUndoCopiesIn(draft: Draft, namespace: string): void {
   for (const spare of [...draft.tables.spares()])
-    if ((spare.isUndo || isRunCopy(spare)) && spare.namespace === namespace) writeSpare(draft, { ...spare, isDropped: true })
+    if ((spare.isUndo || spare.retired || isRunCopy(spare)) && spare.namespace === namespace)
+      writeSpare(draft, { ...spare, isDropped: true })
 }

@@ -5,6 +5,7 @@ import { array, boolean, natural, number, object, oneOf, optional, record, strin
 import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { isLost } from '../../../../model/data/rebuild.js'
 import { firstLegOf, safeguardsLevel } from '../../../../model/data/restore.js'
+import { slotVolumesLevel } from '../../../../model/data/slot-volume.js'
 import {
   isActive,
   type NodeRef,
@@ -20,6 +21,7 @@ import type { View } from '../../view.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { refuseOverQuota } from '../namespace/quotas.js'
 import { homeOf, namespaceOfData } from '../volume/queries.js'
+import { holdForTransfer } from '../volume/slot-ops.js'
 import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
 import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
 import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf, standsFor } from './queries.js'
@@ -64,6 +66,7 @@ export const transferOps = {
       const plan = { id, kind, names, parts, from, to, ...more }
       if (failure === undefined) checkPlan(tables, plan)
       if (kind !== 'copy') makeWay(draft, names)
+      if (kind !== 'copy') holdForTransfer(draft, names)
       for (const old of [...tables.transfers()]) {
         const isAlike = old.kind === kind && (old.scheduledAtMs === undefined) === (scheduledAtMs === undefined)
         if (isRunCopy(old) || isRunCopy(plan)) continue
@@ -89,10 +92,12 @@ export const transferOps = {
         reason: failure ?? '',
       })
     },
-    ({ safeguards, warnings, parts }) =>
-      safeguards || warnings || parts.some(({ index }) => index !== undefined)
-        ? { what: 'a restore with safeguards', level: safeguardsLevel }
-        : undefined,
+    ({ safeguards, warnings, parts }) => {
+      if (parts.some(({ origin }) => origin !== undefined))
+        return { what: 'a restore of a retired volume', level: slotVolumesLevel }
+      const hasSafeguards = safeguards || warnings || parts.some(({ index }) => index !== undefined)
+      return hasSafeguards ? { what: 'a restore with safeguards', level: safeguardsLevel } : undefined
+    },
   ),
   /** Going back to `copying` lets the tasks start again where they were. */
   'transfer.step': operation(
@@ -216,7 +221,7 @@ export const transferOps = {
     const { tables } = draft
     const was = tables.spare(id)
     if (was?.kind !== kind || isInUse(tables, was)) return
-    const node = kind === 'copy' || kind === 'upload' ? nodeOfSpare(tables, was)?.id : was.node
+    const node = kind === 'copy' || kind === 'upload' || was.retired ? nodeOfSpare(tables, was)?.id : was.node
     if (kind === 'replaced' && was.sources.some((source) => boundOn(tables, was.node, source) !== undefined))
       draft.write({ kind: 'spare', key: id, record: undefined })
     else writeSpare(draft, { ...was, node: node ?? was.node, isDropped: true })
@@ -267,7 +272,7 @@ export function taken(
 }
 
 function boundOn(view: View, node: string, source: string, besides: readonly string[] = []): string | undefined {
-  return Array.from(view.volumes(), ({ name }) => name).find(
+  return Array.from([...view.volumes(), ...view.automaticVolumes()], ({ name }) => name).find(
     (name) => overlaps(sourceOf(name), source) && homeOf(view, name)?.node === node && !besides.includes(name),
   )
 }

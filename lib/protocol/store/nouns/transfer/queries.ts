@@ -20,13 +20,15 @@ import { isTerminal, type Task } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
 import { knowsDisks } from '../disk/queries.js'
 import { boundVolumesOfTask, dataOfTask, homeOf, type SlotRef } from '../volume/queries.js'
+import { movableVolumesOfTask, slotVolumesOf } from '../volume/slot-queries.js'
 
-/** The slots with mounts that run, or may: each live task, and each slot under its service's current spec. */
+/** The slots with mounts or own volumes that run, or may: each live task, and each slot under its service's current spec. */
 export function slotsWithData(view: View): readonly SlotRef[] {
   const slots: SlotRef[] = []
   for (const service of new Set([...view.servicesOfTasks(), ...Array.from(view.services(), ({ id }) => id)])) {
-    const { specVersion = 0, spec, previous, parked = [] } = view.service(service) ?? {}
-    if (spec !== undefined && spec.task.mounts === undefined && previous?.task.mounts === undefined) continue
+    const record = view.service(service)
+    const { specVersion = 0, spec, previous, parked = [] } = record ?? {}
+    if (record && (spec?.task.mounts ?? previous?.task.mounts) === undefined && slotVolumesOf(view, record).length === 0) continue
     const numbers = new Set(spec === undefined ? [] : [1, ...parked.map(({ slot }) => slot)])
     for (const task of view.tasksOfService(service)) {
       if (!isTerminal(task.observed) && task.specVersion !== specVersion) slots.push(task)
@@ -54,7 +56,9 @@ export function closureOf(view: View, names: readonly string[], node: string, se
 
 /** The bindings that can only leave the node together. */
 export function groupOf(view: View, names: readonly string[], node: string): readonly string[] {
-  const sets = slotsWithData(view).map((slot) => boundVolumesOfTask(view, slot))
+  const sets = slotsWithData(view).map((slot) => [
+    ...new Set([...boundVolumesOfTask(view, slot), ...movableVolumesOfTask(view, slot).map(({ name }) => name)]),
+  ])
   return closureOf(
     view,
     names,
@@ -191,7 +195,7 @@ export function standsFor(
 /** What counts towards a namespace's quotas. */
 export function sparesIn(view: View, namespace: string | undefined): readonly Spare[] {
   return [...view.spares()].filter(
-    (spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo && !isRunCopy(spare),
+    (spare) => spare.namespace === namespace && !spare.isDropped && !spare.isUndo && !spare.retired && !isRunCopy(spare),
   )
 }
 

@@ -19,7 +19,13 @@ import { kindOfRow, type Note, noun } from '../../noun.js'
 export const transferKind = oneOf('move', 'return', 'restore', 'copy')
 export const transferPhase = oneOf('preparing', 'copying', 'stopping', 'syncing', 'starting', 'done', 'failed', 'cancelled')
 export const transferParts = array(
-  object({ source: string, labels: optional(record(string)), overwrites: optional(boolean), index: optional(natural) }),
+  object({
+    source: string,
+    labels: optional(record(string)),
+    overwrites: optional(boolean),
+    index: optional(natural),
+    origin: optional(string),
+  }),
 )
 const nodeRef = fields<NodeRef>({ node: text, nodeName: text })
 
@@ -62,7 +68,10 @@ export const transfers = noun({
         sizeBytes: count,
         atMs: plain(number),
       }),
-      backup: { save: (spare) => (liesApart(spare) && !spare.isDropped ? spare : undefined), restore: unchanged },
+      backup: {
+        save: (spare) => ((liesApart(spare) || spare.retired) && !spare.isDropped ? spare : undefined),
+        restore: unchanged,
+      },
     }),
   },
   open() {

@@ -9,6 +9,7 @@ import { recordsRestorePoints } from '../backup/restore-points.js'
 import { knowsDisks } from '../disk/queries.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf } from '../volume/queries.js'
+import { releaseRetired } from '../volume/slot-ops.js'
 import { enterPhase, keepSources, writeSpare } from './ends.js'
 import { settleCopies } from './legs.js'
 import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
@@ -41,6 +42,7 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
   const used = tables.spare(transfer.spare ?? '')
   if (kind === 'return' || used?.isInPlace) draft.write({ kind: 'spare', key: transfer.spare ?? '', record: undefined })
   else if (used?.kind === 'upload') writeSpare(draft, { ...used, isDropped: true })
+  else releaseRetired(draft, used)
   if (kind !== 'move') keepSources(draft, names)
   settleCopies(draft, transfer)
   leaveBehind(draft, transfer)

@@ -45,7 +45,7 @@ export const volumeOps = {
           ref: op.node,
         })
       beforeRebinding(draft, op.name, op.node)
-      writeBinding(draft, { ...op, nodeName })
+      writeBinding(draft, { ...op, nodeName, automatic: undefined })
     },
   ),
   /** Records a node's check of a copy of sent files. Skipped unless the name is bound to this node. */
@@ -152,18 +152,19 @@ export function assumeImageVolumes(draft: Draft): void {
   }
 }
 
-type Optional = 'mark' | 'awaits' | 'isUnchanged' | 'leftBy'
+type Optional = 'automatic' | 'mark' | 'awaits' | 'isUnchanged' | 'leftBy'
 type Given = Omit<VolumeBinding, Optional> & { readonly [Key in Optional]?: VolumeBinding[Key] | undefined }
 
-/** Gives the record the keys of a decoded row, in their order. `leftBy` outlasts a move or a restore, unless it is given. */
+/** Gives the record the keys of a decoded row, in their order. `leftBy` and `automatic` outlast a move or a restore, unless they are given. */
 export function writeBinding(draft: Draft, given: Given): void {
   const { name, node, nodeName, hasData, awaits, mark, isUnchanged } = given
-  const { leftBy } = { ...draft.tables.volume(name), ...given }
+  const { leftBy, automatic } = { ...draft.tables.volume(name), ...given }
   const record = {
     name,
     node,
     nodeName,
     hasData,
+    ...(automatic && { automatic }),
     ...(awaits && { awaits }),
     ...(isUnchanged && { isUnchanged }),
     ...(leftBy && { leftBy }),

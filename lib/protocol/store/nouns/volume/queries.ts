@@ -1,12 +1,13 @@
 /** Looks up where volumes are. Pure. */
 
-import { dataOf, isPath, marksLevel, ownerOfData, type SlotData } from '../../../../model/data/volume.js'
+import { dataOf, isPath, marksLevel, ownerOfData, type SlotData, sourceOf } from '../../../../model/data/volume.js'
 import { levelOf } from '../../../../model/level.js'
-import type { Service } from '../../../../model/spec/service.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import type { View } from '../../view.js'
+import { hasHoldingSlotVolume, holdsItsSlot, ownVolumesOfTask, type SlotRef } from './slot-queries.js'
 
 /** The node that has a volume's data. The node may have left the cluster. */
 export interface VolumeHome {
@@ -29,15 +30,26 @@ export function namespaceOfData(view: Pick<View, 'namespace'>, name: string): st
   return namespace !== undefined && view.namespace(namespace)?.id === namespaceId ? namespace : defaultNamespace
 }
 
-export type SlotRef = Pick<Task, 'service' | 'specVersion' | 'slot'>
+export type { SlotRef }
 
 export function hasMarks(view: View): boolean {
   return levelOf(view.cluster) >= marksLevel
 }
 
-export function dataOfTask(view: View, { service, specVersion, slot }: SlotRef): readonly SlotData[] {
-  const spec = view.spec(service, specVersion)
-  return spec === undefined ? [] : dataOf(spec, service, slot)
+/** The data that the task's spec names, and then the slot's own volumes. */
+export function dataOfTask(view: View, task: SlotRef): readonly SlotData[] {
+  const spec = view.spec(task.service, task.specVersion)
+  const [named, own] = [spec === undefined ? [] : dataOf(spec, task.service, task.slot), ownVolumesOfTask(view, task)]
+  if (own.length === 0) return named
+  return [
+    ...named,
+    ...own.map((each) => ({ name: each.name, source: sourceOf(each.name), isWritten: true, binds: holdsItsSlot(each) })),
+  ]
+}
+
+/** True if a binding may decide where some task of the service runs. */
+export function followsData(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+  return dataOf(spec, service, 1).length > 0 || hasHoldingSlotVolume(view, service, spec)
 }
 
 /** The data that the task binds to its node. */

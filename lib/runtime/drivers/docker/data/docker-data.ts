@@ -6,13 +6,14 @@ import { isPath } from '../../../../model/data/volume.js'
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { RootLook } from '../../../files/mirror/commands.js'
 import { reserveOf } from '../../../files/mirror/disk.js'
+import type { Peek } from '../../../files/mirror/peek.js'
 import type { DataCalls, DataPlace, DataSurvey } from '../../engine-data.js'
 import { freeBytesMin } from '../engine-watch.js'
 import { label, volumeLabel } from '../labels.js'
-import { removeVolume } from '../volume-mounts.js'
+import { findVolume, removeVolume } from '../volume-mounts.js'
 import { Incoming } from './incoming.js'
 import { Outgoing } from './outgoing.js'
-import { containersAt, findVolume, nameOf, requireVolumes, volumeAt } from './places.js'
+import { containersAt, nameOf, requireVolumes, volumeAt } from './places.js'
 import { Session, type SessionWorld } from './session.js'
 import { Upload } from './upload.js'
 
@@ -65,6 +66,12 @@ export class DockerData {
     await Promise.all(ending.map(([, session]) => session.close()))
     for (const [key, session] of ending) if (this.#sessions.get(key) === session) this.#sessions.delete(key)
     return null
+  }
+
+  /** For a peer that cannot read the engine's files itself. The volumes must exist. */
+  async peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]> {
+    const places = volumes.map((source) => ({ source }))
+    return JSON.parse(String(await this.#once('peek', places, signal))) as readonly Peek[]
   }
 
   #session<Kind extends Session>(key: string, make: () => Kind): Kind {
@@ -125,14 +132,14 @@ export class DockerData {
   }
 
   async #once(
-    type: 'look' | 'survey' | 'check' | 'clear',
+    type: 'look' | 'peek' | 'survey' | 'check' | 'clear',
     places: readonly DataPlace[],
     signal: AbortSignal,
   ): Promise<Buffer | undefined> {
     const session = new Session(
       this.#world,
       places,
-      type === 'survey' || type === 'check' ? 'read' : 'write',
+      type === 'look' || type === 'clear' ? 'write' : 'read',
       async () => undefined,
     )
     try {

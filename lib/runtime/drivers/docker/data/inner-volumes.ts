@@ -1,4 +1,5 @@
 /** Finds the slots' volumes that lie inside the places of a transfer. */
+import { randomUUID } from 'node:crypto'
 import { scopedOf } from '../../../../model/tenants/scope.js'
 import type { DataPlace } from '../../engine-data.js'
 import type { Engine } from '../engine.js'
@@ -18,8 +19,11 @@ export async function innerVolumesOf(
   for (const [index, place] of places.entries()) {
     for (const inner of place.inner ?? []) {
       const owner = { ...scopedOf(inner), cluster, node, slot: inner.slot }
-      const ofSlot = await volumesOfSlot(engine, owner, signal)
-      const [held] = chooseVolumes({ id: inner.slot }, owner, [inner.path], ofSlot, [])
+      const all = await volumesOfSlot(engine, owner, signal)
+      const ofSlot = all.filter(({ Name }) => !inner.retired?.includes(Name))
+      // A retired volume may have the name that an earlier transfer chose.
+      const id = ofSlot.length === all.length ? inner.slot : `${inner.slot}-${randomUUID().slice(0, 8)}`
+      const [held] = chooseVolumes({ id }, owner, [inner.path], ofSlot, [])
       const isNew = !ofSlot.some(({ Name }) => Name === held?.name)
       if (held === undefined || (isNew && access === 'read')) continue
       if (isNew) await engine.call('POST', '/volumes/create', { body: { Name: held.name, Labels: held.labels }, signal })

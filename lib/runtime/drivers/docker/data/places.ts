@@ -5,17 +5,13 @@ import { isWithin } from '../../../../model/data/transfer.js'
 import { dataWords, isPath } from '../../../../model/data/volume.js'
 import { Refusal } from '../../../files/mirror/changes.js'
 import type { DataPlace } from '../../engine-data.js'
-import { type Engine, ignoring } from '../engine.js'
+import type { Engine } from '../engine.js'
 import { volumeLabel } from '../labels.js'
-import type { ListedVolume } from '../volume-mounts.js'
+import { findVolume, type ListedVolume } from '../volume-mounts.js'
 
 /** The engine's volume that holds a source. Undefined for a path of the host. */
 export function volumeAt(source: string): string | undefined {
   return isPath(source) ? undefined : source
-}
-
-export async function findVolume(engine: Engine, name: string): Promise<ListedVolume | undefined> {
-  return await engine.read<ListedVolume>(`/volumes/${encodeURIComponent(name)}`).catch(ignoring(404))
 }
 
 /** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {Refusal} */

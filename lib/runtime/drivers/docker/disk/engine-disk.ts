@@ -5,23 +5,25 @@ import { noteLabel, noteVolumeOf } from '../../../../model/data/copy-volume.js'
 import { ownerOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
 import type { EngineStore } from '../../engine-store.js'
-import type { Engine } from '../engine.js'
 import { volumeLabel } from '../labels.js'
 import { Bystanders } from './bystanders.js'
 import { byteGauge, inodeGauge } from './gauges.js'
 import { DiskGuard, type GuardWorld } from './guard.js'
+import { Looks, type LooksWorld } from './looks.js'
 import { Meter } from './meter.js'
 import { Reserve } from './reserve.js'
+import { RetiredVolumes } from './retired.js'
 import { type WatchedUnit, type Writer, writerOf } from './writers.js'
 
-interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'> {
-  readonly engine: Engine
+interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'>, LooksWorld {
   /** On the disk of the peer's log. */
   readonly dir: string | undefined
   cluster(): string
 }
 
 export class EngineDisk {
+  readonly looks: Looks
+  readonly retired: RetiredVolumes
   readonly #world: DiskWorld
   readonly #closing = new AbortController()
   readonly #meter: Meter
@@ -61,8 +63,11 @@ export class EngineDisk {
     this.#world = world
     this.#reserve = world.dir === undefined ? undefined : new Reserve(world.dir)
     this.#meter = new Meter(world.engine, closing)
+    this.looks = new Looks(world)
+    this.retired = new RetiredVolumes({ ...world, closing })
+    const relieve = () => this.retired.relieve()
     this.#guards = [
-      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), reserve: this.#reserve }),
+      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), reserve: this.#reserve, relieve }),
       ...(process.getuid?.() === 0 ? [new DiskGuard({ ...world, closing, gauge: inodeGauge(closing) })] : []),
     ]
   }
@@ -97,6 +102,7 @@ export class EngineDisk {
   async close(): Promise<void> {
     this.#closing.abort()
     for (const guard of this.#guards) await guard.ended
+    await this.retired.ended
     await this.#reserve?.release()
   }
 }

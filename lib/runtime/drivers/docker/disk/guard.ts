@@ -13,6 +13,8 @@ export interface GuardWorld {
   readonly logger: Logger
   readonly closing: AbortSignal
   readonly reserve?: Reserve | undefined
+  /** Deletes what may go before a task is stopped. Resolves with true if that has freed some room. */
+  relieve?(): Promise<boolean>
   /** The engine's directory. Undefined while the engine does not answer. */
   root(): string | undefined
 }
@@ -98,7 +100,8 @@ export class DiskGuard {
     const running = writers.filter(({ hasEnded }) => !hasEnded)
     const sizes = await gauge.measure([...trees.values()], running)
     const now = { ...((await this.#room()) ?? before), atMs: performance.now(), sizes }
-    const fillers = this.#fillersAmong(writers, now)
+    const suspects = this.#fillersAmong(writers, now)
+    const fillers = suspects.length > 0 && (await this.#world.relieve?.()) ? [] : suspects
     await Promise.all(fillers.map((writer) => this.#stop(writer, now)))
     await reserve?.releaseIfNeeded()
     const after = (await this.#room()) ?? now

@@ -30,6 +30,11 @@ export function isRoomy(room: Room): boolean {
   return room.freeBytes > 16 * floorOf(room)
 }
 
+/** Retired volumes go while less is free. No task is stopped, and none is kept waiting, with more than this. */
+export function isUnderPressure(room: Room): boolean {
+  return room.freeBytes < 2.5 * floorOf(room)
+}
+
 export interface Sample extends Room {
   readonly atMs: number
   readonly sizes: Sizes

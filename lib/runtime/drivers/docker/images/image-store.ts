@@ -17,6 +17,7 @@ import type { Engine } from '../engine.js'
 import { surveyHost } from '../host/survey-host.js'
 import { inspectData } from '../inspect-data.js'
 import { listSlotVolumes } from '../slot-volumes.js'
+import type { TaskData } from '../task-data.js'
 import { listVolumes, removeVolume } from '../volume-mounts.js'
 import { askHelper, type CredentialHelpers } from './credential-helpers.js'
 import { ImageLedger } from './image-ledger.js'
@@ -38,7 +39,8 @@ export interface ReadyImage {
 export interface StoreDriver {
   readonly engine: Engine
   readonly dir: string | undefined
-  readonly disk: Pick<EngineDisk, 'calls'>
+  readonly disk: Pick<EngineDisk, 'calls' | 'looks' | 'retired'>
+  readonly data: Pick<TaskData, 'find'>
   checkHost(): Promise<readonly HostProblem[]>
   transfers(): Promise<DockerData>
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
@@ -129,6 +131,15 @@ export class DockerStore implements EngineStore {
   })
 
   readonly disk: NonNullable<EngineStore['disk']> = () => this.#driver().disk.calls
+
+  readonly slots: NonNullable<EngineStore['slots']> = () => ({
+    findSlotVolumes: ({ slot }, signal) => this.#driver().data.find(slot, signal),
+    lookAtVolumes: (question, signal) => this.#driver().disk.looks.at(question, signal),
+    noteRetired: ({ names }) =>
+      this.#driver()
+        .disk.retired.note(names)
+        .then(() => null),
+  })
 
   constructor(driver: () => StoreDriver, helpers: CredentialHelpers = {}) {
     this.#helpers = helpers

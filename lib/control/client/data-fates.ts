@@ -1,0 +1,27 @@
+/** The lines that tell what a command does to data, for the commands that stop or move tasks. */
+
+import { isSkeinError } from '../../base/errors.js'
+import type { DataFate, DataOperation } from '../../model/data/fates.js'
+import type { DataPlanCall, Volumes } from '../../protocol/contract/data/volumes.js'
+
+/** A service with many replicas would fill the screen. */
+const linesMax = 10
+
+/** Empty if the cluster cannot tell, as below feature level 8, because the command itself must not fail for that. */
+export async function dataLinesOf(
+  volumes: Pick<Volumes, 'plan'>,
+  operation: DataOperation,
+  o: DataPlanCall,
+): Promise<readonly string[]> {
+  const fates = await volumes.plan(operation, o).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+    return []
+  })
+  // A move reports its own progress.
+  return linesOfFates(fates.filter(({ fate }) => fate !== 'moved'))
+}
+
+export function linesOfFates(fates: readonly DataFate[]): readonly string[] {
+  const lines = fates.slice(0, linesMax).map(({ namespace, text }) => (namespace === undefined ? text : `${namespace}/${text}`))
+  return fates.length > linesMax ? [...lines, `${fates.length - linesMax} more places are affected; see \`skein events\``] : lines
+}

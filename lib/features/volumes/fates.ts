@@ -1,0 +1,95 @@
+/** Says what an operation would do to the data of running services, by the table of fates. */
+
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { lookUpMs } from '../../control/manager/engines/engines.js'
+import { fateWords, isReported } from '../../model/data/fate-words.js'
+import { type DataFate, type DataOperation, type Fate, fateOf } from '../../model/data/fates.js'
+import type { Place } from '../../model/data/places.js'
+import { unscopedData } from '../../model/data/volume.js'
+import type { Node } from '../../model/nodes/node.js'
+import { meetsConstraints } from '../../model/spec/constraints.js'
+import type { Service } from '../../model/spec/service.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
+import { placesOfSlot } from '../../protocol/store/nouns/volume/places.js'
+import { homeOf, homesOfTask, lastRunOf, type SlotRef, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
+import { recordsSlotVolumes } from '../../protocol/store/nouns/volume/slot-queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { isSkipped } from './slots/facts.js'
+
+interface Affected {
+  readonly fate: DataFate
+  /** The volume's node and its name there, if the last look found it empty. */
+  readonly empty?: { readonly node: Node; readonly volume: string }
+}
+
+/** Leaves out the data that is kept, and empty volumes. @param on Only the data on the node with this id counts. */
+export async function fatesOf(
+  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  services: readonly Service[],
+  operation: DataOperation,
+  on?: string,
+): Promise<readonly DataFate[]> {
+  const all = services.flatMap((service) => affectedOf(store.view(), service, operation, on))
+  // The last look may be a minute old.
+  const stillEmpty = engines.nodes().map(async (node) => {
+    const here = all.filter(({ empty }) => empty?.node.id === node.id)
+    const question = { names: here.map(({ empty }) => empty?.volume ?? ''), depth: 'fresh' } as const
+    const [answered] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, lookUpMs)
+    return here.filter((_, index) => answered?.answer[index]?.state === 'empty')
+  })
+  const empty = new Set((await Promise.all(stillEmpty)).flat())
+  return all.flatMap((each) => (empty.has(each) ? [] : each.fate))
+}
+
+function affectedOf(view: View, service: Service, operation: DataOperation, on: string | undefined): readonly Affected[] {
+  const { id, specVersion, namespace, spec } = service
+  return slotsInUse(view, service).flatMap((slot) => {
+    const task = { service: id, specVersion, slot }
+    const parked = service.parked?.find((each) => each.slot === slot)
+    const lastNode = view.node(lastRunOf(view, id, slot)?.node ?? '') ?? view.nodeByName(parked?.nodeName ?? '')
+    return notablePlacesOf(view, service, task).flatMap((place): Affected[] => {
+      const { kind, target, data } = place
+      const home = homeOf(view, data?.name ?? '')
+      const node = home === undefined ? lastNode : view.node(home.node)
+      const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, place, operation, node) : 'kept'
+      if (node === undefined || fate === 'kept') return []
+      const facts = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
+      const text = `${spec.name}.${slot}: ${fateWords(place, fate, node.name)}`
+      const empty = data && wasEmpty(view, place) ? { empty: { node, volume: data.source } } : {}
+      return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, ...empty }]
+    })
+  })
+}
+
+/** Sockets, system paths and paths that are marked `skip` are not worth a word. */
+export function notablePlacesOf(
+  view: View,
+  service: Service,
+  task: SlotRef,
+  declared?: readonly string[] | 'unknown',
+): readonly Place[] {
+  return placesOfSlot(view, task, declared).filter((place) => isReported(place) && !isSkipped(service, place.target))
+}
+
+/** True if the last look found nothing in the place's volume. */
+export function wasEmpty(view: View, { data }: Place): boolean {
+  return view.volume(data?.name ?? '')?.automatic?.isEmpty === true
+}
+
+/** The table's cell, unless the task cannot leave its node, or the node keeps no record of such volumes. */
+function fateOn(view: View, task: SlotRef, place: Place, operation: DataOperation, node: Node): Fate {
+  const fate = fateOf(place, operation)
+  const isLeaving = (operation === 'drain' || operation === 'failover') && fate !== 'kept' && place.kind !== 'anonymous'
+  if (isLeaving && (homesOfTask(view, task).length > 0 || !mayRunElsewhere(view, task, node))) return 'waits'
+  if (recordsSlotVolumes(view, node) || place.kind === 'volume' || place.kind === 'directory') return fate
+  // Such a node deletes an anonymous volume with its container.
+  const isCopy = operation === 'snapshot' || operation === 'backup'
+  if (fate === 'retired' || (place.kind === 'compose-anonymous' && !isCopy)) return 'erased'
+  return fate === 'moved' && place.kind === 'image' ? 'named' : fate
+}
+
+function mayRunElsewhere(view: View, { service, specVersion }: SlotRef, from: Node): boolean {
+  const spec = view.spec(service, specVersion)
+  if (spec === undefined || spec.mode.isGlobal) return false
+  return [...view.nodes()].some((node) => node.id !== from.id && meetsConstraints(node, spec.placement.constraints))
+}

@@ -1,0 +1,84 @@
+/** The part of an admission that gives a task its slot's own volumes. */
+
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { imagePathLimits } from '../../../model/data/slot-volume.js'
+import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import {
+  anonymousPathsOf,
+  ownVolumesOfTask,
+  pathOf,
+  recordsSlotVolumes,
+} from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.js'
+import { isCandidate, lookOps } from './survey.js'
+
+type World = Pick<ControlWorld, 'store' | 'engines'>
+
+export type SlotAdmission =
+  /** Without `volumes`, the node chooses. */
+  | { readonly type: 'go'; readonly volumes?: Readonly<Record<string, string>>; readonly ops: readonly Op[] }
+  /** The task would start without its database, which these operations bind. */
+  | { readonly type: 'displace'; readonly ops: readonly Op[] }
+
+/** A look may start a container. A slower node does not hold up the task, and its volume is retired. */
+const lookWithinMs = 2 * lookUpMs
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's engine does not answer */
+export async function admitSlotVolumes(
+  world: World,
+  task: Task,
+  node: Node,
+  imagePaths: readonly string[],
+): Promise<SlotAdmission> {
+  const { store, engines } = world
+  const spec = store.view().spec(task.service, task.specVersion)
+  if (spec === undefined) return { type: 'go', ops: [] }
+  const wanted = [
+    ...imagePaths.map((path): [string, Use] => [path, { kind: 'image' }]),
+    ...anonymousPathsOf(spec).map((path): [string, Use] => [path, anonymousUseOf(store.view(), task)]),
+  ].filter(([path], index) => index < imagePathLimits.count && path.length <= imagePathLimits.chars && path.isWellFormed())
+  if (wanted.length === 0) return { type: 'go', ops: [] }
+  const slot = `${task.service}.${volumeSlotOf(task, spec)}`
+  const found = recordsSlotVolumes(store.view(), node)
+    ? await engines.ask(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
+    : null
+  const choose = () =>
+    wanted.flatMap(([path, use]) => {
+      const name = chooseVolume(store.view(), { task, spec, path, use, found: found ?? [] })
+      // A node that chooses for itself finds a volume by its labels, if a move has brought one.
+      return found !== null || store.view().volume(name) !== undefined ? { path, use, name } : []
+    })
+  const chosenBefore = choose().map(({ name }) => name)
+  const passedOver = ownVolumesOfTask(store.view(), task).filter(
+    (each) => imagePaths.includes(pathOf(each.name)) && !chosenBefore.includes(each.name) && isCandidate(store.view(), each),
+  )
+  const holds = (await Promise.all(passedOver.map((binding) => databaseOps(world, binding)))).flat()
+  if (holds.length > 0) return { type: 'displace', ops: holds }
+  const chosen = choose()
+  const ops = chosen.map(
+    ({ name, use }): Op => ({ op: 'slotVolume.use', name, node: node.id, service: task.service, ...use, tasks: [taskId(task)] }),
+  )
+  return {
+    type: 'go',
+    ops,
+    ...(found && { volumes: Object.fromEntries(chosen.map(({ path, name }) => [path, sourceOf(name)])) }),
+  }
+}
+
+/** The routine looks are seconds apart, and a database may have appeared since the last. */
+async function databaseOps({ store, engines }: World, binding: VolumeBinding): Promise<readonly Op[]> {
+  const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), binding.name)?.node)
+  const [answered] = await engines.askAll(
+    home,
+    'lookAtVolumes',
+    { names: [sourceOf(binding.name)], depth: 'fresh' },
+    lookWithinMs,
+  )
+  const [look] = answered?.answer ?? []
+  return look === undefined ? [] : lookOps(store.view(), binding, look).filter(({ op }) => op === 'slotVolume.hold')
+}

@@ -1,0 +1,111 @@
+/** Chooses the volume that a task gets for a VOLUME of its image, or for an anonymous volume. Pure. */
+
+import { digestOf, newVolumeName, type SlotVolumeKind, slotBindingName } from '../../../model/data/slot-volume.js'
+import type { Spare } from '../../../model/data/transfer.js'
+import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
+import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import { type Task, taskId } from '../../../model/tasks/task.js'
+import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
+import { isInUse, nodeOfSpare, occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { holdsItsSlot, ownVolumesOfTask, pathOf, scopedServiceOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { FoundVolume } from '../../../runtime/drivers/engine-slots.js'
+import { isAtWork, lastUseOf } from './facts.js'
+
+/** What decides which tasks share a volume. */
+export interface Use {
+  readonly kind: SlotVolumeKind
+  readonly template?: string
+}
+
+export interface Question {
+  readonly task: Task
+  readonly spec: ResolvedServiceSpec
+  readonly path: string
+  readonly use: Use
+  /** The volumes that the task's node has for the slot. */
+  readonly found: readonly FoundVolume[]
+}
+
+/** In Compose mode, an anonymous volume passes to the next task with the same template. Otherwise each task gets its own. */
+export function anonymousUseOf(view: View, task: Task | undefined): Use {
+  const spec = task && view.spec(task.service, task.specVersion)
+  if (spec === undefined || modeOfService(spec) !== 'compose') return { kind: 'anonymous' }
+  return { kind: 'compose-anonymous', template: digestOf(JSON.stringify(spec.task, withSortedKeys), 16) }
+}
+
+/** A global service's slots are numbered anew when a node returns, so its volumes have slot 0. */
+export function volumeSlotOf(task: Task, spec: ResolvedServiceSpec): number {
+  return spec.mode.isGlobal ? 0 : task.slot
+}
+
+/** True if no task gets this retired volume again. */
+export function isGivenUp(view: View, spare: Spare): boolean {
+  return spare.isDropped === true || spare.expiresAtMs !== undefined || isInUse(view, spare)
+}
+
+/** Returns the name of the volume's binding. A task that starts beside its predecessor gets a new volume. */
+export function chooseVolume(view: View, question: Question): string {
+  const { task, spec, path, use, found } = question
+  const slot = volumeSlotOf(task, spec)
+  const nameOf = (volume: string): string => slotBindingName({ path, volume, scopedService: scopedServiceOf(spec), slot })
+  const recorded = ownVolumesOfTask(view, { ...task, slot }).filter((each) => pathOf(each.name) === path && suits(each, use))
+  const here = recorded.filter((each) => isOnNode(view, each, question))
+  const settled = here.find(holdsItsSlot) ?? here.find(({ automatic }) => automatic?.tasks.includes(taskId(task)))
+  if (settled !== undefined) return settled.name
+  const newestFirst = found.toSorted((a, b) => b.createdAtMs - a.createdAtMs)
+  const unrecorded = newestFirst.filter((each) => use.kind === 'image' && isAdoptable(view, each, nameOf(each.name), question))
+  const candidates = [
+    ...here.toSorted((a, b) => compare(lastUseOf(view, b), lastUseOf(view, a))).map(({ name }) => name),
+    ...unrecorded.map(({ name }) => nameOf(name)),
+  ]
+  const busy = candidates.find((name) => isBusy(view, name, found))
+  // A task that is only prepared starts after its predecessor has stopped.
+  const taken = busy === undefined ? candidates[0] : task.desired === 'ready' ? busy : undefined
+  return (use.kind === 'anonymous' ? undefined : taken) ?? nameOf(newVolumeName(spec.task, taskId(task), path))
+}
+
+function suits({ automatic }: VolumeBinding, { kind, template }: Use): boolean {
+  return automatic === undefined || (automatic.kind === kind && automatic.template === template)
+}
+
+/** A host that has joined under another name, or a peer that shares the engine, has the very same volume. */
+function isOnNode(view: View, { name }: VolumeBinding, { task: { node = '' }, found }: Question): boolean {
+  if (homeOf(view, name)?.node === node) return true
+  return found.some((each) => each.name === sourceOf(name)) && occupantOf(view, node, sourceOf(name)) === undefined
+}
+
+/** True for a volume from before level 8, one that a transfer has created inside a mount, and one that the slot has left here. */
+function isAdoptable(view: View, volume: FoundVolume, name: string, { task: { node = '' }, spec, path }: Question): boolean {
+  if (volume.path !== path || volume.isAnonymous || !mayBelongTo(spec, volume) || view.volume(name) !== undefined) return false
+  const retired = [...view.spares()].find(
+    (each) => each.retired && each.sources[0] === volume.name && (nodeOfSpare(view, each)?.id ?? node) === node,
+  )
+  return retired === undefined ? occupantOf(view, node, volume.name) === undefined : !isGivenUp(view, retired)
+}
+
+/** Labels alone do not prove whose volume it is. The engine named the anonymous volumes of earlier releases itself. */
+export function mayBelongTo({ task }: ResolvedServiceSpec, { name }: FoundVolume): boolean {
+  return scopeOf(ownerOf(name)) === scopeOf(task) || /^[0-9a-f]{64}$/.test(name)
+}
+
+function isBusy(view: View, name: string, found: readonly FoundVolume[]): boolean {
+  const users = [
+    ...(view.volume(name)?.automatic?.tasks ?? []),
+    ...(found.find((each) => each.name === sourceOf(name))?.users ?? []),
+  ]
+  return users.flatMap((id) => view.taskById(id) ?? []).some((task) => isAtWork(view, task))
+}
+
+/** Subtraction cannot compare two infinite times. */
+function compare(a: number, b: number): number {
+  return Number(a > b) - Number(a < b)
+}
+
+/** A spec that was read from a snapshot may have its keys in another order. */
+function withSortedKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+}

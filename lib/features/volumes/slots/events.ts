@@ -1,0 +1,44 @@
+/** The events that name a retired volume, and the command that brings it back. Pure. */
+
+import { slotVolumeOf } from '../../../model/data/slot-volume.js'
+import type { Spare } from '../../../model/data/transfer.js'
+import { shellName, unscopedData } from '../../../model/data/volume.js'
+import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { placesOfSlot } from '../../../protocol/store/nouns/volume/places.js'
+import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+interface Retired {
+  readonly id: string
+  readonly name: string
+  readonly service: string
+  readonly nodeName: string
+  readonly expires: boolean
+}
+
+/** @param service The id of the service. If it now mounts other data at the path, the command restores into that. */
+export function restoreCommand(view: View, { id, name, service }: Pick<Retired, 'id' | 'name' | 'service'>): string {
+  const [namespace, { slot = 0, path = '' } = {}] = [namespaceOfData(view, name), slotVolumeOf(name)]
+  const scope = namespace === defaultNamespace ? '' : ` --namespace ${namespace}`
+  // A global service's tasks cannot be stopped on one node for a restore.
+  if (slot === 0) return `skein volume export ${shellName(name)} FILE --copy ${id}${scope}`
+  const places = placesOfSlot(view, { service, specVersion: view.service(service)?.specVersion ?? 0, slot })
+  const target = places.find((place) => place.target === path)?.data?.name ?? name
+  return `skein volume restore ${shellName(target)} --copy ${id} --force${scope}`
+}
+
+export function retiredEvent(view: View, retired: Retired): Op {
+  const { name, nodeName, expires } = retired
+  const detail = `${nodeName} keeps it${expires ? ' for 7 days' : ''}; \`${restoreCommand(view, retired)}\` brings it back`
+  const event = { kind: 'volume', action: 'retired', name: unscopedData(name), detail } as const
+  return { op: 'events.add', events: [{ ...event, ...inNamespace(namespaceOfData(view, name)) }] }
+}
+
+export function evictedEvent({ id, names: [name = ''], nodeName, namespace }: Spare, why: string): Op {
+  const detail = `${id} on ${nodeName} was deleted early, because ${why}`
+  return {
+    op: 'events.add',
+    events: [{ kind: 'volume', action: 'evicted', name: unscopedData(name), detail, ...inNamespace(namespace) }],
+  }
+}

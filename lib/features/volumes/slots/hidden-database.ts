@@ -1,0 +1,109 @@
+/** Refuses a spec that mounts an empty volume or directory over a database in the image's VOLUME. */
+
+import { posix } from 'node:path'
+import { SkeinError } from '../../../base/errors.js'
+import { commandText } from '../../../base/text/command-text.js'
+import type { ControlWorld } from '../../../control/manager/api/world.js'
+import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import { mountBackupAt } from '../../../model/data/backup-mode.js'
+import { type Place, placesOf } from '../../../model/data/places.js'
+import { isWithin } from '../../../model/data/transfer.js'
+import { isPath, sourceOf, unscopedData, type VolumeBinding } from '../../../model/data/volume.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { Service, ServiceSpec } from '../../../model/spec/service.js'
+import { scopeOf } from '../../../model/tenants/scope.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { pathOf, slotVolumesOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { isMountedNext, slotOf } from './facts.js'
+
+type World = Pick<ControlWorld, 'store' | 'engines'>
+
+/** A look may start a container. */
+const lookWithinMs = 3 * lookUpMs
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export async function refuseHiddenDatabase(world: World, service: Service | undefined, next: ServiceSpec): Promise<void> {
+  const view = world.store.view()
+  const present = service && view.spec(service.id, service.specVersion)
+  if (service === undefined || present === undefined || next.task.mounts === undefined) return
+  const bindings = slotVolumesOf(view, service).filter(
+    (each) => (each.automatic?.kind ?? 'image') === 'image' && isMountedNext(view, service, each),
+  )
+  if (bindings.length === 0) return
+  const { resolved } = resolveServiceSpec(next)
+  const known = placesOf(present).map(({ target }) => target)
+  for (const binding of bindings) {
+    const path = pathOf(binding.name)
+    const added = placesOf(resolved, [path], { service: service.id, slot: slotOf(binding.name) }).filter(
+      ({ mount, target }) => mount && isWithin(target, path) && (target === path || !known.includes(target)),
+    )
+    const database =
+      added.length === 0 || mountBackupAt(next, path)?.mode === 'skip' ? undefined : await databaseIn(world, binding)
+    const cover = database === undefined ? undefined : added.find(({ target }) => isWithin(posix.join(path, database), target))
+    const source = cover && sourceOfCover(cover, scopeOf(present.task))
+    const state = source === undefined ? 'data' : await stateOf(world, source, binding)
+    if (cover !== undefined && source !== undefined && state !== 'data')
+      throw refusal(world, service, binding, { cover, source, state })
+  }
+}
+
+/** The database's directory, relative to the volume. If the node does not answer, the record decides. */
+async function databaseIn({ store, engines }: World, { name, automatic }: VolumeBinding): Promise<string | undefined> {
+  const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
+  const [answered] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, lookWithinMs)
+  return answered === undefined && automatic?.hold === 'database' ? '' : answered?.answer[0]?.database
+}
+
+/** The engine's name of the volume, or the path. Undefined if the place cannot be examined. */
+function sourceOfCover({ kind, mount, data }: Place, scope: string): string | undefined {
+  if (mount?.type === 'bind') return kind === 'directory' || kind === 'host' ? mount.source : undefined
+  return mount?.type === 'volume' && data !== undefined ? (mount.external ? '' : scope) + data.source : undefined
+}
+
+/** An operator who has accepted a fresh start, and a node that cannot tell, count as `data`. */
+async function stateOf(
+  { store, engines }: World,
+  source: string,
+  { name }: VolumeBinding,
+): Promise<'missing' | 'empty' | 'data'> {
+  const view = store.view()
+  if (view.volume(source)?.awaits === 'creation') return 'data'
+  const home = homeOf(view, isPath(source) ? name : source)
+  const nodes = engines.nodes().filter(({ id }) => (home?.node ?? id) === id)
+  if (isPath(source)) {
+    const [finding] = (await engines.askAll(nodes, 'inspectData', { sources: [source] }, lookUpMs)).flatMap(
+      ({ answer }) => answer,
+    )
+    return finding?.state === 'missing' || (finding?.state === 'present' && finding.isEmpty) ? 'missing' : 'data'
+  }
+  const answers = await engines.askAll(nodes, 'lookAtVolumes', { names: [source], depth: 'fresh' }, lookWithinMs)
+  const states = answers.map(({ answer }) => answer[0]?.state)
+  if (states.includes('data') || (answers.length === 0 && view.volume(source)?.hasData)) return 'data'
+  return states.includes('empty') ? 'empty' : 'missing'
+}
+
+function refusal(
+  { store }: World,
+  { spec, namespace }: Service,
+  { name }: VolumeBinding,
+  { cover, source, state }: { readonly cover: Place; readonly source: string; readonly state: 'missing' | 'empty' },
+): SkeinError {
+  const [path, node] = [pathOf(name), homeOf(store.view(), name)?.nodeName ?? 'NODE']
+  const skein = (...words: string[]): string => commandText(['skein', ...words, ...(namespace ? ['--namespace', namespace] : [])])
+  const unpack = isPath(source)
+    ? `(mkdir -p ${commandText([source])} && ${commandText(['tar', '-x', '--numeric-owner', '-C', source])})`
+    : skein('volume', 'import', unscopedData(source), '--outside-links', ...(state === 'empty' ? ['--force'] : ['--to', node]))
+  const copy = [
+    `To copy the data, run these commands${isPath(source) ? ` as root on ${node}` : ''}, deploy again, and scale ${spec.name} up:`,
+    `  ${skein('service', 'scale', `${spec.name}=0`)}`,
+    `  ${skein('volume', 'export', unscopedData(name))} | ${unpack}`,
+  ]
+  const lines = [
+    `${spec.name}: ${cover.source} is empty, and would hide the database in the image's VOLUME ${path}; nothing was changed`,
+    ...(cover.target === path
+      ? copy
+      : [`Mount it at ${path} instead of ${cover.target}. That deploy prints how to copy the data.`]),
+    `To start with an empty database instead, set ${path} to skip in x-skein-backup.volumes for one deploy.`,
+  ]
+  return new SkeinError('ERR_SKEIN_PRECONDITION', lines.join('\n  '), { what: 'volume', reason: 'data-would-be-hidden' })
+}

@@ -1,0 +1,63 @@
+/** Finds the binding, or the spare, that a user means by `/skein-image/PATH@SERVICE.SLOT`. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { holdsCopy } from '../../../model/data/copy-volume.js'
+import { isCopyPath } from '../../../model/data/files.js'
+import { volumeNameForm } from '../../../model/data/mount.js'
+import { isSlotVolume, isSlotVolumeShown, newSlotBinding, withoutEngineName } from '../../../model/data/slot-volume.js'
+import type { Spare } from '../../../model/data/transfer.js'
+import { isCalled, isPath, ownerOfData, sourceOf, unscopedData } from '../../../model/data/volume.js'
+import { currentAmong } from '../../../protocol/store/nouns/volume/places.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { slotOf } from './facts.js'
+
+/**
+ * Undefined if the name is not that of a slot's own volume. If the slot has none, the result is the binding that a restore creates.
+ * @param name With the caller's scope. `@SERVICE.SLOT` may be missing.
+ * @throws {SkeinError} ERR_SKEIN_AMBIGUOUS
+ */
+export function slotBindingNamed(view: View, namespace: string, name: string, given: string): string | undefined {
+  if (!isSlotVolumeShown(given) || view.volume(name) !== undefined) return undefined
+  const matches = [...view.volumes(), ...view.automaticVolumes()].filter(
+    (each) =>
+      isSlotVolume(each.name) &&
+      namespaceOfData(view, each.name) === namespace &&
+      (withoutEngineName(each.name) === name || isCalled(each.name, given)) &&
+      (each.automatic === undefined || view.service(each.automatic.service) !== undefined),
+  )
+  // A global service has a volume of this name on each node, so only its full name tells them apart.
+  const places = [
+    ...new Set(
+      matches.map((each) =>
+        slotOf(each.name) === 0 ? `${unscopedData(each.name)} on ${homeOf(view, each.name)?.nodeName}` : unscopedData(each.name),
+      ),
+    ),
+  ]
+  if (places.length <= 1) return currentAmong(matches)?.name ?? newSlotBinding(name, ownerOfData(name))
+  const candidates = places.slice(0, 10)
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', `${given} stands for several volumes: ${candidates.join(', ')}`, {
+    kind: 'volume',
+    ref: given,
+    candidates,
+  })
+}
+
+/** True if a restore or an import may write this binding. Only a service's mount gives the right to a path of the host. */
+export function mayBeFilled(view: View, name: string): boolean {
+  if (isPath(name)) return view.volume(name) !== undefined || isSlotVolume(name)
+  return volumeNameForm.test(name) && !holdsCopy(name)
+}
+
+/**
+ * The spare as if it had been taken of `name`, or undefined if it holds no such data. A snapshot of a slot's earlier volume fits
+ * its present one, and a retired volume fits any volume of its namespace.
+ */
+export function takenOf(view: View, spare: Spare, name: string): Spare | undefined {
+  const fits =
+    !isCopyPath(name) && mayBeFilled(view, name) && namespaceOfData(view, name) === namespaceOfData(view, spare.names[0] ?? '')
+  const own = spare.names.find((each) => (spare.retired ? fits : withoutEngineName(each) === withoutEngineName(name)))
+  if (own === undefined || own === name) return own === undefined ? undefined : spare
+  const swap = (items: readonly string[], from: string, to: string) => items.map((each) => (each === from ? to : each))
+  return { ...spare, names: swap(spare.names, own, name), sources: swap(spare.sources, sourceOf(own), sourceOf(name)) }
+}

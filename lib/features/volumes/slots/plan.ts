@@ -1,0 +1,158 @@
+/** Decides from the tables alone when a slot's own volume is retired, and whether it holds its slot. Pure. */
+
+import { mountBackupAt } from '../../../model/data/backup-mode.js'
+import { type AutomaticBinding, retiredIdOf } from '../../../model/data/slot-volume.js'
+import type { Spare, Transfer } from '../../../model/data/transfer.js'
+import { ownerOfData, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import type { Service } from '../../../model/spec/service.js'
+import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { activeTransferOf, isInUse, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { currentAmong } from '../../../protocol/store/nouns/volume/places.js'
+import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { evictionsOf } from './bounds.js'
+import { evictedEvent, retiredEvent } from './events.js'
+import {
+  hasLostItsSlot,
+  hasStarted,
+  isAtWork,
+  isSingleReplica,
+  lastUseOf,
+  mayHoldDatabase,
+  mayStillWrite,
+  rivalsOf,
+  slotOf,
+  tasksAt,
+  usersOf,
+} from './facts.js'
+
+/** An automatic binding, and the id of its node. */
+interface Subject {
+  readonly binding: VolumeBinding
+  readonly automatic: AutomaticBinding
+  readonly node: string
+}
+
+export function planSlotVolumes(view: View): readonly Op[] {
+  const ofBindings = [...view.automaticVolumes()].flatMap((binding) => {
+    const [{ automatic, name }, node] = [binding, homeOf(view, binding.name)?.node]
+    if (automatic === undefined || node === undefined) return []
+    const transfer = activeTransferOf(view, [name])
+    return transfer === undefined ? opsOfBinding(view, { binding, automatic, node }) : opsOfTransfer(view, transfer)
+  })
+  const ofRetired = [...view.spares()].flatMap((spare) => opsOfRetired(view, spare))
+  const evictions = evictionsOf(view).flatMap(({ spare, why }): Op[] => [dropOp(spare), evictedEvent(spare, why)])
+  return [...ofBindings, ...ofRetired, ...evictions]
+}
+
+export function dropOp({ id, kind }: Spare): Op {
+  return { op: 'spare.drop', id, kind }
+}
+
+/** @param how `expires` is false while the slot may return to the volume. */
+export function retireOp(view: View, { name, automatic }: VolumeBinding, how: { expires: boolean; isMissed?: boolean }): Op {
+  const id = retiredIdOf(homeOf(view, name)?.node ?? '', sourceOf(name))
+  return { op: 'slotVolume.retire', name, usedAtMs: automatic?.usedAtMs ?? 0, id, isMissed: false, ...how }
+}
+
+/** A move waits for a node that is down. If only loose volumes move, that would delay a failover. */
+function opsOfTransfer(view: View, { id, kind, names, from }: Transfer): readonly Op[] {
+  const isLoose = names.every((name) => view.volume(name)?.automatic?.hold === 'transfer')
+  const isLost = kind === 'move' && isLoose && view.node(from.node)?.state === 'down'
+  return isLost ? [{ op: 'transfer.abandon', id, as: 'failed', reason: `${from.nodeName} is down` }] : []
+}
+
+function opsOfBinding(view: View, subject: Subject): readonly Op[] {
+  const { binding, automatic, node } = subject
+  const retirement = usersOf(view, binding).some((task) => mayStillWrite(view, task)) ? undefined : retirementOf(view, subject)
+  if (retirement !== undefined) {
+    const op = retireOp(view, binding, retirement)
+    // Otherwise the event follows the measurement, which tells whether the volume is empty.
+    const isOutOfReach = view.node(node)?.state !== 'ready' && automatic.isEmpty !== true && op.op === 'slotVolume.retire'
+    const nodeName = homeOf(view, binding.name)?.nodeName ?? ''
+    return isOutOfReach
+      ? [op, retiredEvent(view, { ...retirement, id: op.id, name: binding.name, service: automatic.service, nodeName })]
+      : [op]
+  }
+  const service = view.service(automatic.service)
+  const hold = service && nextHoldOf(view, service, subject)
+  return hold === undefined ? [] : [{ op: 'slotVolume.hold', name: binding.name, hold }]
+}
+
+/** Undefined if the slot's next task may get the volume. No task has it now. */
+function retirementOf(view: View, subject: Subject): { expires: boolean; isMissed?: boolean } | undefined {
+  const { binding, automatic, node } = subject
+  const [service, slot, path] = [view.service(automatic.service), slotOf(binding.name), pathOf(binding.name)]
+  const isLost = hasLostItsSlot(view, { service: automatic.service, slot, path }) || (slot === 0 && !view.node(node))
+  if (service === undefined || isLost) return { expires: true }
+  if (automatic.hold === 'transfer') return undefined
+  if (automatic.kind === 'anonymous') return { expires: true }
+  const successor = successorOf(view, subject)
+  if (successor === undefined) return undefined
+  const isReplacedHere = rivalsOf(view, service, binding).some(
+    (rival) => homeOf(view, rival.name)?.node === node && rival.automatic?.tasks.includes(taskId(successor)),
+  )
+  if (isReplacedHere || automatic.kind === 'compose-anonymous') return { expires: true }
+  const spec = view.spec(service.id, successor.specVersion)
+  const isCarried = spec !== undefined && isInner(spec, path)
+  return { expires: false, isMissed: isSingleReplica(view, service) && !isCarried && successor.createdAtMs >= automatic.usedAtMs }
+}
+
+/** A task of the slot that has run without the volume since its last use. */
+function successorOf(view: View, { binding, automatic, node }: Subject): Task | undefined {
+  const lastMs = lastUseOf(view, binding)
+  // An older task's end may be reported long after it happened.
+  const hasEndedSince = (task: Task): boolean =>
+    isTerminal(task.observed) && hasStarted(task) && task.createdAtMs >= automatic.usedAtMs && task.observedAtMs > lastMs
+  return tasksAt(view, automatic.service, slotOf(binding.name), node).findLast(
+    (task) => !automatic.tasks.includes(taskId(task)) && (isAtWork(view, task) || hasEndedSince(task)),
+  )
+}
+
+/** Undefined if the hold stays as it is. Only a look at the files leads to `database`. */
+function nextHoldOf(view: View, service: Service, subject: Subject): 'none' | 'ordinary' | undefined {
+  const { binding, automatic } = subject
+  if (isToBeBackedUp(view, service, subject)) return 'ordinary'
+  if (automatic.hold === 'database') return mayHoldDatabase(view, binding) ? undefined : 'none'
+  return automatic.hold === 'transfer' && binding.awaits !== 'restore' && hasArrived(view, subject) ? 'none' : undefined
+}
+
+/** A backup mode other than `skip` asks for the data to be kept. The volume exists once a task has started with it. */
+function isToBeBackedUp(view: View, service: Service, { binding, automatic }: Subject): boolean {
+  const { mode = 'skip' } = mountBackupAt(service.spec, pathOf(binding.name)) ?? {}
+  if (mode === 'skip' || isOneOff(service.spec)) return false
+  const slot = { service: service.id, specVersion: service.specVersion, slot: slotOf(binding.name) }
+  const isCurrent = currentAmong([binding, ...rivalsOf(view, service, binding)]) === binding
+  const exists = automatic.isEmpty !== undefined || usersOf(view, binding).some(hasStarted)
+  return slot.slot > 0 && isCurrent && exists && ownVolumesOfTask(view, slot).includes(binding)
+}
+
+/** True once the slot's history leads to the volume's node, or if that node cannot run the slot's task anyway. */
+function hasArrived(view: View, { binding, automatic, node }: Subject): boolean {
+  const record = view.node(node)
+  if (record === undefined || record.state === 'down' || record.availability === 'drain') return true
+  const isJudged = ![...view.transfers()].some(({ phase, names }) => phase === 'starting' && names.includes(binding.name))
+  return (
+    isJudged &&
+    tasksAt(view, automatic.service, slotOf(binding.name), node).some((task) => task.node === node && isAtWork(view, task))
+  )
+}
+
+function opsOfRetired(view: View, spare: Spare): readonly Op[] {
+  const {
+    id,
+    retired,
+    names: [name = ''],
+  } = spare
+  if (retired === undefined || spare.isDropped || isInUse(view, spare)) return []
+  const { namespace } = ownerOfData(name)
+  // A removed namespace leaves nothing behind, also on a node that was away.
+  if (namespace !== undefined && namespaceOfData(view, name) !== namespace) return [dropOp(spare)]
+  if (spare.expiresAtMs !== undefined) return []
+  const slot = { service: retired.service, slot: slotOf(name), path: pathOf(name) }
+  const isLost = hasLostItsSlot(view, slot) || (slot.slot === 0 && nodeOfSpare(view, spare) === undefined)
+  return isLost ? [{ op: 'retired.release', id }] : []
+}

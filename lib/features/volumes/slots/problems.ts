@@ -1,0 +1,45 @@
+/** Finds the single replicas that run without the data of their image's VOLUME. Pure. */
+
+import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
+import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
+import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
+import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { restoreCommand } from './events.js'
+import { isSkipped } from './facts.js'
+
+export function* findMissedData({ view }: Facts): Generator<Found> {
+  for (const spare of view.spares()) {
+    const {
+      id,
+      retired,
+      nodeName,
+      names: [name = ''],
+    } = spare
+    const service = retired?.isMissed && !retired.wasEmpty && !spare.isDropped ? view.service(retired.service) : undefined
+    if (service === undefined || isSkipped(service, pathOf(name))) continue
+    const state = nodeOfSpare(view, spare)?.state ?? 'gone'
+    const restore = restoreCommand(view, { id, name, service: service.id })
+    yield {
+      id: `missedData/${id}`,
+      kind: 'volume',
+      severity: 'warning',
+      title: `${qualifiedName(service, service.spec.name)} has started without the data of its image's VOLUME ${pathOf(name)}`,
+      detail: `${nodeName} has that data${state === 'ready' ? '' : `, and is ${state}`}`,
+      remedy: joined(
+        `${state === 'ready' ? '' : `bring ${nodeName} back, and `}run ${restore}`,
+        `or give the data up with skein volume snapshot rm ${id}`,
+        'if it never matters, set the path to skip in x-skein-backup.volumes',
+      ),
+      scope: namespaceOf(service),
+      service: service.id,
+      sinceMs: spare.atMs,
+    }
+  }
+}
+
+export function endOfMissedData({ view }: Facts, id: string): Answer {
+  const spare = view.spare(id)
+  const isRestored = spare !== undefined && [...view.transfers()].some((each) => each.spare === id && each.phase !== 'failed')
+  return isRestored ? recovered : closed('the data is in use again, was given up, or is marked skip')
+}

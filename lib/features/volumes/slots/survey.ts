@@ -1,0 +1,155 @@
+/** Compares the records of slots' own volumes with what one node has. Pure. */
+
+import { imagePathLimits, slotBindingName } from '../../../model/data/slot-volume.js'
+import { isActive, type Spare } from '../../../model/data/transfer.js'
+import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
+import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
+import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { nodeOfSpare, occupantOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { currentAmong } from '../../../protocol/store/nouns/volume/places.js'
+import { homeOf, lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { scopedServiceOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import type { FoundVolume, VolumeLook } from '../../../runtime/drivers/engine-slots.js'
+import { anonymousUseOf, isGivenUp, mayBelongTo } from './choice.js'
+import { evictedEvent, retiredEvent } from './events.js'
+import { hasStarted, mayHoldDatabase, rivalsOf, slotOf, tasksAt, usersOf } from './facts.js'
+import { dropOp } from './plan.js'
+
+/** An engine's answer. It says nothing about records that were written since the question. */
+export interface Survey {
+  readonly node: string
+  readonly found: readonly FoundVolume[]
+  /** The node's records as they were before it was asked. */
+  readonly before: ReadonlySet<VolumeBinding | Spare>
+}
+
+export function automaticOn(view: View, node: string): readonly VolumeBinding[] {
+  return [...view.automaticVolumes()].filter(({ name }) => homeOf(view, name)?.node === node)
+}
+
+export function retiredOn(view: View, node: string): readonly Spare[] {
+  return [...view.spares()].filter((spare) => spare.retired && !spare.isDropped && nodeOfSpare(view, spare)?.id === node)
+}
+
+/** A transfer may be filling a volume there that looks empty, or that no record names yet. */
+export function isReceiving(view: View, node: string): boolean {
+  const transfers = [...view.transfers()].filter((each) => isActive(each) && each.kind !== 'copy' && each.to.node === node)
+  return transfers.length > 0 || [...view.spares()].some((each) => each.isInPlace && each.node === node)
+}
+
+/** Records the volumes that the tables lack, and forgets those that the engine lacks. */
+export function surveyOps(view: View, { node, found, before }: Survey): readonly Op[] {
+  const present = new Set(found.map(({ name }) => name))
+  const goneBindings = automaticOn(view, node).filter(
+    (binding) =>
+      before.has(binding) &&
+      binding.automatic?.hold === 'none' &&
+      !present.has(sourceOf(binding.name)) &&
+      usersOf(view, binding).every(({ observed }) => isTerminal(observed)),
+  )
+  const goneSpares = retiredOn(view, node).filter((spare) => before.has(spare) && !present.has(spare.sources[0] ?? ''))
+  const why = 'its disk ran low, or the volume was removed by hand'
+  const recorded = recordedBySource(view)
+  return [
+    ...goneBindings.map(({ name }): Op => ({ op: 'volume.forget', name })),
+    ...goneSpares.flatMap((spare): Op[] => [
+      { op: 'spare.forget', id: spare.id },
+      ...(spare.retired?.diskBytes === undefined ? [] : [evictedEvent(spare, why)]),
+    ]),
+    ...found.flatMap((volume) => foundOps(view, node, volume, { found, binding: recorded.get(volume.name) })),
+  ]
+}
+
+/** False for a path that the log does not store. The node chooses such a volume, and it is deleted with its slot. */
+export function isRecordable(view: View, { service: id, slot, path }: FoundVolume): boolean {
+  const spec = view.spec(id, view.service(id)?.specVersion ?? 0)
+  const count = spec === undefined || slot === 0 ? 0 : view.slotVolumes(scopedServiceOf(spec), slot).length
+  return path.startsWith('/') && path.length <= imagePathLimits.chars && path.isWellFormed() && count < 4 * imagePathLimits.count
+}
+
+export function recordedBySource(view: View): ReadonlyMap<string, VolumeBinding> {
+  return new Map([...view.volumes(), ...view.automaticVolumes()].map((binding) => [sourceOf(binding.name), binding]))
+}
+
+function foundOps(
+  view: View,
+  node: string,
+  volume: FoundVolume,
+  { found, binding }: { readonly found: readonly FoundVolume[]; readonly binding: VolumeBinding | undefined },
+): readonly Op[] {
+  const { service: id, slot, path } = volume
+  const ofSlot = tasksAt(view, id, slot, node).filter((task) => task.node === node)
+  const users = ofSlot.filter((task) => !isTerminal(task.observed) && volume.users.includes(taskId(task)))
+  const useOp = (name: string, tasks: readonly Task[]): Op => ({
+    op: 'slotVolume.use',
+    name,
+    node,
+    service: id,
+    ...(volume.isAnonymous ? anonymousUseOf(view, tasks[0]) : { kind: 'image' }),
+    tasks: tasks.map(taskId),
+    isFound: true,
+  })
+  if (binding !== undefined) {
+    const isNews = users.some((task) => binding.automatic?.tasks.includes(taskId(task)) === false)
+    return isNews && homeOf(view, binding.name)?.node === node ? [useOp(binding.name, users)] : []
+  }
+  const [spare] = retiredOn(view, node).filter(({ sources }) => sources[0] === volume.name)
+  if (spare !== undefined) return users.length > 0 && !isGivenUp(view, spare) ? [useOp(spare.names[0] ?? '', users)] : []
+  const name = nameOfFound(view, volume)
+  if (name === undefined || occupantOf(view, node, volume.name) !== undefined || isReceiving(view, node)) return []
+  // The host has joined again under another name.
+  const stray = [...view.spares()].find((each) => each.retired && each.sources[0] === volume.name && !nodeOfSpare(view, each))
+  const forget: Op[] = stray === undefined ? [] : [{ op: 'spare.forget', id: stray.id }]
+  const isNewest = !found.some(
+    (other) => other.service === id && other.slot === slot && other.path === path && other.createdAtMs > volume.createdAtMs,
+  )
+  // Without a container, the newest volume is the one that the slot's tasks on this node have had.
+  const earlier = isNewest && !volume.isAnonymous ? ofSlot.filter((task) => hasStarted(task) && isTerminal(task.observed)) : []
+  return [...forget, useOp(name, users.length > 0 ? users : earlier)]
+}
+
+/** Undefined for a volume of another cluster that shares the engine, and for one that only claims to be the service's. */
+export function nameOfFound(view: View, volume: FoundVolume): string | undefined {
+  const { name, service: id, slot, path, isOurs } = volume
+  const spec = view.spec(id, view.service(id)?.specVersion ?? 0)
+  if (!isRecordable(view, volume) || (view.service(id) === undefined && !isOurs)) return undefined
+  if (spec !== undefined && !mayBelongTo(spec, volume)) return undefined
+  return slotBindingName({ path, volume: name, scopedService: spec ? scopedServiceOf(spec) : scopeOf(ownerOf(name)) + id, slot })
+}
+
+/** Records what a look has shown of a volume that is in use. */
+export function lookOps(view: View, binding: VolumeBinding, { state, database }: VolumeLook): readonly Op[] {
+  const { name, automatic } = binding
+  if (automatic === undefined || state === 'missing') return []
+  const isEmpty = state === 'empty'
+  const ops: Op[] = isEmpty === automatic.isEmpty ? [] : [{ op: 'slotVolume.looked', name, isEmpty }]
+  return database !== undefined && isCandidate(view, binding) ? [...ops, { op: 'slotVolume.hold', name, hold: 'database' }] : ops
+}
+
+/** True for a loose volume that would hold its slot if it had a database. An outdated one of the same slot must not. */
+export function isCandidate(view: View, binding: VolumeBinding): boolean {
+  const service = binding.automatic?.hold === 'none' ? view.service(binding.automatic.service) : undefined
+  if (service === undefined || !mayHoldDatabase(view, binding)) return false
+  const [last, rivals] = [lastRunOf(view, service.id, slotOf(binding.name)), rivalsOf(view, service, binding)]
+  if (last === undefined) return currentAmong([binding, ...rivals]) === binding
+  const isOfLastRun = binding.automatic?.tasks.includes(taskId(last)) === true
+  return isOfLastRun || (rivals.length === 0 && last.node === homeOf(view, binding.name)?.node)
+}
+
+/** Deletes a retired volume that is empty, and records the size of any other. No container may have it any more. */
+export function measuredOps(view: View, node: string, spare: Spare, look: VolumeLook): readonly Op[] {
+  const {
+    id,
+    names: [name = ''],
+    nodeName,
+    expiresAtMs,
+  } = spare
+  if (look.state !== 'data') return [dropOp(spare)]
+  const { sizeBytes = 0, diskBytes = 0 } = look
+  return [
+    { op: 'retired.measured', id, node, sizeBytes, diskBytes },
+    retiredEvent(view, { id, name, service: spare.retired?.service ?? '', nodeName, expires: expiresAtMs !== undefined }),
+  ]
+}

@@ -1,0 +1,28 @@
+/** Lists the data that a drain with `moveVolumes` takes off a node. Pure. */
+
+import { absenceOf, followersOf, stopObstacleOf, targetsFor } from '../../../control/orchestrator/volumes/targets.js'
+import type { VolumeBinding } from '../../../model/data/volume.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { groupOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import { recordsSlotVolumes } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { isMountedNext } from '../slots/facts.js'
+
+/** The names of the bindings. A loose volume that cannot move refuses no drain: it stays, and is named. */
+export function leavingData(view: View, from: Node, nowMs: number): readonly string[] {
+  const canMove = ({ name, automatic }: VolumeBinding): boolean => {
+    const names = groupOf(view, [name], from.id)
+    if (absenceOf(from) !== undefined || followersOf(view, names).length === 0) return false
+    const targets = targetsFor(view, names, from.id).filter((node) => recordsSlotVolumes(view, node))
+    return targets.length > 0 && (automatic?.hold === 'database' || !stopObstacleOf(view, names, nowMs)?.isOverBudget)
+  }
+  const isWanted = (binding: VolumeBinding): boolean => {
+    const service = view.service(binding.automatic?.service ?? '')
+    return service !== undefined && isMountedNext(view, service, binding) && canMove(binding)
+  }
+  const isHere = ({ name }: VolumeBinding): boolean => homeOf(view, name)?.node === from.id
+  return [...[...view.volumes()].filter(isHere), ...[...view.automaticVolumes()].filter(isHere).filter(isWanted)].map(
+    ({ name }) => name,
+  )
+}

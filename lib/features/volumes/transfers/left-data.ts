@@ -1,0 +1,84 @@
+/** The events that name the data which a task starts without, or may lose. A deploy shows them as warnings. Pure. */
+
+import { mountBackupAt } from '../../../model/data/backup-mode.js'
+import { fateWords, imageWarning, remountWarnings } from '../../../model/data/fate-words.js'
+import { fateOf } from '../../../model/data/fates.js'
+import { dataWords, unboundAction } from '../../../model/data/volume.js'
+import { levelOf } from '../../../model/level.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import type { Service } from '../../../model/spec/service.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import type { Task } from '../../../model/tasks/task.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { boundVolumesOfTask, homeOf, lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { notablePlacesOf, wasEmpty } from '../fates.js'
+
+/** Once for each version of a service, and whenever a task has changed its node. */
+export function leftDataOps(view: View, task: Task, node: Node, imagePaths: readonly string[]): readonly Op[] {
+  const service = view.service(task.service)
+  if (service === undefined || isOneOff(service.spec) || levelOf(view.cluster) < 3) return []
+  const last = lastRunOf(view, task.service, task.slot)
+  const parkedOn = service.parked?.find(({ slot }) => slot === task.slot)?.nodeName
+  const lastNode = last === undefined ? parkedOn || node.name : (view.node(last.node ?? '')?.name ?? 'a removed node')
+  const isNewVersion =
+    last === undefined ? parkedOn === undefined : last.specVersion !== task.specVersion && service.spec.mode?.job === undefined
+  const details = [
+    ...(lastNode === node.name ? [] : leftOn(view, service, task, { lastNode, imagePaths })),
+    ...(isNewVersion && task.slot === 1 ? ofVersion(view, service, task, { last, imagePaths }) : []),
+  ]
+  const about = {
+    kind: 'task',
+    action: unboundAction,
+    name: `${service.spec.name}.${task.slot}`,
+    ...inNamespace(task.namespace),
+  } as const
+  return details.length === 0 ? [] : [{ op: 'events.add', events: details.map((detail) => ({ ...about, detail })) }]
+}
+
+function leftOn(
+  view: View,
+  service: Service,
+  task: Task,
+  o: { lastNode: string; imagePaths: readonly string[] },
+): readonly string[] {
+  return notablePlacesOf(view, service, task, o.imagePaths).flatMap((place) => {
+    const hasMoved = place.data !== undefined && homeOf(view, place.data.name)?.node === task.node
+    return hasMoved || wasEmpty(view, place) || fateOf(place, 'failover') !== 'named' ? [] : fateWords(place, 'named', o.lastNode)
+  })
+}
+
+function ofVersion(
+  view: View,
+  service: Service,
+  task: Task,
+  o: { last: Task | undefined; imagePaths: readonly string[] },
+): readonly string[] {
+  const [before, after] = [o.last, task].map((each) => each && view.spec(each.service, each.specVersion))
+  const isHeld =
+    task.pinnedNode !== undefined || modeOfService(service.spec) === 'compose' || boundVolumesOfTask(view, task).length > 0
+  const places = notablePlacesOf(view, service, task, o.imagePaths)
+  const warning =
+    service.spec.mode?.job === undefined
+      ? imageWarning(
+          places.filter(({ target }) => !mountBackupAt(service.spec, target)),
+          { isHeld },
+        )
+      : undefined
+  const hidden = places.some(({ kind }) => kind === 'inner') ? hiddenWords(view, task, service.createdAtMs) : ''
+  return [
+    ...(warning === undefined ? [] : [warning + hidden]),
+    ...(before && after ? remountWarnings(before, after, service.imagePaths?.paths) : []),
+  ]
+}
+
+/** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
+function hiddenWords(view: View, task: Task, createdAtMs: number): string {
+  const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
+  const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))
+  return name === undefined
+    ? ''
+    : `. It hides what was restored before this deploy; repeat the restore or import of the ${dataWords(name)} with --force`
+}

@@ -1,0 +1,73 @@
+/** Tells a user what becomes of the data at a place, and the way back. Pure. */
+
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import { type Fate, fateOf } from './fates.js'
+import { type Place, type PlaceKind, placesOf } from './places.js'
+import { bindCommand } from './volume.js'
+
+/** Nothing that a user would miss lies at such a place. */
+const unreported: readonly PlaceKind[] = ['system', 'scratch', 'upload']
+
+export function isReported({ kind }: Place): boolean {
+  return !unreported.includes(kind)
+}
+
+export function placeWords({ kind, target, source }: Place): string {
+  if (kind === 'anonymous' || kind === 'compose-anonymous') return `the anonymous volume at ${target}`
+  return kind === 'process' || kind === 'unknown' || source.endsWith(` ${target}`) ? source : `${source} at ${target}`
+}
+
+/** @param node The name of the node that has the data. */
+export function fateWords(place: Place, fate: Exclude<Fate, 'kept'>, node: string): string {
+  const [what, list] = [placeWords(place), '`skein volume snapshot ls --retired` lists it']
+  const words: Record<typeof fate, string> = {
+    moved: `${what} moves off ${node} with its task`,
+    waits: `${what} stays on ${node}, and its task waits for that node${waitAdvice(place)}`,
+    named: `${what} stays on ${node}, and the next task starts without its data; ${place.data ? list : wayBackOf(place, node)}`,
+    retired: `${what} is kept on ${node} for 7 days, unless it is empty; ${list}`,
+    erased: `${what} on ${node} is deleted`,
+  }
+  return words[fate]
+}
+
+function waitAdvice({ kind, data }: Place): string {
+  if (kind !== 'database' || data === undefined) return ''
+  return `; drain with --move-volumes, or start empty with \`${bindCommand(data.name)} --empty\``
+}
+
+function wayBackOf({ kind }: Place, node: string): string {
+  return kind === 'process'
+    ? 'the node saves what it has written under tasks/code/written'
+    : `copy it, or run the task on ${node} again`
+}
+
+/**
+ * The warning of a deploy about the image's VOLUME paths, if any deserves one.
+ * @param isHeld Other data, or the service's mode, keeps the tasks on their nodes.
+ */
+export function imageWarning(places: readonly Place[], { isHeld }: { readonly isHeld: boolean }): string | undefined {
+  const say = (kind: PlaceKind, fate: string): string | undefined => {
+    const paths = places.flatMap((place) => (place.kind === kind ? place.target : []))
+    const advice = 'mount a named volume there to keep its data'
+    return paths.length === 0 ? undefined : `the image's VOLUME ${paths.slice(0, 5).join(', ')} ${fate}; ${advice}`
+  }
+  const loose = isHeld
+    ? undefined
+    : say('image', 'does not follow the task through a failover, unless it holds a single database')
+  return loose ?? say('inner', 'is no part of the mount around it, and is retired with the service')
+}
+
+/** Compares two inventories, and names what tasks have written and will no longer see. */
+export function remountWarnings(
+  from: ResolvedServiceSpec,
+  to: ResolvedServiceSpec,
+  declared: readonly string[] = [],
+): readonly string[] {
+  const next = placesOf(to, declared)
+  return placesOf(from, declared).flatMap((was) => {
+    const isWritten = was.mount?.readOnly !== true && isReported(was) && fateOf(was, 'remount') !== 'retired'
+    if (!isWritten || was.kind === 'process' || next.some(({ source }) => source === was.source)) return []
+    const now = next.find(({ target }) => target === was.target)
+    return `what tasks have written to ${was.target} stays in ${was.source}; ${now ? `they now get ${now.source}` : 'nothing is mounted there now'}`
+  })
+}

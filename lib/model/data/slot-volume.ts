@@ -1,0 +1,131 @@
+/**
+ * The volumes that skein creates for a slot: one for each VOLUME of its image, and for each anonymous volume. Users know such a
+ * volume as `/skein-image/PATH@SERVICE.SLOT`. Pure.
+ */
+
+import { createHash } from 'node:crypto'
+import { type Scoped, scopeOf } from '../tenants/scope.js'
+
+/** From this level on, the leader chooses these volumes, and retires them instead of deleting them. */
+export const slotVolumesLevel = 8
+
+export const slotVolumeKinds = ['image', 'anonymous', 'compose-anonymous'] as const
+export type SlotVolumeKind = (typeof slotVolumeKinds)[number]
+
+export const holds = ['none', 'transfer', 'database'] as const
+
+/** What a binding has that skein made by itself. Without it, the binding of a slot's volume is an ordinary one. */
+export interface AutomaticBinding {
+  /** The id of the service. A later service of the same name gets new volumes. */
+  readonly service: string
+  readonly kind: SlotVolumeKind
+  /**
+   * Why the slot's tasks run only on the volume's node. With `none` the binding is loose, and gives way. `transfer` lasts from the
+   * beginning of a move or a restore until a task runs with the data.
+   */
+  readonly hold: (typeof holds)[number]
+  /** The ids of the task that was last given the volume, and of those that had not ended then. */
+  readonly tasks: readonly string[]
+  /** When a task was last given the volume. 0 for a volume that was only found. */
+  readonly usedAtMs: number
+  /** For `compose-anonymous`: the digest of the task template. A task with another template gets a new volume. */
+  readonly template?: string
+  /** The result of the last look. Absent until then. */
+  readonly isEmpty?: boolean
+}
+
+/** What a spare has that was a slot's volume. It expires unless its slot may still return to it. */
+export interface Retirement {
+  /** The id of the service. */
+  readonly service: string
+  /** A single replica has started without this data. */
+  readonly isMissed?: boolean
+  /** It was empty at the last look before its node was lost. */
+  readonly wasEmpty?: boolean
+  /** The size of its disk, or 0 if the peer cannot see that. Absent until the volume has been measured. */
+  readonly diskBytes?: number
+}
+
+export const retiredKeptMs = 7 * 86_400_000
+export const retiredPrefix = 'retired-'
+
+/** The paths come from a tenant's image, and are stored in the log. Further or longer ones are neither recorded nor retired. */
+export const imagePathLimits = { count: 32, chars: 512 } as const
+
+export interface SlotVolumeName {
+  /** In the container. */
+  readonly path: string
+  /** The name in the engine. */
+  readonly volume: string
+  /** The service's name, after the scope of its namespace. */
+  readonly scopedService: string
+  /** 0 for a global service, which has a volume on each node. */
+  readonly slot: number
+}
+
+const root = '/skein-image'
+const nameForm = /^\/skein-image(\/.*)\/\/([^/@]+)@([^@]+)\.(\d+)$/s
+const shownForm = /^\/skein-image(\/.*)@([^@/]+)\.(\d{1,9})$/s
+
+/**
+ * Docker cannot rename a volume, and a slot may have two during a start-first update. So the binding's name includes the engine's
+ * name, after two slashes. No bound path has those, so a bind mount cannot pass for such a volume.
+ */
+export function slotBindingName({ path, volume, scopedService, slot }: SlotVolumeName): string {
+  return `${root}${path}//${volume}@${scopedService}.${slot}`
+}
+
+/** Undefined for any other binding. */
+export function slotVolumeOf(name: string): SlotVolumeName | undefined {
+  const [, path, volume = '', scopedService = '', slot] = (name.startsWith(root) && nameForm.exec(name)) || []
+  return path === undefined ? undefined : { path, volume, scopedService, slot: Number(slot) }
+}
+
+export function isSlotVolume(name: string): boolean {
+  return slotVolumeOf(name) !== undefined
+}
+
+/** The same for a name as users know it. */
+export function isSlotVolumeShown(name: string): boolean {
+  return name.startsWith(`${root}/`)
+}
+
+/** Equal for all volumes that a slot has had at one path. Any other name stays as it is. */
+export function withoutEngineName(name: string): string {
+  const parts = slotVolumeOf(name)
+  return parts === undefined ? name : `${root}${parts.path}@${parts.scopedService}.${parts.slot}`
+}
+
+/** The binding that a restore or an import creates for a slot without a volume. Undefined if the name has another form. */
+export function newSlotBinding(shown: string, owner: Scoped): string | undefined {
+  const [, path, scopedService = '', slot] = shownForm.exec(shown) ?? []
+  if (path === undefined || path.includes('//') || path.length > imagePathLimits.chars) return undefined
+  return slotBindingName({
+    path,
+    volume: `${scopeOf(owner)}skein-image-${digestOf(shown, 16)}`,
+    scopedService,
+    slot: Number(slot),
+  })
+}
+
+/** The engine's name for the volume that this task gets new. */
+export function newVolumeName(owner: Scoped, task: string, path: string): string {
+  return `${scopeOf(owner)}skein-${task.replace(/[^-\w.]/g, '_')}-${digestOf(path, 8)}`
+}
+
+export function retiredIdOf(node: string, volume: string): string {
+  return retiredPrefix + digestOf(`${node} ${volume}`, 10)
+}
+
+export function digestOf(text: string, chars: number): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, chars)
+}
+
+/** The labels by which a node finds these volumes. */
+export const slotLabels = {
+  /** `SERVICE.SLOT`, with the service's id. */
+  slot: 'skein.slot',
+  path: 'skein.slot.path',
+  /** Set for an anonymous volume, which a later task does not take over merely because it is there. */
+  anonymous: 'skein.slot.anonymous',
+} as const

@@ -1,0 +1,130 @@
+/** Records the volumes that skein creates for slots, and retires them. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, boolean, natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
+import { holds, retiredKeptMs, slotVolumeKinds } from '../../../../model/data/slot-volume.js'
+import type { Spare } from '../../../../model/data/transfer.js'
+import { sourceOf } from '../../../../model/data/volume.js'
+import { isTerminal } from '../../../../model/tasks/task.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { writeSpare } from '../transfer/ends.js'
+import { activeTransferOf, isInUse, nodeOfSpare } from '../transfer/queries.js'
+import { writeBinding } from './ops.js'
+import { namespaceOfData } from './queries.js'
+
+export const slotVolumeOps = {
+  /**
+   * Records that these tasks have the volume on this node. A volume that the slot had left there is no longer retired.
+   * With `isFound`, the volume was not given to them now.
+   */
+  'slotVolume.use': operation(
+    {
+      level: 8,
+      isAnonymous: true,
+      fields: {
+        name: string,
+        node: string,
+        service: string,
+        kind: oneOf(...slotVolumeKinds),
+        tasks: array(string),
+        template: optional(string),
+        isFound: optional(boolean),
+      },
+    },
+    (draft, { name, node, service, kind, tasks: given, template, isFound }) => {
+      const { tables } = draft
+      const [was, nodeName] = [tables.volume(name), tables.node(node)?.name]
+      if (nodeName === undefined || (was !== undefined && was.automatic === undefined)) return
+      if (was === undefined) revive(draft, name, node)
+      const live = was?.automatic?.tasks.filter((id) => !isTerminal(tables.taskById(id)?.observed ?? 'shutdown')) ?? []
+      const automatic = {
+        hold: 'none' as const,
+        ...was?.automatic,
+        service,
+        kind,
+        tasks: [...new Set([...live, ...given])],
+        usedAtMs: isFound ? (was?.automatic?.usedAtMs ?? 0) : draft.atMs,
+        ...(template && { template }),
+      }
+      writeBinding(draft, { ...was, name, node, nodeName, hasData: true, automatic })
+    },
+  ),
+  /** Changes the hold of an automatic binding, or makes the binding ordinary. Skipped if a transfer has begun since the plan. */
+  'slotVolume.hold': operation(
+    { level: 8, isAnonymous: true, fields: { name: string, hold: oneOf(...holds, 'ordinary') } },
+    (draft, { name, hold }) => {
+      const was = draft.tables.volume(name)
+      if (was?.automatic === undefined || (hold === 'none' && activeTransferOf(draft.tables, [name]) !== undefined)) return
+      writeBinding(draft, { ...was, automatic: hold === 'ordinary' ? undefined : { ...was.automatic, hold } })
+    },
+  ),
+  'slotVolume.looked': operation({ level: 8, isAnonymous: true, fields: { name: string, isEmpty: boolean } }, (draft, op) => {
+    const was = draft.tables.volume(op.name)
+    if (was?.automatic !== undefined) writeBinding(draft, { ...was, automatic: { ...was.automatic, isEmpty: op.isEmpty } })
+  }),
+  /** Turns an automatic binding into the spare `id`. Skipped if a task has been given the volume since `usedAtMs`. */
+  'slotVolume.retire': operation(
+    { level: 8, isAnonymous: true, fields: { name: string, usedAtMs: number, id: string, expires: boolean, isMissed: boolean } },
+    (draft, { name, usedAtMs, id, expires, isMissed }) => {
+      const { tables, atMs } = draft
+      const { automatic, node = '', nodeName = '' } = tables.volume(name) ?? {}
+      if (automatic?.usedAtMs !== usedAtMs || activeTransferOf(tables, [name]) !== undefined) return
+      draft.write({ kind: 'volume', key: name, record: undefined })
+      writeSpare(draft, {
+        id,
+        kind: 'replaced',
+        names: [name],
+        sources: [sourceOf(name)],
+        node,
+        nodeName,
+        sizeBytes: 0,
+        atMs,
+        retired: { service: automatic.service, isMissed, wasEmpty: automatic.isEmpty === true },
+        ...(expires && { expiresAtMs: atMs + retiredKeptMs }),
+        ...inNamespace(namespaceOfData(tables, name)),
+      })
+    },
+  ),
+  /** Records the size of a retired volume that is not empty, and the node that has it now. */
+  'retired.measured': operation(
+    { level: 8, isAnonymous: true, fields: { id: string, node: string, sizeBytes: natural, diskBytes: natural } },
+    (draft, { id, node, sizeBytes, diskBytes }) => {
+      const [was, nodeName] = [draft.tables.spare(id), draft.tables.node(node)?.name]
+      if (was?.retired === undefined || nodeName === undefined) return
+      writeSpare(draft, { ...was, node, nodeName, sizeBytes, retired: { ...was.retired, wasEmpty: false, diskBytes } })
+    },
+  ),
+  /** No slot will return to the volume, so its seven days begin. */
+  'retired.release': operation({ level: 8, isAnonymous: true, fields: { id: string } }, (draft, { id }) => {
+    releaseRetired(draft, draft.tables.spare(id))
+  }),
+}
+
+export function releaseRetired(draft: Draft, spare: Spare | undefined): void {
+  if (spare?.retired === undefined) return
+  const { retired, expiresAtMs = draft.atMs + retiredKeptMs } = spare
+  writeSpare(draft, { ...spare, expiresAtMs, retired: { ...retired, isMissed: false } })
+}
+
+/** A loose volume must not lose its slot while it is moved or restored, nor before a task has run with it. */
+export function holdForTransfer(draft: Draft, names: readonly string[]): void {
+  for (const was of names.flatMap((name) => draft.tables.volume(name) ?? []))
+    if (was.automatic?.hold === 'none') writeBinding(draft, { ...was, automatic: { ...was.automatic, hold: 'transfer' } })
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the volume was given up since the leader chose it. The node then asks again. */
+function revive(draft: Draft, name: string, node: string): void {
+  const { tables } = draft
+  const spare = [...tables.spares()].find(
+    (each) => each.retired && each.names[0] === name && (nodeOfSpare(tables, each)?.id ?? node) === node,
+  )
+  if (spare === undefined) return
+  if (spare.isDropped || spare.expiresAtMs !== undefined || isInUse(tables, spare))
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `the volume ${sourceOf(name)} was retired meanwhile; try again`, {
+      what: 'volume',
+      reason: 'changed',
+    })
+  draft.write({ kind: 'spare', key: spare.id, record: undefined })
+}

@@ -1,0 +1,89 @@
+/** Looks up the volumes that skein has created for slots. Pure. */
+
+import { placesOf } from '../../../../model/data/places.js'
+import { slotLabels, slotVolumeOf, slotVolumesLevel } from '../../../../model/data/slot-volume.js'
+import { imagePathsOf, type VolumeBinding } from '../../../../model/data/volume.js'
+import { levelOf, nodeLevelOf } from '../../../../model/level.js'
+import type { Node } from '../../../../model/nodes/node.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { modeOfService } from '../../../../model/stacks/stack-mode.js'
+import type { Task } from '../../../../model/tasks/task.js'
+import { scopeOf } from '../../../../model/tenants/scope.js'
+import type { View } from '../../view.js'
+
+export type SlotRef = Pick<Task, 'service' | 'specVersion' | 'slot'>
+
+/** False if the node chooses its slots' volumes itself, and deletes them. A peer without a directory never returns to its data. */
+export function recordsSlotVolumes(view: View, node: Node): boolean {
+  return levelOf(view.cluster) >= slotVolumesLevel && nodeLevelOf(node) >= slotVolumesLevel && !node.isEphemeral
+}
+
+export function scopedServiceOf({ task, name }: ResolvedServiceSpec): string {
+  return scopeOf(task) + name
+}
+
+/** True unless the binding gives way when its tasks go to another node. */
+export function holdsItsSlot({ automatic }: VolumeBinding): boolean {
+  return automatic?.hold !== 'none'
+}
+
+/** All recorded volumes of the service, or of one of its slots. */
+export function slotVolumesOf(view: View, { id, specVersion }: Service, slot?: number): readonly VolumeBinding[] {
+  const spec = view.hasVolumes ? view.spec(id, specVersion) : undefined
+  return spec === undefined ? [] : view.slotVolumes(scopedServiceOf(spec), slot).filter((each) => belongsTo(each, id))
+}
+
+/** True if a slot's own volume keeps some task of the service on its node. */
+export function hasHoldingSlotVolume(view: View, service: string, spec: ResolvedServiceSpec): boolean {
+  return view.hasVolumes && view.holdingSlotVolumes(scopedServiceOf(spec)).some((each) => belongsTo(each, service))
+}
+
+/** The slot's own volumes that a task of this version may mount. */
+export function ownVolumesOfTask(view: View, { service, specVersion, slot }: SlotRef): readonly VolumeBinding[] {
+  const spec = view.hasVolumes ? view.spec(service, specVersion) : undefined
+  const all = spec === undefined ? [] : view.slotVolumes(scopedServiceOf(spec), slot)
+  if (spec === undefined || all.length === 0) return all
+  const isMountable = (path: string): boolean =>
+    imagePathsOf([path], spec.task.mounts).length > 0 || anonymousPathsOf(spec).includes(path)
+  return all.filter((each) => belongsTo(each, service) && isMountable(pathOf(each.name)))
+}
+
+/** Those that a move takes along. The mount around an inner VOLUME carries its data, and an anonymous volume ends with its task. */
+export function movableVolumesOfTask(view: View, task: SlotRef): readonly VolumeBinding[] {
+  const spec = view.spec(task.service, task.specVersion)
+  return ownVolumesOfTask(view, task).filter(
+    ({ name, automatic }) => spec !== undefined && automatic?.kind !== 'anonymous' && !isInner(spec, pathOf(name)),
+  )
+}
+
+export function isInner(spec: ResolvedServiceSpec, path: string): boolean {
+  return placesOf(spec, [path]).some(({ kind, target }) => kind === 'inner' && target === path)
+}
+
+export function anonymousPathsOf(spec: ResolvedServiceSpec): readonly string[] {
+  return placesOf(spec).flatMap(({ kind, target }) => (kind === 'anonymous' || kind === 'compose-anonymous' ? target : []))
+}
+
+/** The path in the container. @param name The name of the binding of a slot's own volume. */
+export function pathOf(name: string): string {
+  return slotVolumeOf(name)?.path ?? ''
+}
+
+/** The labels that a task would have given the volume. Empty if only the binding's name says whose it is. */
+export function slotLabelsOf(view: View, name: string): Readonly<Record<string, string>> {
+  const [automatic, parts] = [view.volume(name)?.automatic, slotVolumeOf(name)]
+  if (automatic === undefined || parts === undefined) return {}
+  const labels = { [slotLabels.slot]: `${automatic.service}.${parts.slot}`, [slotLabels.path]: parts.path }
+  return automatic.kind === 'image' ? labels : { ...labels, [slotLabels.anonymous]: 'true' }
+}
+
+/** An ordinary binding outlives its service, and passes to the next service of that name. */
+function belongsTo({ automatic }: VolumeBinding, service: string): boolean {
+  return automatic === undefined || automatic.service === service
+}
+
+/** True if a slot may have a volume that passes to its next task, and that only the slot's history locates. */
+export function hasOwnVolumes({ imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
+  if (imageVolumesVersion !== undefined) return true
+  return modeOfService(spec) === 'compose' && anonymousPathsOf(spec).length > 0
+}

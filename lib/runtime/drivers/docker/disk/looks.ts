@@ -1,0 +1,70 @@
+/** Looks into volumes for the leader: whether they are empty, whether they hold a database, and how large they are. */
+import { type Peek, peekAt } from '../../../files/mirror/peek.js'
+import type { SlotCalls, VolumeLook } from '../../engine-slots.js'
+import type { Engine } from '../engine.js'
+import { findVolume } from '../volume-mounts.js'
+import { byteGauge } from './gauges.js'
+import { canWalk, type Tree } from './sizes.js'
+
+export interface LooksWorld {
+  readonly engine: Engine
+  /** Looks from inside a container. */
+  peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]>
+}
+
+interface Remembered {
+  readonly firstAtMs: number
+  readonly atMs: number
+  readonly peek: Peek | undefined
+}
+
+/** A routine look that needs a container is repeated after a quarter of the time since the first, up to this limit. */
+const pauseMaxMs = 600_000
+const volumesPerContainer = 50
+
+export class Looks {
+  readonly #world: LooksWorld
+  readonly #remembered = new Map<string, Remembered>()
+
+  constructor(world: LooksWorld) {
+    this.#world = world
+  }
+
+  async at({ names, depth }: SlotCalls['lookAtVolumes'][0], signal: AbortSignal): Promise<readonly VolumeLook[]> {
+    const { engine } = this.#world
+    const [trees, closed, peeks] = [[] as Tree[], [] as string[], new Map<string, Peek | undefined>()]
+    for (const source of names) {
+      const path = (await findVolume(engine, source, signal))?.Mountpoint
+      if (path === undefined) continue
+      trees.push({ source, path })
+      if (await canWalk({ source, path })) peeks.set(source, await peekAt(path).catch(() => undefined))
+      else closed.push(source)
+    }
+    await this.#peekInContainers(depth === 'routine' ? closed.filter((name) => this.#isDue(name)) : closed, signal)
+    for (const name of closed) peeks.set(name, this.#remembered.get(name)?.peek)
+    const filled = depth === 'full' ? trees.filter(({ source }) => peeks.get(source)?.isEmpty !== true) : []
+    const sizes = await byteGauge(engine, signal).measure(filled, [])
+    return names.map((name) => {
+      if (!peeks.has(name)) return { state: 'missing' }
+      const [{ isEmpty, ...facts } = { isEmpty: false }, sizeBytes] = [peeks.get(name), sizes.get(name)]
+      return { state: isEmpty ? 'empty' : 'data', ...facts, ...(sizeBytes !== undefined && { sizeBytes }) }
+    })
+  }
+
+  #isDue(name: string): boolean {
+    const { firstAtMs, atMs = Number.NEGATIVE_INFINITY } = this.#remembered.get(name) ?? {}
+    return performance.now() - atMs >= Math.min(pauseMaxMs, (atMs - (firstAtMs ?? 0)) / 4)
+  }
+
+  /** A volume that cannot be opened has no peek, and so counts as data. */
+  async #peekInContainers(names: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const [name, { atMs }] of this.#remembered) if (performance.now() - atMs > 2 * pauseMaxMs) this.#remembered.delete(name)
+    for (let from = 0; from < names.length; from += volumesPerContainer) {
+      const some = names.slice(from, from + volumesPerContainer)
+      const peeks = await this.#world.peek(some, signal).catch((): readonly Peek[] => [])
+      const atMs = performance.now()
+      for (const [index, name] of some.entries())
+        this.#remembered.set(name, { firstAtMs: this.#remembered.get(name)?.firstAtMs ?? atMs, atMs, peek: peeks[index] })
+    }
+  }
+}

@@ -1,0 +1,95 @@
+/** Deletes retired volumes when the engine's disk runs low, before any task suffers. It needs no leader. */
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { limited } from '../../../../base/async/limited.js'
+import type { Engine } from '../engine.js'
+import { removeVolume } from '../volume-mounts.js'
+import type { GuardWorld } from './guard.js'
+import { roomAt } from './reserve.js'
+import { isUnderPressure } from './rules.js'
+
+interface RetiredWorld extends Pick<GuardWorld, 'logger' | 'root' | 'closing'> {
+  readonly engine: Engine
+  /** Keeps the list through a restart of the peer. */
+  readonly dir: string | undefined
+}
+
+/** A look is one `statfs`. */
+const lookMs = 1_000
+const listFile = 'retired-volumes'
+
+export class RetiredVolumes {
+  readonly #world: RetiredWorld
+  readonly #inTurn = limited(1)
+  /** In the order of their deletion. No task gets any of them again, so an outdated list does no harm. */
+  #names: readonly string[] | undefined
+  #loop: Promise<void> | undefined
+
+  constructor(world: RetiredWorld) {
+    this.#world = world
+  }
+
+  /** Resolves after `closing` has aborted. */
+  get ended(): Promise<void> | undefined {
+    return this.#loop
+  }
+
+  /** Goes on with the list of the last start. Never rejects. */
+  async open(): Promise<void> {
+    const { dir } = this.#world
+    const text = dir === undefined ? '' : await readFile(join(dir, listFile), 'utf8').catch(() => '')
+    // A line that a full disk has cut short has no line end.
+    if (this.#names === undefined) this.#watch(text.split('\n').slice(0, -1))
+  }
+
+  async note(names: readonly string[]): Promise<void> {
+    const { dir } = this.#world
+    const isNews = names.join() !== this.#names?.join()
+    this.#watch(names)
+    if (dir === undefined || !isNews) return
+    const write = async (): Promise<void> => {
+      await mkdir(dir, { recursive: true, mode: 0o700 })
+      await writeFile(join(dir, listFile), names.map((name) => `${name}\n`).join(''))
+    }
+    await write().catch(() => undefined) // the leader sends the list again after a restart
+  }
+
+  /** Deletes volumes until the disk has room, or none is left. Resolves with true if it has deleted any. Never rejects. */
+  relieve(): Promise<boolean> {
+    const { engine, logger, root, closing } = this.#world
+    return this.#inTurn(async () => {
+      let hasDeleted = false
+      for (const name of this.#names ?? []) {
+        const room = await roomAt(root() ?? '')
+        if (room === undefined || !isUnderPressure(room) || closing.aborted) break
+        // The engine refuses a volume that a restore is reading.
+        if (
+          !(await removeVolume(engine, name, closing).then(
+            () => true,
+            () => false,
+          ))
+        )
+          continue
+        this.#names = this.#names?.filter((each) => each !== name)
+        logger.warn({ volume: name, freeBytes: room.freeBytes }, 'deleted a retired volume to free disk space')
+        hasDeleted = true
+      }
+      return hasDeleted
+    })
+  }
+
+  #watch(names: readonly string[]): void {
+    this.#names = names
+    if (names.length > 0) this.#loop ??= this.#run()
+  }
+
+  async #run(): Promise<void> {
+    const { closing: signal } = this.#world
+    while (!signal.aborted && this.#names?.length) {
+      await this.relieve()
+      await sleep(lookMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
+    }
+    this.#loop = undefined
+  }
+}

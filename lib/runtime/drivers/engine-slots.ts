@@ -1,0 +1,44 @@
+/** What the leader may ask of a node about the volumes of its slots. From level 8. */
+
+/** A volume that holds an image's own VOLUME, or an anonymous volume, for one slot. */
+export interface FoundVolume {
+  /** The name of the volume that has the data. */
+  readonly name: string
+  /** The service's id. */
+  readonly service: string
+  /** 0 for a global service. */
+  readonly slot: number
+  /** In the container. */
+  readonly path: string
+  readonly isAnonymous: boolean
+  /** A task of this cluster created the volume. */
+  readonly isOurs: boolean
+  readonly createdAtMs: number
+  /** The `skein.task.id` of each container that mounts it, running or not. Empty text stands for another tool's container. */
+  readonly users: readonly string[]
+}
+
+/** What a volume holds. If the node cannot tell, it counts as `data`. */
+export interface VolumeLook {
+  readonly state: 'missing' | 'empty' | 'data'
+  /** The directory with a database's marker file, relative to the volume. Empty text is its top. */
+  readonly database?: string
+  readonly sizeBytes?: number
+  /** The size of the volume's disk. */
+  readonly diskBytes?: number
+}
+
+/** method → [parameters, result]. */
+export interface SlotCalls {
+  /**
+   * Lists the volumes of all slots, or of `SERVICE.SLOT`. From the first call on, the node deletes none of them by itself.
+   * Null if the driver has no such calls.
+   */
+  findSlotVolumes: [{ readonly slot?: string }, readonly FoundVolume[] | null]
+  /**
+   * One look for each name. With `routine`, a node for which a look is costly may repeat an earlier answer. Only `full` measures.
+   */
+  lookAtVolumes: [{ readonly names: readonly string[]; readonly depth: 'routine' | 'fresh' | 'full' }, readonly VolumeLook[]]
+  /** Names the retired volumes that the node deletes when its disk runs low, in this order. It replaces the last list. */
+  noteRetired: [{ readonly names: readonly string[] }, null]
+}

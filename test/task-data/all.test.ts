@@ -1,0 +1,4 @@
+import { holdInvariants } from './hold.js'
+import { allCases } from './play.js'
+
+holdInvariants(allCases)

@@ -1,0 +1,17 @@
+import t from 'tap'
+import { type Case, check, nameOf } from './play.js'
+
+/** `SKEIN_DATA_CASES` is a pattern that the names of the cases must match. */
+export function holdInvariants(cases: readonly Case[]): void {
+  const timeout = 1_790_000
+  t.setTimeout(timeout)
+  t.test('the invariants of task data hold', { timeout }, async (t) => {
+    const pattern = new RegExp(process.env.SKEIN_DATA_CASES ?? '')
+    for (const given of cases.filter((each) => pattern.test(nameOf(each)))) {
+      const name = nameOf(given)
+      const replay = `SKEIN_DATA_CASES='^${name}$' node dist/test/task-data/all.test.js`
+      const story = await check(given).catch((error: Error) => error.message)
+      t.equal(story, undefined, name, { story, replay })
+    }
+  })
+}

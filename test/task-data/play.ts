@@ -1,0 +1,210 @@
+/**
+ * Writes a token into one kind of place, does one operation, and checks the invariants of task data:
+ * 1. Every mount appears once in the inventory (`inventory.test.ts`, and on a real engine).
+ * 2. The token is visible, or its task waits, or a report names it. The printed command recovers it.
+ * 3. The planned fate and the actual fate agree.
+ * 4. A snapshot or a backup holds the token, or names its place.
+ * 5. Nothing is deleted that a cluster of 0.7.0 keeps.
+ * 6. A loose binding delays no failover.
+ * 7. Retired volumes are listed with their size and expiry, and a purge leaves no token in a volume.
+ * 8. All managers compute the same tables. `protocol/store/replay` does that for the logs of earlier releases.
+ */
+import assert from 'node:assert/strict'
+import { isSkeinError } from '../../lib/base/errors.js'
+import { hashText } from '../../lib/base/hash.js'
+import { seededRandom } from '../../lib/base/random.js'
+import { omissionsOf } from '../../lib/features/backup/leader/left-out.js'
+import { savedBindings } from '../../lib/features/backup/leader/plan.js'
+import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../lib/model/data/fates.js'
+import type { PlaceKind } from '../../lib/model/data/places.js'
+import { sourceOf } from '../../lib/model/data/volume.js'
+import { clusterKeys, found } from '../drill/simulated/founding.js'
+import type { Host } from '../drill/simulated/host.js'
+import { clusterUnrest } from '../drill/simulated/judge-rest.js'
+import { withCollectableSignals } from '../drill/simulated/signals.js'
+import { examples, specOf } from './kinds.js'
+import { operations, type Scene } from './operations.js'
+import { DataSite, token } from './site.js'
+
+/** `old-worker`: the token's host runs 0.7.0 in a cluster at level 8. `election`: the leader is killed after the command. */
+export const variants = ['plain', 'election', 'compose', 'old-worker'] as const
+
+export interface Case {
+  readonly kind: PlaceKind
+  readonly operation: DataOperation
+  readonly variant: (typeof variants)[number] | 'old-cluster'
+}
+
+export const allCases: readonly Case[] = placeKinds
+  .filter((kind) => examples[kind].unsimulated === undefined)
+  .flatMap((kind) => dataOperations.flatMap((operation) => variants.map((variant) => ({ kind, operation, variant }))))
+  // The mode makes these two kinds into each other.
+  .filter(({ kind, variant }) => variant !== 'compose' || !kind.endsWith('anonymous'))
+  // Only a single replica's volume is held as a database, and no scale-down removes its slot.
+  .filter(({ kind, operation }) => kind !== 'database' || operation !== 'scale-down')
+
+export function nameOf({ kind, operation, variant }: Case): string {
+  return `${kind} ${operation} ${variant}`
+}
+
+/** From a host's death until a task without data runs elsewhere. */
+const failoverMs = 20_000
+
+/** Rejects with the story if an invariant breaks. Only one case may be under way in a process. */
+export async function check(given: Case): Promise<void> {
+  const isKept = await play(given, (scene) => judge(given, scene))
+  if (isKept || given.variant !== 'plain') return
+  const wasKept = await play({ ...given, variant: 'old-cluster' }, async (scene) => {
+    await operations[given.operation](scene)
+    await scene.site.sleep(30_000)
+  })
+  assert(!wasKept, 'invariant 5: a cluster of 0.7.0 keeps the token')
+}
+
+/** Resolves with true if some volume or path holds the token in the end. */
+async function play(given: Case, act: (scene: Scene) => Promise<void>): Promise<boolean> {
+  const hasFault =
+    given.variant === 'election' || given.variant === 'old-worker' || ['failover', 'reboot'].includes(given.operation)
+  const site = new DataSite(hashText(nameOf(given)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })
+  for (const keys of await clusterKeys(1)) found(site, keys, seededRandom(1))
+  try {
+    await withCollectableSignals(() => site.time.run(setUp(site, given).then(act)))
+    assert.deepEqual(site.errors, [])
+    return site.holders().length > 0
+  } catch (cause) {
+    throw new Error(`${(cause as Error).message}\n${site.story.join('\n')}`, { cause })
+  }
+}
+
+async function setUp(site: DataSite, { kind, operation, variant }: Case): Promise<Scene> {
+  const admin = site.terminal.cluster
+  for (const host of site.hosts) if (variant === 'old-cluster') host.release = 'last'
+  for (const host of site.hosts) host.startPeer()
+  await site.within(60_000, () => clusterUnrest(site) === undefined)
+  const home = site.host('h1')
+  if (variant === 'old-worker') {
+    await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === 8)
+    home.release = 'last'
+    ;(await home.stopPeer('keep-tasks'))()
+    await site.within(60_000, () => clusterUnrest(site) === undefined)
+  }
+  // The election is to be the only fault, so it must not hit the token's host.
+  if (variant === 'election' && site.leader === home) {
+    const allow = await home.stopPeer('keep-tasks')
+    await site.within(10_000, () => site.leader !== undefined)
+    allow()
+    await site.within(60_000, () => clusterUnrest(site) === undefined)
+  }
+  if (operation === 'purge') await admin.namespaces.create({ name: 'shop', allow: ['host-paths'] })
+  const cluster = operation === 'purge' ? admin.namespace('shop') : admin
+  const replicas = operation === 'scale-down' ? 2 : 1
+  for (const name of ['h2', 'h3']) await admin.nodes.pause(name)
+  await cluster.services.create(
+    { ...specOf(kind, variant === 'compose' ? { isCompose: true } : {}), mode: { replicas } },
+    { wait: true },
+  )
+  for (const name of ['h2', 'h3']) await admin.nodes.activate(name)
+  const { host, container } = site.running().find((each) => each.container.slot === replicas) ?? assert.fail('no task runs')
+  site.write(host, container, kind === 'database' ? [token, 'PG_VERSION'] : [token])
+  await site.sleep(6_000)
+  return { site, cluster: cluster as Scene['cluster'], host, container }
+}
+
+async function judge(given: Case, scene: Scene): Promise<void> {
+  const { kind, operation, variant } = given
+  const { site, cluster, host, container } = scene
+  const plan = await cluster.volumes.plan(operation, { services: ['db'] })
+  const planned = plan.find(({ slot }) => slot === container.slot)?.fate ?? 'kept'
+  if (variant !== 'old-worker') assert.equal(planned, fateOf({ kind }, operation), 'invariant 3: the plan follows the table')
+  if (operation === 'snapshot' || operation === 'backup') return await judgeCopy(scene, operation, planned)
+  const startMs = site.time.nowMs
+  const result = await operations[operation](scene).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'data-would-be-hidden') return error
+    throw error
+  })
+  if (variant === 'election' && site.hosts.every(({ peer }) => peer !== undefined)) {
+    const allow = site.leader?.killPeer()
+    site.time.clock.after(2_000, () => allow?.())
+  }
+  const isReplaced = () => site.running().some((each) => each.container !== container)
+  const hasFailedOver = await site.within(failoverMs, isReplaced)
+  if (operation === 'failover' && planned !== 'waits')
+    assert(hasFailedOver, `invariant 6: no task runs ${site.time.nowMs - startMs} ms after the host's death`)
+  await site.sleep(10_000)
+  const isWaiting = result instanceof Error || (site.running().length === 0 && !['remove', 'purge'].includes(operation))
+  const seenOn = site.seenOn()
+  if (typeof result === 'function') await result()
+  await site.within(60_000, () => clusterUnrest(site) === undefined)
+  await site.sleep(10_000)
+  const actual = isWaiting ? 'waits' : await actualFate(scene, operation, seenOn)
+  site.tell(`planned ${planned}, actual ${actual}`)
+  assert(agree(given, planned, actual), `invariant 3: planned ${planned}, but the token is ${actual}`)
+  if (isWaiting) assert(await site.within(30_000, () => site.seenOn() === host), 'invariant 2: the wait ends with the data')
+  else if (actual === 'named' || actual === 'retired') await recover(scene, given)
+  await site.sleep(2_000)
+  const tables = site.hosts.map(({ peer }) => {
+    const view = peer?.manager.store.view()
+    return JSON.stringify([...(view?.volumes() ?? []), ...(view?.automaticVolumes() ?? []), ...(view?.spares() ?? [])], sorted)
+  })
+  assert.equal(new Set(tables).size, 1, 'invariant 8')
+}
+
+async function actualFate({ site, cluster, host }: Scene, operation: DataOperation, seenOn: Host | undefined): Promise<Fate> {
+  if (seenOn !== undefined) return seenOn === host ? 'kept' : 'moved'
+  if (site.holders().length === 0) return 'erased'
+  const retired = operation === 'purge' ? [] : (await cluster.volumes.copies({ retired: true })).items
+  for (const { sizeBytes } of retired) assert(sizeBytes > 0, 'invariant 7: a retired volume is measured')
+  if (retired.some(({ expiresAt }) => expiresAt !== undefined)) return 'retired'
+  return retired.length === 0 && ['remove', 'scale-down', 'purge'].includes(operation) ? 'kept' : 'named'
+}
+
+function agree({ kind, operation }: Case, planned: Fate, actual: Fate): boolean {
+  // A task that is free to change its node may also stay there.
+  const mayStay = (kind === 'host' || kind === 'per-node') && ['restart', 'update', 'start-first', 'stop'].includes(operation)
+  return actual === planned || (mayStay && planned === 'named' && actual === 'kept')
+}
+
+/** Some report must name the token's place. If it prints a command, that must bring the token back. */
+async function recover({ site, cluster, host }: Scene, { kind, variant }: Case): Promise<void> {
+  const details: string[] = []
+  for await (const { action, detail } of cluster.events()) if (action === 'unbound' || action === 'retired') details.push(detail)
+  const [, command] = details.flatMap((detail) => /`skein (volume restore [^`]*)`/.exec(detail) ?? [])
+  if (command === undefined) {
+    assert(
+      details.some((detail) => / stays (on|in) /.test(detail)),
+      'invariant 2: no event names the data',
+    )
+    return assert(
+      site.holders().some((each) => each.host === host),
+      'invariant 2: the named data is on its host',
+    )
+  }
+  const isThere = await cluster.services.get('db').then(Boolean, () => false)
+  const spec = specOf(kind, variant === 'compose' ? { isCompose: true } : {})
+  // The command names the slot's volume, so the service must have that slot and mount it.
+  const slot = Number(/\.(\d+) /.exec(command)?.[1] ?? 1)
+  const restored = { ...spec, mode: { replicas: slot } }
+  if (isThere && slot > 1) await cluster.services.scale('db', slot, { wait: true })
+  const { isDone } = await site.terminal.run(command)
+  if (!isThere) await cluster.services.create(restored, { wait: true })
+  assert(isDone && (await site.within(30_000, () => site.seenOn())), `invariant 2: ${command} does not bring the token back`)
+}
+
+async function judgeCopy({ site, cluster, host, container }: Scene, operation: DataOperation, planned: Fate): Promise<void> {
+  const view = site.leader?.peer?.manager.store.view() ?? assert.fail('no leader')
+  const binding = savedBindings(view).find((name) => sourceOf(name) === container.source)
+  const isNamed = omissionsOf(view).some(({ mount }) => mount === '/data')
+  assert.deepEqual([binding !== undefined, isNamed], [planned === 'kept', planned === 'named'], 'invariant 4')
+  if (operation === 'backup' || binding === undefined) return
+  await cluster.volumes.copy(binding, { wait: true })
+  assert(
+    site.holders().some((each) => each.host !== host),
+    'invariant 4: the snapshot holds the token',
+  )
+}
+
+function sorted(_key: string, value: unknown): unknown {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+    ? Object.fromEntries(Object.entries(value).sort())
+    : value
+}

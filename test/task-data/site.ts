@@ -1,0 +1,84 @@
+/** The drill's three pretended hosts, with one service whose data carries a token. */
+import { pause } from '../../lib/base/pause.js'
+import type { Assigned } from '../../lib/runtime/drivers/driver.js'
+import { type Container, isRunning } from '../drill/simulated/engine.js'
+import type { Host } from '../drill/simulated/host.js'
+import { type Behaviour, type Program, tagOf } from '../drill/simulated/programs.js'
+import { Site, type SiteProxy } from '../drill/simulated/site.js'
+import { Terminal } from '../drill/simulated/terminal.js'
+
+export const token = 'order-4711'
+
+export class DataSite extends Site {
+  readonly terminal: Terminal = new Terminal(this)
+  readonly errors: unknown[] = []
+  readonly judge = {
+    mounted: ({ containers }: Host['engine'], { source }: Container) => {
+      const isOfSlot = source?.includes('skein-') === true
+      if (isOfSlot && [...containers].some((other) => other.source === source && isRunning(other)))
+        this.errors.push(new Error(`two containers write ${source}`))
+    },
+    look() {},
+    escaped: (error: unknown) => void this.errors.push(error),
+  }
+
+  programOf({ serviceName = '', spec: { image = '' } }: Assigned): Program {
+    return {
+      name: serviceName,
+      role: 'db',
+      version: tagOf(image),
+      settings: '',
+      ...(image.includes('/store:') && { volumePath: '/data' }),
+    }
+  }
+
+  behaviourOf(): Behaviour {
+    return { afterMs: this.time.between(50, 400), outcome: 'serves' }
+  }
+
+  proxyOf(): SiteProxy {
+    return { answer: () => undefined }
+  }
+
+  requestsPerSecond(): number {
+    return 0
+  }
+
+  running(): readonly { readonly host: Host; readonly container: Container }[] {
+    return this.hosts.flatMap((host) =>
+      [...host.engine.containers].flatMap((container) => (container.state === 'healthy' ? { host, container } : [])),
+    )
+  }
+
+  /** Writes the files into the data that a running container sees. */
+  write({ engine }: Host, { source = '' }: Container, files: readonly string[]): void {
+    const data = engine.data.get(source)
+    if (data !== undefined) this.files.set(data.content, files)
+  }
+
+  /** The host of a running container that sees the token. */
+  seenOn(): Host | undefined {
+    return this.running().find(({ host, container }) => this.#holdsToken(host, container.source ?? ''))?.host
+  }
+
+  /** The volumes and paths that hold the token. */
+  holders(): readonly { readonly host: Host; readonly source: string }[] {
+    return this.hosts.flatMap((host) =>
+      [...host.engine.data.keys()].flatMap((source) => (this.#holdsToken(host, source) ? { host, source } : [])),
+    )
+  }
+
+  sleep(ms: number): Promise<void> {
+    return pause(this.time.clock, ms)
+  }
+
+  /** Resolves with false if the condition does not hold in time. */
+  async within(ms: number, holds: () => unknown): Promise<boolean> {
+    for (const endMs = this.time.nowMs + ms; !(await holds()); await this.sleep(200)) if (this.time.nowMs >= endMs) return false
+    return true
+  }
+
+  #holdsToken({ engine }: Host, source: string): boolean {
+    return this.files.get(engine.data.get(source)?.content ?? -1)?.includes(token) === true
+  }
+}
