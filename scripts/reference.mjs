@@ -1,4 +1,4 @@
-// Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md and errors.md.
+// Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md, errors.md and data-fates.md.
 // --check: writes nothing, and fails if a page is stale. Both ways fail on a missing description or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,6 +6,7 @@ import { apiPages } from './reference/api-pages.mjs'
 import { catalogue } from './reference/catalogue.mjs'
 import { errorsPage } from './reference/errors-page.mjs'
 import { exampleProblems } from './reference/examples.mjs'
+import { fatesPage } from './reference/fates-page.mjs'
 import { openProgram, root } from './reference/program.mjs'
 import { specPage } from './reference/spec-page.mjs'
 
@@ -18,6 +19,7 @@ const pages = new Map([
   ...apiPages(program, items, complain),
   ['spec.md', specPage(program, items, complain)],
   ['errors.md', errorsPage(items, complain)],
+  ['data-fates.md', fatesPage(complain)],
 ])
 
 const present = existsSync(join(dir, 'api')) ? readdirSync(join(dir, 'api')).map((name) => `api/${name}`) : []

@@ -4,11 +4,10 @@
  * Source: Ghodsi et al., "Dominant Resource Fairness", NSDI 2011, algorithm 1 and §4.3.
  */
 
-import { writesUnboundData } from '../model/data/fates.js'
 import type { Resources } from '../model/spec/resources.js'
 import { defaultNamespace, namespaceOf } from '../model/tenants/namespace.js'
 import { followsData } from '../protocol/store/nouns/volume/queries.js'
-import { hasOwnVolumes } from '../protocol/store/nouns/volume/slot-queries.js'
+import { returnsToItsNode } from '../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../protocol/store/view.js'
 import type { Group } from './groups.js'
 import type { NodeTable } from './node-table.js'
@@ -113,7 +112,7 @@ export class FairQueue {
   /** True unless a task may be tied to a node of its own. If one task of such a group fits nowhere, none does. */
   #areAlike({ service, spec }: Group): boolean {
     const record = this.#view.service(service)
-    const mayStay = (record !== undefined && hasOwnVolumes(record, spec)) || writesUnboundData(spec)
+    const mayStay = record !== undefined && returnsToItsNode(record, spec)
     return !spec.mode.isGlobal && !mayStay && !followsData(this.#view, service, spec)
   }
 

@@ -12,7 +12,7 @@ export { groupKeyOf, isHomeless, maySuit, nodeIsLost, type SpecReader, specReade
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
 export { obstacleFor, placementSteps, roomFor } from './scheduler.js'
-export { awaitsBoot, awaitsNode, bootAwaitedBy, isUnresponsive, volumeGiverOf } from './staying.js'
+export { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from './staying.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf } from './suitable.js'
 export { describeTurn, type Turn } from './turn.js'
 export { homesFor, reportKeyOf } from './volumes.js'

@@ -1,13 +1,11 @@
-/** Returns tasks to the nodes that have their slot's image volume, or their service's followers, if those nodes have room. Pure. */
+/** Returns tasks to the nodes that have their slot's unbound data, or their service's followers, if those nodes have room. Pure. */
 
-import { writesUnboundData } from '../model/data/fates.js'
-import type { VolumeBinding } from '../model/data/volume.js'
 import { fits, noResources } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { isTerminal, type Task } from '../model/tasks/task.js'
 import { hasReason } from '../model/tasks/task-status.js'
 import { lastRunOf } from '../protocol/store/nouns/volume/queries.js'
-import { hasOwnVolumes, ownVolumesOfTask } from '../protocol/store/nouns/volume/slot-queries.js'
+import { hasUnboundMounts, returnsToItsNode } from '../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'
 import { Filters } from './filters.js'
@@ -23,13 +21,13 @@ export interface Staying {
   readonly others: readonly number[]
 }
 
-/** The task whose image volume this task would take over. A successor that starts beside its predecessor takes none. */
+/** The task whose unbound data this task would take over. A successor that starts beside its predecessor takes none. */
 export function volumeGiverOf(view: View, task: Task): Task | undefined {
   const last = lastRunOf(view, task.service, task.slot)
   if (last === undefined) return undefined
-  const isGiven = ({ automatic }: VolumeBinding): boolean => automatic?.kind === 'compose-anonymous'
-  const hasImageData = last.specVersion <= (view.service(task.service)?.imageVolumesVersion ?? 0)
-  if (!hasImageData && !ownVolumesOfTask(view, task).some(isGiven)) return undefined
+  const [service, spec] = [view.service(task.service), view.spec(task.service, task.specVersion)]
+  const hasImageData = last.specVersion <= (service?.imageVolumesVersion ?? 0)
+  if (!hasImageData && !(spec && hasUnboundMounts(spec))) return undefined
   // A host that shuts down is marked down before its tasks are reported as stopped.
   const node = view.node(last.node ?? '')
   if (node?.state === 'down' && node.shutdownAtMs !== undefined) return last
@@ -63,20 +61,10 @@ export function awaitsBoot(view: View, id: string, giver: Task | undefined): boo
   return node.availability === 'pause' && node.state === 'ready' && giver !== undefined && hasReason(giver, 'peer-stopped')
 }
 
-/** The node for whose boot a replica waits, because its slot writes a path there that no binding holds. */
-export function bootAwaitedBy(view: View, task: Task): string | undefined {
-  const [spec, last] = [view.spec(task.service, task.specVersion), lastRunOf(view, task.service, task.slot)]
-  if (spec === undefined || spec.mode.job !== undefined || spec.mode.isGlobal || last?.node === undefined) return undefined
-  return awaitsBoot(view, last.node, last) && writesUnboundData(spec) ? last.node : undefined
-}
-
-export function placeStaying(table: NodeTable, given: Group, view: View, nowMs: number): Staying {
-  const isDue = (task: Task | undefined): boolean => task === undefined || bootAwaitedBy(view, task) === undefined
-  const mayWait = given.homes === undefined && writesUnboundData(given.spec)
-  const group = mayWait ? { ...given, tasks: given.tasks.filter((handle) => isDue(view.task(handle))) } : given
+export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: number): Staying {
   const service = view.service(group.service)
   if (group.homes !== undefined) return { tasks: [], nodes: [], others: group.tasks }
-  if (service === undefined || !hasOwnVolumes(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
+  if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
   new Filters(table, group).fillRoom()
   fillPenalty(table, group, view.taskCounts(service.id).failures, nowMs)

@@ -216,10 +216,16 @@ export const exceptions: readonly Rule[] = [
     covers: ({ sinceMs }, world) => sinceMs <= world.ledger.stoppedUntilMs && world.running().length === 0,
   },
   {
-    name: "a scale-down deletes the image's VOLUME of the slot that it removes",
-    why: 'The operator has given up that replica. A named volume stays even then.',
-    kinds: ['deleted', 'left-behind'],
+    name: "a scale-down retires the image's VOLUME of the slot that it removes",
+    why: 'The operator has given up that replica. Its data stays on its host, but a later replica begins anew.',
+    kinds: ['left-behind'],
     covers: ({ slot = 0 }, { setting, ledger }) => setting.shape === 'image-volume' && ledger.removedSlots.has(slot),
+  },
+  {
+    name: "one of several replicas fails over without its image's VOLUME",
+    why: 'Its host is lost, or was drained without moving volumes. Waiting would turn every cache into an outage. The data stays there.',
+    kinds: ['left-behind'],
+    covers: (finding, world) => world.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(finding, world),
   },
   {
     name: "an operator's scale stops a busy worker with data",
@@ -260,12 +266,6 @@ export const exceptions: readonly Rule[] = [
     knownIssue: 'A reboot or drain stops a running migration',
     kinds: ['killed-migration'],
     covers: onHostWith('reboot', 'drain'),
-  },
-  {
-    name: "an image's VOLUME stays on a drained or lost host",
-    knownIssue: "A drain or failover leaves an image's VOLUME behind",
-    kinds: ['left-behind'],
-    covers: (finding, world) => world.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(finding, world),
   },
 ]
 

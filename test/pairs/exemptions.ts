@@ -80,7 +80,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'It acts only in a rehearsal, which no shape is.': ['rebuild.start'],
   'It acts through constraints, which no shape has.': ['nodes.label'],
   'They act in parts of the proxy that are not pretended.': ['routes.hold', 'certificates.renew'],
-  'They begin the same work as `deploy` and `move`.': ['services.ensure', 'volumes.evacuate'],
+  'It begins the same work as `deploy`.': ['services.ensure'],
   'They are steps of a deploy in the shapes with data.': ['volumes.admit', 'volumes.reserve'],
   'They give up the data on one node for that on another, which the judge of data cannot follow.': [
     'volumes.moveBack',

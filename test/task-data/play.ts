@@ -159,8 +159,8 @@ async function actualFate({ site, cluster, host }: Scene, operation: DataOperati
 }
 
 function agree({ kind, operation }: Case, planned: Fate, actual: Fate): boolean {
-  // A task that is free to change its node may also stay there.
-  const mayStay = (kind === 'host' || kind === 'per-node') && ['restart', 'update', 'start-first', 'stop'].includes(operation)
+  // A successor that starts beside its predecessor may get any node, and here gets the same.
+  const mayStay = (kind === 'host' || kind === 'per-node') && operation === 'start-first'
   return actual === planned || (mayStay && planned === 'named' && actual === 'kept')
 }
 

@@ -6,7 +6,7 @@ import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
-import { awaitsBoot, awaitsNode, bootAwaitedBy, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
+import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../scheduler/index.js'
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
@@ -47,22 +47,22 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
     : `waits for the one before it to stop, ${inTime} at most`
 }
 
-/** Why a pending task that waits for its image's VOLUME gets no node. The scheduler has no report on it. */
+/** Why a pending task that waits for its unbound data gets no node. The scheduler has no report on it. */
 export function parkedText(view: View, task: Task): string | undefined {
   const giver = volumeGiverOf(view, task)
   const last = giver?.node ?? ''
+  const hasImageData = view.service(task.service)?.imageVolumesVersion !== undefined
+  const data = hasImageData ? "the data of its image's VOLUME" : 'the data of its mounts'
   const home = view.nodeByName(view.service(task.service)?.parked?.find(({ slot }) => slot === task.slot)?.nodeName ?? '')
   const holder = giver?.node ?? home?.id ?? ''
-  const booting = awaitsBoot(view, holder, giver) ? holder : bootAwaitedBy(view, task)
-  if (booting !== undefined && homesOfTask(view, task).length === 0) {
-    const { name, shutdownAtMs } = view.node(booting) ?? {}
-    const data = booting === holder ? "its image's VOLUME" : 'its mounts'
-    return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has the data of ${data}; drain that node to start elsewhere without the data`
+  if (awaitsBoot(view, holder, giver) && homesOfTask(view, task).length === 0) {
+    const { name, shutdownAtMs } = view.node(holder) ?? {}
+    return `waits for ${name} to ${shutdownAtMs === undefined ? 'be activated' : 'boot'}, which has ${data}; drain that node to start elsewhere without the data`
   }
   if (isUnresponsive(view, last) && homesOfTask(view, task).length === 0)
-    return `waits for ${view.node(last)?.name} to respond, which has the data of its image's VOLUME; pause that node to start elsewhere without the data`
+    return `waits for ${view.node(last)?.name} to respond, which has ${data}; pause that node to start elsewhere without the data`
   if (home === undefined || homesOfTask(view, task).length > 0 || !awaitsNode(view, task, home.id)) return undefined
-  return `waiting for capacity on ${home.name}, which has the data of its image's VOLUME; free up capacity there, or pause that node to start elsewhere without the data`
+  return `waiting for capacity on ${home.name}, which has ${data}; free up capacity there, or pause that node to start elsewhere without the data`
 }
 
 /** The reason that lists show for a prepared task in its restart delay. It has no countdown, so it changes only with the task. */

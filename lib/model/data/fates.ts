@@ -1,7 +1,6 @@
 /** The one table of what each operation does to each kind of place. A new kind or operation does not compile without its cells. */
 
-import type { ResolvedServiceSpec } from '../spec/service.js'
-import { type Place, type PlaceKind, placesOf } from './places.js'
+import type { Place, PlaceKind } from './places.js'
 
 export const dataOperations = [
   'restart',
@@ -89,13 +88,10 @@ const ofImage: Row = {
   backup: 'named',
 }
 
-/** Nothing records where such data is, so a task that changes its node gets that node's. */
+/** No binding holds such data. A slot returns to its last node if it can, and otherwise gets another node's data. */
 const ofNode: Row = {
   ...bound,
-  restart: 'named',
-  update: 'named',
   'start-first': 'named',
-  stop: 'named',
   drain: 'named',
   move: 'named',
   failover: 'named',
@@ -131,11 +127,6 @@ export const placeKinds = Object.keys(fates) as readonly PlaceKind[]
 
 export function fateOf({ kind }: Pick<Place, 'kind'>, operation: DataOperation): Fate {
   return fates[kind][operation]
-}
-
-/** True if the tasks write data on their node of which no binding knows, such as a path of the host. */
-export function writesUnboundData(spec: ResolvedServiceSpec): boolean {
-  return spec.task.mounts !== undefined && placesOf(spec).some((place) => place.mount && fateOf(place, 'stop') === 'named')
 }
 
 function always(fate: Fate): Row {

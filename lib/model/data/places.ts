@@ -8,7 +8,7 @@ import type { BindMount, Mount, VolumeMount } from './mount.js'
 import { isWithin } from './transfer.js'
 import { dataOf, imagePathsOf, isOnNodeDisk, mountAround, type SlotData } from './volume.js'
 
-/** What kind of storage a task sees at a path. docs/guides/task-data.md says what each operation does to each kind. */
+/** What kind of storage a task sees at a path. docs/reference/data-fates.md says what each operation does to each kind. */
 export type PlaceKind =
   | 'volume'
   | 'directory'

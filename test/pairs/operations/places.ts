@@ -1,5 +1,6 @@
 /** Operations that move tasks or data between the hosts. */
 import { deferred } from '../../../lib/base/async/deferred.js'
+import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
 import { names } from '../world/shapes.js'
@@ -33,6 +34,24 @@ export const places = {
       world.tell(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
       end()
+    },
+  },
+  evacuate: {
+    verbs: ['volumes.evacuate'],
+    shape: 'image-volume',
+    async play(world, meanwhile) {
+      const { operator, ledger, terminal, firstHost } = world
+      ledger.replacedDataAtMs = world.time.nowMs
+      const head = () => ({ requestId: `evacuate${world.serial()}`, deadlineMs: 60_000 })
+      const write = () => terminal.caller.call('volumes.evacuate', { node: firstHost.name }, head())
+      const isMoving = async () =>
+        (await operator.insist(() => world.cluster.volumes.transfers())).items.some(({ phase }) => !isFinalPhase(phase))
+      const wait = () => world.within(drainMsMax, async () => !(await isMoving()))
+      await follow(
+        world,
+        await operator.give({ words: `move the volumes of ${firstHost.name}`, replacesTasks: true, write, wait }),
+        meanwhile,
+      )
     },
   },
   'shut-down': {

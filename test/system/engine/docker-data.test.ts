@@ -113,7 +113,7 @@ t.test('of two copies the user chooses one, and its foreign writer is waited for
   t.equal(await sh(task, 'touch /data/rows'), 0)
 })
 
-t.test('an image’s VOLUME passes through crashes and stop-first updates, and goes with the slot', async (t) => {
+t.test('an image’s VOLUME passes through crashes and stop-first updates, and goes with the slot if it is empty', async (t) => {
   const { id } = await services.create(specOf('store', { image: 'store:1' }, on('m')))
   let task = await runs('store')
   await sh(task, 'touch /data/rows')
@@ -129,7 +129,8 @@ t.test('an image’s VOLUME passes through crashes and stop-first updates, and g
     task = await runs('store', task)
     t.equal(await sh(task, 'test -e /data/rows'), code, order)
   }
-  await eventually('the predecessor’s volume is gone', async () => (await slotVolumes(near)).length === 1)
+  const retired = async () => (await volumes.copies({ retired: true })).items.find(({ sizeBytes }) => sizeBytes > 0)
+  await volumes.discard((await eventually('the predecessor’s volume is retired', retired)).id)
   const events: string[] = []
   for await (const { text } of manager.events()) events.push(text)
   t.match(events.join('\n'), /task store.1 unbound: the image's VOLUME \/data does not follow/)
@@ -169,6 +170,8 @@ t.test('an anonymous volume of an earlier release passes on after its container 
   await old.kill()
   t.equal(await sh(await runs('legacy', task), 'test -e /data/rows'), 0)
   await services.remove('legacy')
+  const retired = async () => (await volumes.copies({ retired: true })).items.find(({ sizeBytes }) => sizeBytes > 0)
+  await volumes.discard((await eventually('its volume is retired', retired)).id)
   await eventually('only the named volume is left', async () => (await far.docker.listVolumes()).Volumes.length === 1)
 })
 

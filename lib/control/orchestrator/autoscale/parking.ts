@@ -1,7 +1,6 @@
 /** A slot with data that goes without an operator's scale, or by a scale to 0, is parked: it keeps its data, and returns first. Pure. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { writesUnboundData } from '../../../model/data/fates.js'
 import { dataOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { ParkedSlot } from '../../../model/spec/autoscale.js'
@@ -9,14 +8,14 @@ import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.j
 import type { Task } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { lastRunOf } from '../../../protocol/store/nouns/volume/queries.js'
-import { hasOwnVolumes } from '../../../protocol/store/nouns/volume/slot-queries.js'
+import { returnsToItsNode } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { RolloutContext } from '../rollout/context.js'
 import { slotsOf } from '../slots.js'
 import type { Place } from '../update.js'
 
-export function hasSlotData(service: Service, spec: ResolvedServiceSpec): boolean {
-  return hasOwnVolumes(service, spec) || dataOf(spec, service.id, 1).length > 0
+export function hasSlotData({ id, imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
+  return imageVolumesVersion !== undefined || dataOf(spec, id, 1).length > 0
 }
 
 /**
@@ -55,7 +54,7 @@ export function parkedForBackup(view: View, service: Service): Service {
 
 function isToBeParked(service: Service, spec: ResolvedServiceSpec, surplus: readonly Task[]): boolean {
   // Only the record of the slot tells later on which node such data has stayed.
-  if (spec.mode.replicas === 0 && (hasOwnVolumes(service, spec) || writesUnboundData(spec))) return true
+  if (spec.mode.replicas === 0 && returnsToItsNode(service, spec)) return true
   return (isUnasked(service) || stopsWithGaps(service.id, spec, surplus)) && hasSlotData(service, spec)
 }
 

@@ -40,6 +40,7 @@ export const logPhrases: readonly string[] = [
   'could not tidy up sent files',
   "could not watch a task's use of the disk",
   'datagrams pass again',
+  'deleted a retired volume to free disk space',
   'did not close cleanly',
   'draining at shutdown needs feature level 7',
   'gap in the assignments: asking for all of them again',

@@ -101,11 +101,15 @@ t.test('a database, and a path without content, count as data from the start', a
   }
 })
 
-t.test('a switch between sent files and other data is named', async (t) => {
+t.test('a mount that changes its source is named', async (t) => {
   const volume: Mount = { type: 'volume', source: 'rows', target: '/conf' }
   const warnings = (...[from, to]: readonly Mount[]) =>
-    dataSwitchWarnings({ name: 'web', task: { mounts: [from as Mount] } }, { name: 'web', task: { mounts: [to as Mount] } })
+    dataSwitchWarnings(
+      { name: 'web', task: { image: 'web', mounts: [from as Mount] } },
+      { name: 'web', task: { image: 'web', mounts: [to as Mount] } },
+    )
   t.match(warnings(sent, volume), [/stays in the copy \/skein-files\/shop\/nginx.conf; they now get the volume rows$/])
+  t.match(warnings(volume, { ...volume, source: 'other' }), [/stays in the volume rows; they now get the volume other$/])
   t.match(warnings(volume, sent), [/stays in the volume rows; they now get the copy/])
   t.match(warnings({ type: 'bind', source: '/srv', target: '/conf' }, sent), [/stays in the node's \/srv/])
   t.same([warnings(sent, { ...sent, digest: 'new' }), warnings({ ...volume, readOnly: true }, sent)], [[], []])

@@ -34,6 +34,8 @@ t.test('a stack file names a mount by its volume or its path, and needs no cron'
     { target: '/up', mode: 'live' },
   ])
   t.equal(spec?.backup, undefined)
+  for (const path of ['/own', '/anonymous'])
+    t.match(read(`{volumes: {${path}: live}}`).services.map(newestFieldOf), [{ level: 8 }], `a mode binds ${path}`)
   t.same(spec && newestFieldOf(spec), { path: 'backupModes', level: 7 })
   t.match(read('{cron: "@daily", volumes: {data: skip}}').services, [
     { backup: { cron: '@daily' }, backupModes: [{ mode: 'skip' }] },
@@ -50,8 +52,6 @@ t.test('a mode that cannot work is refused before the deploy', async (t) => {
     'data: {command: a, file: ../b}': /without \. or \.\./,
     'data: live, /data/: skip': /two backup modes/,
     '/data/inner: skip': /part of \/data/,
-    '/other: live': /nothing is mounted/,
-    '/anonymous: live': /bound to a node/,
     '/var/lib/mysql: live': /x-skein-backup.volumes.*database may be corrupt/,
   }
   const problemsOf = (backup: string) => read(backup).findings.problems.map(({ path, why }) => `${path}: ${why}`)

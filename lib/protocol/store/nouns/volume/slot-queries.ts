@@ -1,12 +1,12 @@
 /** Looks up the volumes that skein has created for slots. Pure. */
 
-import { placesOf } from '../../../../model/data/places.js'
+import { fateOf } from '../../../../model/data/fates.js'
+import { type Place, placesOf } from '../../../../model/data/places.js'
 import { slotLabels, slotVolumeOf, slotVolumesLevel } from '../../../../model/data/slot-volume.js'
 import { imagePathsOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import { levelOf, nodeLevelOf } from '../../../../model/level.js'
 import type { Node } from '../../../../model/nodes/node.js'
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
-import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../model/tasks/task.js'
 import { scopeOf } from '../../../../model/tenants/scope.js'
 import type { View } from '../../view.js'
@@ -61,7 +61,7 @@ export function isInner(spec: ResolvedServiceSpec, path: string): boolean {
 }
 
 export function anonymousPathsOf(spec: ResolvedServiceSpec): readonly string[] {
-  return placesOf(spec).flatMap(({ kind, target }) => (kind === 'anonymous' || kind === 'compose-anonymous' ? target : []))
+  return mountFactsOf(spec).anonymousPaths
 }
 
 /** The path in the container. @param name The name of the binding of a slot's own volume. */
@@ -82,8 +82,32 @@ function belongsTo({ automatic }: VolumeBinding, service: string): boolean {
   return automatic === undefined || automatic.service === service
 }
 
-/** True if a slot may have a volume that passes to its next task, and that only the slot's history locates. */
-export function hasOwnVolumes({ imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
-  if (imageVolumesVersion !== undefined) return true
-  return modeOfService(spec) === 'compose' && anonymousPathsOf(spec).length > 0
+/** True if a slot may have data that passes to its next task, and that only the slot's history locates. */
+export function returnsToItsNode({ imageVolumesVersion }: Service, spec: ResolvedServiceSpec): boolean {
+  return imageVolumesVersion !== undefined || hasUnboundMounts(spec)
+}
+
+/** The part of `returnsToItsNode` that the spec shows. */
+export function hasUnboundMounts(spec: ResolvedServiceSpec): boolean {
+  return mountFactsOf(spec).hasUnbound
+}
+
+/** The scheduler asks for each task, and an inventory fills in every template of the spec. */
+const mountFacts = new WeakMap<
+  ResolvedServiceSpec,
+  { readonly anonymousPaths: readonly string[]; readonly hasUnbound: boolean }
+>()
+
+function mountFactsOf(spec: ResolvedServiceSpec) {
+  const known = mountFacts.get(spec)
+  if (known !== undefined) return known
+  const places = placesOf(spec).filter(({ mount }) => mount !== undefined)
+  const anonymous = places.filter(({ kind }) => kind === 'anonymous' || kind === 'compose-anonymous')
+  // A job's task and a global one begin anew wherever they run.
+  const isReplica = spec.mode.job === undefined && !spec.mode.isGlobal
+  const isUnbound = (place: Place): boolean =>
+    place.kind === 'compose-anonymous' || (isReplica && fateOf(place, 'move') === 'named')
+  const facts = { anonymousPaths: anonymous.map(({ target }) => target), hasUnbound: places.some(isUnbound) }
+  mountFacts.set(spec, facts)
+  return facts
 }

@@ -1,0 +1,61 @@
+import t from 'tap'
+import { seededRandom } from '../../lib/base/random.js'
+import { dataOperations, fateOf, placeKinds } from '../../lib/model/data/fates.js'
+import { placesOf } from '../../lib/model/data/places.js'
+import {
+  isSlotVolume,
+  newSlotBinding,
+  slotBindingName,
+  slotVolumeOf,
+  withoutEngineName,
+} from '../../lib/model/data/slot-volume.js'
+import { dataOf, ownerOfData, sourceOf, unscopedData } from '../../lib/model/data/volume.js'
+import { resolveServiceSpec } from '../../lib/model/spec/resolve-service.js'
+import { examples, specOf } from './kinds.js'
+
+t.test('each kind of place is recognised, and each mount and VOLUME appears once', async (t) => {
+  // Only the files tell a database from any other VOLUME.
+  for (const kind of placeKinds.filter((each) => each !== 'database')) {
+    const { resolved } = resolveServiceSpec(specOf(kind))
+    const places = placesOf(resolved, kind === 'unknown' ? kind : examples[kind].hasVolume ? ['/data/', 'data'] : [])
+    t.equal(places.at(-1)?.kind, kind)
+    const targets = new Set([...(resolved.task.mounts ?? []).map(({ target }) => target), places.at(-1)?.target])
+    t.same(
+      places.map(({ target }) => target),
+      [...targets],
+      kind,
+    )
+  }
+})
+
+t.test('only a purge erases data that tasks have written to a disk', async (t) => {
+  const erased = placeKinds.flatMap((kind) =>
+    dataOperations.flatMap((operation) => (fateOf({ kind }, operation) === 'erased' && operation !== 'purge' ? kind : [])),
+  )
+  t.same([...new Set(erased)], ['upload', 'scratch'])
+})
+
+t.test("the name of a slot's volume gives back its parts, whatever its path holds", async (t) => {
+  const random = seededRandom(7)
+  const pieces = ['a', '@', '.1', ' ', '\n', 'skein-image', '@db.2', 'é']
+  const word = () =>
+    Array.from({ length: 1 + Math.floor(random() * 3) }, () => pieces[Math.floor(random() * pieces.length)]).join('')
+  const wrong = Array.from({ length: 500 }, (_, index) => {
+    const scope = index % 2 === 0 ? '' : 'skein-ns.shop.k3x9.'
+    const parts = { path: `/${word()}/${word()}`, volume: `${scope}skein-1`, scopedService: `${scope}db`, slot: index }
+    const name = slotBindingName(parts)
+    const isRight =
+      JSON.stringify(slotVolumeOf(name)) === JSON.stringify(parts) &&
+      sourceOf(name) === parts.volume &&
+      unscopedData(name) === `/skein-image${parts.path}@db.${index}` &&
+      withoutEngineName(newSlotBinding(withoutEngineName(name), ownerOfData(name)) ?? '') === withoutEngineName(name)
+    return isRight ? [] : name
+  })
+  t.same(wrong.flat(), [])
+})
+
+t.test("a bind mount cannot pass for a slot's volume", async (t) => {
+  const mounts = [{ type: 'bind', source: '/skein-image/data//other', target: '/data', createSource: true }] as const
+  const [data] = dataOf(resolveServiceSpec({ name: 'db', task: { image: 'db', mounts } }).resolved, 'id', 1)
+  t.same([isSlotVolume(data?.name ?? ''), data?.source], [false, '/skein-image/data/other'])
+})
