@@ -139,7 +139,8 @@ t.test('a full disk costs the retired volumes, and an event names them', async (
 t.test('a purge erases the volumes of slots, also the retired ones', async (t) => {
   await manager.namespaces.create({ name: 'shop' })
   const shop = manager.namespace('shop')
-  await shop.images.push('store:1', { socket: near.socket })
+  process.env.DOCKER_HOST = `unix://${near.socket}`
+  await shop.images.push('store:1')
   for (const name of ['one', 'two']) {
     await shop.services.create(specOf(name, [{ type: 'volume', target: '/anonymous' }]), wait)
     await shop.tasks.exec((await taskOf(name, shop)).id, ['sh', '-c', 'touch /image/token /anonymous/token'])

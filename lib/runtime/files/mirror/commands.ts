@@ -9,7 +9,7 @@ export type MoverCommand =
   /** Answers with JSON: a `RootLook` for each root. */
   | { readonly type: 'look' }
   /** Answers with JSON: a `Peek` for each root. */
-  | { readonly type: 'peek' }
+  | { readonly type: 'peek'; readonly markers: readonly string[] }
   /** Answers with JSON: the space that each root takes, and the room on the disks. */
   | { readonly type: 'survey' }
   /** Writes the checksums of a finished copy, or compares the copy with them. */

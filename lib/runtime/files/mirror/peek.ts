@@ -2,7 +2,6 @@
 import type { Dirent } from 'node:fs'
 import { opendir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
-import { databaseMarkers } from '../../../model/data/database-markers.js'
 
 export interface Peek {
   readonly isEmpty: boolean
@@ -16,15 +15,15 @@ const depthMax = 2
 /** A database's own directory is small, and so is the one around it. A cache with many files must not cost a walk. */
 const limits = { directories: 32, entries: 4_096 }
 
-/** Follows no link, because tasks have made them. */
-export async function peekAt(root: string): Promise<Peek> {
+/** Follows no link, because tasks have made them. @param markers The names of databases' marker files. */
+export async function peekAt(root: string, markers: readonly string[]): Promise<Peek> {
   const { blocks, bsize } = await statfs(root)
   const [queue, diskBytes] = [[{ path: '', depth: 0 }], blocks * bsize]
   for (const { path, depth } of queue) {
     // A task may remove a directory meanwhile.
     const entries = path === '' ? await entriesOf(root) : await entriesOf(join(root, path)).catch(() => [])
     if (path === '' && entries.length === 0) return { isEmpty: true, diskBytes }
-    if (entries.some((entry) => entry.isFile() && databaseMarkers.includes(entry.name)))
+    if (entries.some((entry) => entry.isFile() && markers.includes(entry.name)))
       return { isEmpty: false, database: path, diskBytes }
     const below = depth < depthMax ? entries.filter((entry) => entry.isDirectory()) : []
     for (const { name } of below.slice(0, limits.directories - queue.length))

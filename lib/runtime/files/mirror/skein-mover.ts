@@ -74,7 +74,11 @@ async function* carryOut(command: MoverCommand, input: AsyncIterable<Change>): A
   if (command.type === 'learn') remote = await RemoteIndex.of(input)
   if (command.type === 'look') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(roots.map(lookAt))) }
   if (command.type === 'peek')
-    yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(await Promise.all(roots.map(peekAt)))) }
+    yield {
+      type: 'data',
+      at: 0,
+      bytes: Buffer.from(JSON.stringify(await Promise.all(roots.map((root) => peekAt(root, command.markers))))),
+    }
   if (command.type === 'survey') yield { type: 'data', at: 0, bytes: Buffer.from(JSON.stringify(survey(roots, grafts))) }
   if (command.type === 'seal') writeSeals(roots)
   if (command.type === 'check') checkSeals(roots)

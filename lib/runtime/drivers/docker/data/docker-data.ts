@@ -1,6 +1,7 @@
 /** Answers the leader's calls about moving and copying data. Loaded on first use. */
 
 import { copyVolumeOf, noteVolumeOf } from '../../../../model/data/copy-volume.js'
+import { databaseMarkers } from '../../../../model/data/database-markers.js'
 import { isWithin } from '../../../../model/data/transfer.js'
 import { isPath } from '../../../../model/data/volume.js'
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
@@ -144,7 +145,8 @@ export class DockerData {
     )
     try {
       let answer: Buffer | undefined
-      for await (const change of changesIn(session.run({ type }, signal))) if (change.type === 'data') answer = change.bytes
+      for await (const change of changesIn(session.run(type === 'peek' ? { type, markers: databaseMarkers } : { type }, signal)))
+        if (change.type === 'data') answer = change.bytes
       return answer
     } finally {
       await session.close()

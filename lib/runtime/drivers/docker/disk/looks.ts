@@ -1,4 +1,5 @@
 /** Looks into volumes for the leader: whether they are empty, whether they hold a database, and how large they are. */
+import { databaseMarkers } from '../../../../model/data/database-markers.js'
 import { type Peek, peekAt } from '../../../files/mirror/peek.js'
 import type { SlotCalls, VolumeLook } from '../../engine-slots.js'
 import type { Engine } from '../engine.js'
@@ -37,7 +38,7 @@ export class Looks {
       const path = (await findVolume(engine, source, signal))?.Mountpoint
       if (path === undefined) continue
       trees.push({ source, path })
-      if (await canWalk({ source, path })) peeks.set(source, await peekAt(path).catch(() => undefined))
+      if (await canWalk({ source, path })) peeks.set(source, await peekAt(path, databaseMarkers).catch(() => undefined))
       else closed.push(source)
     }
     await this.#peekInContainers(depth === 'routine' ? closed.filter((name) => this.#isDue(name)) : closed, signal)
