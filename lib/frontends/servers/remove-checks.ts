@@ -1,7 +1,7 @@
 /** Asks the cluster whether it can do without the servers that `server rm` names. Changes nothing. */
 
 import { isSkeinError } from '../../base/errors.js'
-import { linesOfFates } from '../../control/client/data-fates.js'
+import { linesOfFates } from '../../model/data/fate-lines.js'
 import { describeFindingReason } from '../../model/reasons/finding.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'

@@ -100,8 +100,8 @@ t.test('each operation does to each place what the table says', async (t) => {
 t.test('a database waits for its node, and is not hidden under an empty volume', async (t) => {
   await createOn('m', specOf('db'))
   await sh('db', 'mkdir -p /image/18/docker; touch /image/18/docker/PG_VERSION')
-  await nodes.drain('m', wait)
-  await eventually('it waits', async () => /skein-image\/image@db.1 is on m/.test((await tasks.why('db.1')).text))
+  await nodes.drain('m')
+  await eventually('it waits', async () => /skein-image\/image@db.1, which is on m/.test((await tasks.why('db.1')).text))
   await nodes.activate('m')
   const named = specOf('db', [{ type: 'volume', source: 'pgdata', target: '/image' }])
   const copy = /skein volume export \/skein-image\/image@db.1 \| skein volume import pgdata/

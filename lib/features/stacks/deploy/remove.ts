@@ -2,9 +2,9 @@
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
-import { dataLinesOf } from '../../../control/client/data-fates.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { dataLinesOf } from '../../../model/data/fate-lines.js'
 import { copyPathOf } from '../../../model/data/files.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
 import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'

@@ -1,7 +1,7 @@
 /** Turns versions, runs, releases and plans into what the page shows. Pure. */
 
 import { memory } from '../../../base/text/size-text.js'
-import { linesOfFates } from '../../../control/client/data-fates.js'
+import { linesOfFates } from '../../../model/data/fate-lines.js'
 import { clipped } from '../../../model/event.js'
 import type { DrainedService, FieldChange } from '../../../model/tasks/service-plan.js'
 import { hiddenValue, isPrivateLabel, withoutValues } from '../../../model/tenants/hidden.js'

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { memory } from '../../../base/text/size-text.js'
-import { dataLinesOf, linesOfFates } from '../../../control/client/data-fates.js'
+import { dataLinesOf, linesOfFates } from '../../../model/data/fate-lines.js'
 import { softwareOf } from '../../../model/level.js'
 import { driverTroubles } from '../../../model/nodes/driver-status.js'
 import { ofKind } from '../../../model/nodes/generic.js'

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { formatHostPort } from '../../../../base/host-port.js'
-import { dataLinesOf } from '../../../../control/client/data-fates.js'
+import { dataLinesOf } from '../../../../model/data/fate-lines.js'
 import { driverOf } from '../../../../model/nodes/driver-abilities.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Endpoint } from '../../../../protocol/contract/networks.js'

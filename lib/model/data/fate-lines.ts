@@ -1,17 +1,16 @@
 /** The lines that tell what a command does to data, for the commands that stop or move tasks. */
 
 import { isSkeinError } from '../../base/errors.js'
-import type { DataFate, DataOperation } from '../../model/data/fates.js'
-import type { DataPlanCall, Volumes } from '../../protocol/contract/data/volumes.js'
+import type { DataFate, DataOperation } from './fates.js'
 
 /** A service with many replicas would fill the screen. */
 const linesMax = 10
 
 /** Empty if the cluster cannot tell, as below feature level 8, because the command itself must not fail for that. */
-export async function dataLinesOf(
-  volumes: Pick<Volumes, 'plan'>,
+export async function dataLinesOf<Options>(
+  volumes: { plan(operation: DataOperation, o: Options): Promise<readonly DataFate[]> },
   operation: DataOperation,
-  o: DataPlanCall,
+  o: NoInfer<Options>,
 ): Promise<readonly string[]> {
   const fates = await volumes.plan(operation, o).catch((error: unknown) => {
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
