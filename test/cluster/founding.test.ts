@@ -76,7 +76,9 @@ t.test(
       await peer
       started++
     })
-    await eventually('a log line about the missing peer', async () => words.find((word) => /3 peers have connected/.test(word)))
+    await eventually('a log line about the missing peer', async () =>
+      words.find((word) => /3 peers have bootstrapped/.test(word)),
+    )
     t.equal(started, 0)
     t.ok(
       words.some((word) => /2 of 3 here/.test(word) && word.includes(`missing: 127.0.0.1:${ports[2]}`)),

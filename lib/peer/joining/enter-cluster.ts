@@ -94,7 +94,7 @@ export class ClusterJoin {
     const ended = meeting.hold()
     try {
       await startupWatch.waitFor(
-        `${expect} peers have connected to bootstrap the cluster`,
+        `${expect} peers have bootstrapped the cluster`,
         ended.then(() => undefined),
         () => meeting.progress,
       )
