@@ -41,6 +41,7 @@ import { hasDownNote } from './stopping/down-note.js'
 import { drainNode } from './stopping/drain-node.js'
 import { handOverEarly } from './stopping/hand-over-early.js'
 import { drainForShutdown, lastConnectionsMs } from './stopping/host-shutdown.js'
+import { keepQuorum } from './stopping/keep-quorum.js'
 import { checkLeave, notRemoved, removeOwnNode } from './stopping/leave.js'
 import { checkLeaveOptions, checkStop, type HostStopOptions, type LeaveOptions } from './stopping/stop-options.js'
 import { Undraining } from './stopping/undo-drain.js'
@@ -133,6 +134,8 @@ class RunningPeer extends ClusterMembers implements Peer {
   #keepsContainers: boolean | undefined
   #isUnableToWrite = false
   #stopped: Promise<void> | undefined
+  /** When the stop began, and when its `timeoutMs` is over. */
+  #stopTimes = { beganMs: 0, untilMs: 0 }
   readonly #web: WebServers
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
@@ -213,6 +216,7 @@ class RunningPeer extends ClusterMembers implements Peer {
         stop: () => this.#stopRole(),
       },
       { name: 'leave notice', stop: () => this.#announceLeave() },
+      { name: 'quorum', stop: () => this.#keepQuorum() },
       { name: 'role', start: () => settleRole(state) },
       { name: 'rediscovery', start: () => startSeedKeeper(state) },
       { name: 'address changes', start: () => watchAddress(state) },
@@ -436,6 +440,13 @@ class RunningPeer extends ClusterMembers implements Peer {
     if (leaving.obstacle !== undefined) throw notRemoved(this.name, leaving.obstacle)
   }
 
+  async #keepQuorum(): Promise<void> {
+    const { usableManager: manager, clock, pool, membership } = this.#state
+    if (manager === undefined || this.failure !== undefined) return
+    const isPresent = (node: string): boolean => pool?.link(node) !== undefined && membership?.member(node)?.state !== 'left'
+    await keepQuorum({ manager, clock, ...this.#stopTimes, leavesForGood: this.#next === 'never', isPresent })
+  }
+
   async #stopRole(): Promise<void> {
     const { roles, clock } = this.#state
     await roles?.stop(this.#next)
@@ -481,9 +492,10 @@ class RunningPeer extends ClusterMembers implements Peer {
 
   async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
+    this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
     // The platform may kill this process before its jobs finish, so the vote goes first.
     const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
-    this.#holders.finishJobs(timeoutMs)
+    this.#holders.finishWork(timeoutMs)
     await this.#undraining?.stop()
     const { signal: deserted } = this.#deserted
     const unfollow = this.#followDesertion()

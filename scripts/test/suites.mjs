@@ -20,9 +20,11 @@ const coveredInCi = [
   'system/traffic/black-friday', // cluster/traffic/autoscale
   'cluster/second-release', // cluster/mixed-releases and cluster/old-managers
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
+  'cluster/apps/blocking-jobs', // features/queues/hand-back and virtual/work-endings
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
   'virtual/elections', // features/problems/failovers
+  'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/bug-report', // cluster/insight/bug-report
   'cluster/roles-kill', // cluster/roles
   'control/dispatcher/leader-change', // cluster/leader-change

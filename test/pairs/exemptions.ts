@@ -65,6 +65,8 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'They reach a service only as the length of its queue, which `busy-worker` changes.': [
     'queues.retry',
     'queues.cancel',
+    'queues.promote',
+    'leases.announceStop',
     'queues.endLate',
     'queues.purge',
     'queues.configure',

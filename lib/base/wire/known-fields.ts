@@ -6,6 +6,11 @@ import { SkeinError } from '../errors.js'
  */
 export const ignorable = '?'
 
+/** Adds the `ignorable` suffix to each name. The type stays, because a reader that knows the fields strips the suffix. */
+export function marked<Fields extends object>(fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name + ignorable, field])) as Fields
+}
+
 /**
  * Strips the `ignorable` suffix from known fields and drops unknown fields that have it.
  * @param known has a key for each field that the reader knows

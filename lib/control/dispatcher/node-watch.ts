@@ -13,6 +13,8 @@ import type { Sessions } from './sessions.js'
 export interface Membership {
   /** undefined: nothing is known of this node. */
   member(node: string): Member | undefined
+  /** The epoch of the node's running process, if one is known. */
+  presentStart?(node: string): number | undefined
   /** Calls `changed` after every change. Returns a function that unsubscribes. */
   observe(changed: () => void): () => void
 }

@@ -35,6 +35,8 @@ export interface Facts {
   listeningOf(service: string): Listening
   /** The connected workers of a queue, by its key. Only the leader knows. */
   workersOf(queue: string): number | undefined
+  /** Whether one of them was lately blocked for longer than its lease. */
+  hasBlockedWorker(queue: string): boolean | undefined
   readonly certificates: readonly (RouteCertificate & { readonly pem?: string | undefined })[]
   /** Undefined unless this manager leads. */
   readonly keepers: readonly Pick<KeeperHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined

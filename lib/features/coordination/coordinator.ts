@@ -171,14 +171,15 @@ export class Coordinator {
     }
   }
 
-  /** The workers of queues take no more jobs, and abort those that still run after `withinMs`. Never rejects. */
-  async finishJobs(withinMs: number): Promise<void> {
+  /** Starts no more jobs or cron runs, and aborts those that still run after `withinMs`. See `GracefulStop`. Never rejects. */
+  finishWork(withinMs: number): { readonly jobs: readonly Promise<void>[]; readonly runs: readonly Promise<void>[] } {
     this.#takesJobs = false
-    await Promise.all([...this.#workers].map((finish) => finish(withinMs)))
+    const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
+    return { jobs: [...this.#workers].map((finish) => finish(withinMs)), runs: schedules.map((each) => each.finish(withinMs)) }
   }
 
   /**
-   * Lets jobs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
+   * Lets jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
    * @param deserted Aborts when too few managers remain to answer.
    */
   stop(deserted?: AbortSignal): Promise<void> {
@@ -187,16 +188,22 @@ export class Coordinator {
   }
 
   async #stop(deserted: AbortSignal | undefined): Promise<void> {
-    const finished = this.finishJobs(Number.POSITIVE_INFINITY)
-    if (this.#workers.size > 0) {
+    const { jobs, runs } = this.finishWork(Number.POSITIVE_INFINITY)
+    if (jobs.length + runs.length > 0) {
       // Without a quorum, no completion could commit.
-      const unlisten = whenAborted(deserted, () => void this.finishJobs(0))
-      await finished.finally(unlisten)
+      const unlisten = whenAborted(deserted, () => this.finishWork(0))
+      void Promise.all([...jobs, ...runs]).then(unlisten)
     }
+    if (jobs.length > 0) await Promise.all(jobs)
     this.#jobsFinished.abort(stopped('queue'))
     if (this.#runners.size === 0 && this.#pool.isEmpty) return await this.#pool.close(stopped('lease'))
     const runners = [...this.#runners]
-    const released = Promise.all(runners.map((runner) => runner.stop('this process is stopping')))
+    const stop = (runner: DutyRunner) => runner.stop('this process is stopping')
+    for (const runner of runners) if (runner.offer.wanted.kind !== 'schedule') void stop(runner)
+    // A run may need a lock, and may watch only the lock's signal.
+    if (runs.length > 0) await Promise.all(runs)
+    const released = Promise.all(runners.map(stop))
+    if (this.#locks.holdsAny) for (const runner of runners) runner.assumeAbortSeen()
     void this.#locks.abortHeld(stopped('lock'))
     await Promise.all(runners.map((runner) => runner.settled))
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.

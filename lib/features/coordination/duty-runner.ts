@@ -9,10 +9,12 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { runErrorCharsMax } from '../../model/apps/lease.js'
 import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
+import { GracefulStop } from './graceful-stop.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
-import { guarded, OwnClaim, type Wanted } from './own-claim.js'
+import { OwnClaim, type Wanted } from './own-claim.js'
 import type { RefusalQueue } from './refusal-queue.js'
+import { WorkSignal } from './work-signal.js'
 import type { HolderWorld } from './world.js'
 
 export interface Offer {
@@ -23,10 +25,13 @@ export interface Offer {
   hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
 }
 
-type Ending = 'returned' | { readonly error: unknown }
+/** `interrupted`: the work has returned, but may have seen its abort. */
+type Ending = 'returned' | 'interrupted' | { readonly error: unknown }
 
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
 export const settleMs = 5_000
+/** How long a stop lets a scheduled run go on. With `settleMs`, this stays below those 10 s. */
+const runStopMs = 3_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
@@ -35,6 +40,11 @@ export class DutyRunner {
   readonly #pool: LeasePool
   readonly #refused: RefusalQueue
   readonly #queued = deferred()
+  readonly #gracefulStop: GracefulStop
+  /** Set while this process has the turn. */
+  #turn: { readonly claim: OwnClaim; readonly over: Promise<void> } | undefined
+  /** Set while a run is under way. */
+  #signal: WorkSignal | undefined
   #active: AbortController | undefined
   #loop: Promise<void> = Promise.resolve()
   /** The last call of the work, however long it takes. */
@@ -46,6 +56,7 @@ export class DutyRunner {
     this.world = world
     this.#pool = pool
     this.offer = offer
+    this.#gracefulStop = new GracefulStop(world.clock)
   }
 
   /** Resolves when the work has settled, or has ignored its signal for `settleMs`. */
@@ -73,6 +84,22 @@ export class DutyRunner {
     return this.#loop
   }
 
+  /** For a schedule: starts no further run, and stops once the run under way has had its time. Never rejects. */
+  async finish(withinMs: number): Promise<void> {
+    if (this.#turn !== undefined) {
+      const { claim, over } = this.#turn
+      claim.yield()
+      const running = this.#signal === undefined ? [] : [{ lease: claim.lease, work: claim.ticket }]
+      await this.#gracefulStop.wait(running, over, Math.min(withinMs, runStopMs))
+    }
+    void this.stop('this process is stopping')
+  }
+
+  /** An aborted run no longer succeeds by returning. */
+  assumeAbortSeen(): void {
+    this.#signal?.assumeSeen()
+  }
+
   reason(why: string): SkeinError {
     return new SkeinError('ERR_SKEIN_ABORTED', `${this.offer.label}: ${why}`, { what: this.offer.label })
   }
@@ -88,17 +115,28 @@ export class DutyRunner {
     const own = new AbortController()
     const unlisten = whenAborted(claim.signal, () => own.abort(claim.signal.reason))
     const limit = this.#limit(own, timeoutMs)
-    const turn = { signal: guarded(own.signal, () => claim.signal.aborted), fence: BigInt(fence), node: this.world.self().node }
-    const { ended, result: settled } = this.#call(work, turn)
+    const signal = new WorkSignal(() => claim.signal.aborted)
+    whenAborted(own.signal, () => signal.abort(own.signal.reason))
+    this.#signal = signal
+    const turn = { signal: signal.signal, fence: BigInt(fence), node: this.world.self().node }
+    const settled = deferred()
+    // The work may stop its own process before its first await.
+    this.#settled = settled.promise
+    const ended = (async () => await work(turn))().then(
+      (): Ending => (signal.isSeen ? 'interrupted' : 'returned'),
+      (error: unknown): Ending => ({ error }),
+    )
     this.#work = ended
-    const outcome = await settled
+    const outcome = await this.#unlessStuck(ended, own.signal)
+    settled.resolve()
+    this.#signal = undefined
     const overdue = limit.end()
     if (isScheduled) unlisten()
     // The app chose the limit so that a hung run holds nothing up.
     if (overdue !== undefined) this.#work = Promise.resolve()
     const result = overdue === undefined ? outcome : { error: overdue }
     const end = { ticket: claim.ticket, fence }
-    // A scheduled run that returned is complete, even if it was aborted or has lost its claim.
+    // A scheduled run that returned without seeing an abort is complete, even if it has lost its claim.
     const reportLate = (): Promise<void> =>
       reportLateSuccess(this.world, 'runs.succeed', { ...end, name: this.offer.wanted.name }, withdrawn)
     if (isScheduled && result === 'stuck') this.#work = ended.then((late) => (late === 'returned' ? reportLate() : undefined))
@@ -108,7 +146,7 @@ export class DutyRunner {
       return 0
     }
     // The release records an interrupted run.
-    if (result === 'stuck' || (claim.signal.aborted && overdue === undefined)) return 0
+    if (result === 'stuck' || result === 'interrupted' || (claim.signal.aborted && overdue === undefined)) return 0
     if (result === 'returned') return await claim.lease.call('runs.end', end)
     own.abort(result.error)
     this.warn('the work failed', result.error)
@@ -134,20 +172,12 @@ export class DutyRunner {
     }
   }
 
-  /** `ended` waits for the work however long it takes, and `result` only until it counts as stuck. */
-  #call(
-    work: (turn: Turn) => unknown,
-    turn: Turn,
-  ): { readonly ended: Promise<Ending>; readonly result: Promise<Ending | 'stuck'> } {
+  /** @param aborted Not the work's own signal, on which a listener would count as the work's. */
+  #unlessStuck(ended: Promise<Ending>, aborted: AbortSignal): Promise<Ending | 'stuck'> {
     const result = deferred<Ending | 'stuck'>()
-    this.#settled = result.promise
-    const ended = (async () => await work(turn))().then(
-      (): Ending => 'returned',
-      (error: unknown): Ending => ({ error }),
-    )
     void ended.then(result.resolve)
     let cancel: (() => void) | undefined
-    const unlisten = whenAborted(turn.signal, () => {
+    const unlisten = whenAborted(aborted, () => {
       cancel = this.world.clock.after(settleMs, () => {
         this.warn(
           `the work ignores its signal: it still runs ${settleMs} ms after the abort, and another peer may take over. Make it return when the signal aborts`,
@@ -159,7 +189,7 @@ export class DutyRunner {
       unlisten()
       cancel?.()
     }
-    return { ended, result: result.promise.finally(done) }
+    return result.promise.finally(done)
   }
 
   async #takeTurns(signal: AbortSignal): Promise<void> {
@@ -196,18 +226,21 @@ export class DutyRunner {
       report?.('refused')
       throw error
     }
-    const unlisten = whenAborted(signal, () => claim.lost(signal.reason))
+    const [over, unlisten] = [deferred(), whenAborted(signal, () => claim.lost(signal.reason))]
     try {
       await claim.ask({ ...wanted, ifFree: false })
       report?.('accepted')
       this.#queued.resolve()
       const grant = await claim.grant
       if (grant === undefined || claim.signal.aborted) return
+      this.#turn = { claim, over: over.promise }
       await hold(this, claim, grant)
       if (isSkeinError(claim.signal.reason, 'ERR_SKEIN_LEASE_LOST')) this.warn('the turn ended early', claim.signal.reason)
     } catch (error) {
       if (claim.lease.isLive()) throw error
     } finally {
+      this.#turn = undefined
+      over.resolve()
       report?.('refused')
       unlisten()
       await claim.release(this.reason('the turn has ended'))

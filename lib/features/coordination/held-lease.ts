@@ -68,6 +68,20 @@ export class HeldLease {
     return this.#upkeep.signal
   }
 
+  get ttlMs(): number {
+    return this.#upkeep.ttlMs
+  }
+
+  /** See `LeaseAnswer`. */
+  get hasHandBack(): boolean {
+    return this.#upkeep.renewal.hasHandBack === true
+  }
+
+  /** How long ago the holder stopped trusting the lease. Negative until then. */
+  get overdueMs(): number {
+    return this.#world.clock.now() - this.#upkeep.renewal.untilMs
+  }
+
   readonly follow: LeaseRenewal['follow'] = (...request) => this.#upkeep.follow(...request)
 
   /** Keeps `mayHaveKeys` true from now until a renewal after the write says otherwise. */

@@ -9,7 +9,7 @@ export interface Holder {
   /** Aborts when the peer or client has finished its jobs, and stops. */
   readonly stopped: AbortSignal
   /** @param pin While this returns true, the lease stays open. */
-  readonly lease: (terms: LeaseTerms, pin: () => boolean) => Promise<HeldLease>
+  readonly lease: (terms: LeaseTerms, pin: (lease: HeldLease) => boolean) => Promise<HeldLease>
   /**
    * A stop calls `finish` first, while locks and leases still hold. Returns a function that withdraws it.
    * @throws {SkeinError} ERR_SKEIN_STOPPED

@@ -17,6 +17,8 @@ export interface Renewal {
   readonly wallOffsetMs: number
   /** When the renewal was sent, if its answer said that the lease has no keys. Otherwise minus infinity. */
   readonly keylessMs: number
+  /** See `LeaseAnswer`. */
+  readonly hasHandBack?: true
 }
 
 export interface LeaseRenewalListener {

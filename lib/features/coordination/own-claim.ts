@@ -31,7 +31,7 @@ export class OwnClaim implements ClaimListener {
     this.signal = guarded(this.#ended.signal, () => lease.isLive() || this.#ended.abort(lease.signal.reason))
   }
 
-  /** Aborts when the leader wants the duty on another peer, or when `signal` aborts. */
+  /** Aborts when the duty should move to another peer, or when `signal` aborts. */
   get yielding(): AbortSignal {
     this.#yielding ??= new AbortController()
     if (this.#shouldYield) this.#yielding.abort()
@@ -66,13 +66,13 @@ export class OwnClaim implements ClaimListener {
 
   granted(grant: Grant): void {
     this.#grant.resolve(grant)
-    if (grant.shouldYield) this.#yield()
+    if (grant.shouldYield) this.yield()
     if (grant.isRequested !== true) return
     this.isRunRequested = true
     this.onRunRequested?.()
   }
 
-  #yield(): void {
+  yield(): void {
     this.#shouldYield = true
     this.#yielding?.abort()
   }
@@ -85,7 +85,7 @@ export class OwnClaim implements ClaimListener {
   /** Aborts the work. The cluster keeps the claim until `release`, or until the lease ends. */
   abort(reason: unknown): void {
     this.#ended.abort(reason)
-    this.#yield()
+    this.yield()
     this.#grant.resolve(undefined)
   }
 

@@ -40,6 +40,10 @@ export class OwnLocks {
     }
   }
 
+  get holdsAny(): boolean {
+    return this.#held.size > 0
+  }
+
   refuseFurther(reason: Error): void {
     this.#refusal = reason
     for (const wait of this.#waits) wait.abort(reason)

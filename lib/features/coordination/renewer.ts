@@ -5,6 +5,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
+import { marked } from '../../base/wire/known-fields.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
 import type { ControlCaller, Result } from '../../protocol/contract/control.js'
 import { follow } from './follow.js'
@@ -70,13 +71,13 @@ class Renewer implements LeaseRenewal {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(world: HolderWorld, { lease, ttlMs, wallMs }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
+  constructor(world: HolderWorld, { lease, ttlMs, ...answer }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
     this.id = lease
     this.ttlMs = ttlMs
     this.#world = world
     this.#stopping = stopping
     this.#renewedMs = sentMs
-    this.renewal = this.#renewalOf({ wallMs })
+    this.renewal = this.#renewalOf(answer)
     setMaxListeners(0, this.signal)
   }
 
@@ -146,8 +147,9 @@ class Renewer implements LeaseRenewal {
   async #reportEnd(): Promise<void> {
     const { caller, clock, random } = this.#world
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
+    const isExpired = this.renewal.hasHandBack && this.#leftMs() <= 0
     await retry(
-      () => caller.call('leases.close', { lease: this.id }, head),
+      () => caller.call('leases.close', { lease: this.id, ...(isExpired && marked({ isExpired })) }, head),
       async (error) => {
         if (retryClassOf(error) === undefined) throw error
         await pause(clock, closeAgainMs, this.#stopping)
@@ -180,11 +182,12 @@ class Renewer implements LeaseRenewal {
     }
   }
 
-  #renewalOf({ wallMs, isKeyless }: Omit<Result<'leases.renew'>, 'sent'>): Renewal {
+  #renewalOf({ wallMs, isKeyless, hasHandBack }: Omit<Result<'leases.renew'>, 'sent'>): Renewal {
     return {
       untilMs: this.#renewedMs + trustedPart * this.ttlMs,
       wallOffsetMs: wallMs - this.#world.clock.now(),
       keylessMs: isKeyless ? this.#renewedMs : Number.NEGATIVE_INFINITY,
+      ...(hasHandBack && { hasHandBack }),
     }
   }
 

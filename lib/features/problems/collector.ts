@@ -13,7 +13,7 @@ import { ListenerWatch } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
 
-export interface CollectorWorld extends FeatureWorld, Pick<Facts, 'workersOf'> {
+export interface CollectorWorld extends FeatureWorld, Pick<Facts, 'workersOf' | 'hasBlockedWorker'> {
   readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
   judgeCertificates(): Facts['certificates']
 }
@@ -142,6 +142,7 @@ export class ProblemCollector {
       lastRequestsOf: (service) => usage.lastRequests(service),
       listeningOf: (service) => this.listeners.of(service),
       workersOf: this.#world.workersOf,
+      hasBlockedWorker: this.#world.hasBlockedWorker,
       duplicates: this.#world.duplicates?.(),
       keepers: this.#world.keepers(),
       dialOf: (node) => this.#world.survey.book.dialOf(node),

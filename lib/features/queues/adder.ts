@@ -53,7 +53,7 @@ export class Adder {
     return tracked(this.#additions, ids, this.#enqueue(addition, after))
   }
 
-  /** Removes or cancels a job after the earlier additions of its id, and before the later ones. */
+  /** Removes, cancels or promotes a job after the earlier additions of its id, and before the later ones. */
   inTurn<T>(id: string, remove: () => Promise<T>): Promise<T> {
     return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
   }

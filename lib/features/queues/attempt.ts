@@ -9,10 +9,10 @@ import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.j
 import type { Params } from '../../protocol/contract/control.js'
 import { unexpected } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
+import { WorkSignal } from '../coordination/work-signal.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
-import { JobSignal } from './job-signal.js'
 import type { Starter } from './starter.js'
 import type { Stopwatch } from './stopwatches.js'
 import type { Job } from './types.js'
@@ -57,7 +57,7 @@ export class Attempt {
   readonly #lease: HeldLease
   readonly #ended: (attempt: Attempt, ending: Ending) => void
   /** Made on first use, because a signal costs more than the rest of an attempt. */
-  #signal: JobSignal | undefined
+  #signal: WorkSignal | undefined
   #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
   #keys: KeyChanges | undefined
   #thrown: unknown
@@ -155,7 +155,7 @@ export class Attempt {
       // A handler that blocks the event loop returns before the timer can fire.
       const isOverdue = this.#leftMs() < 0
       if (isOverdue) this.#timeOut()
-      this.#end(!isOverdue && this.#maySucceed() ? this.#completion(value) : this.#abortedEnding())
+      this.#end(!isOverdue && (this.#maySucceed() || this.#missedStop()) ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
       starter.stopwatches.charge(this.#watch, 'unknown')
       this.#end(this.#maySucceed() ? this.#failure(error) : this.#abortedEnding())
@@ -164,6 +164,11 @@ export class Attempt {
 
   #maySucceed(): boolean {
     return this.#aborted === undefined || (this.#aborted.cause === 'lease' && !this.#signal?.isSeen)
+  }
+
+  /** The handler knows nothing of the stop's abort, and its job has not been handed back yet. */
+  #missedStop(): boolean {
+    return this.#aborted?.cause === 'stop' && this.#phase === 'running' && !this.#signal?.isSeen
   }
 
   #after(delayMs: number, act: () => void): void {
@@ -188,7 +193,7 @@ export class Attempt {
   }
 
   #ownSignal(): AbortSignal {
-    this.#signal ??= new JobSignal(() => {
+    this.#signal ??= new WorkSignal(() => {
       if (!this.#lease.isLive() && this.#phase === 'running') this.#abortSignal(this.#lease.signal.reason, 'lease')
     })
     if (this.#aborted !== undefined) this.#signal.abort(this.#aborted.reason)

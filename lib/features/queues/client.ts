@@ -46,6 +46,7 @@ export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
       const second = { ...o, ...(requestId !== undefined && { requestId: `${requestId}!` }) }
       return Math.max(cancelled, await call('queues.cancel', { queue, ids, force }, second, { own: ['force'] }))
     },
+    promote: (queue, ids, o) => call('queues.promote', { queue, ids }, o),
     async purge(queue, o) {
       const ids = o?.ids
       const states = o?.states ?? [

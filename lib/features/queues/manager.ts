@@ -11,6 +11,9 @@ export function queuesManager(world: FeatureWorld) {
     handlers: queueHandlers({ ...world, queueKeeper: queues.get }),
     keepers: [() => queues.hold(new QueueKeeper(world))],
     problems: queueProblems,
-    offers: { workersOf: (queue: string) => queues.peek()?.workersOf(queue) },
+    offers: {
+      workersOf: (queue: string) => queues.peek()?.workersOf(queue),
+      hasBlockedWorker: (queue: string) => queues.peek()?.hasBlockedWorker(queue),
+    },
   })
 }

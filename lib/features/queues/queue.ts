@@ -122,6 +122,8 @@ export function createQueue<Data = unknown, Result = unknown>(
     get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
     list: (o) => queues.jobs(name, o),
     cancel: async (id, o) => (await adder.inTurn(nameOf(`${label}: cancel`, 'id', id), () => queues.cancel(name, [id], o))) > 0,
+    promote: async (id, o) =>
+      (await adder.inTurn(nameOf(`${label}: promote`, 'id', id), () => queues.promote(name, [id], o))) > 0,
     remove: async (id, o) =>
       (await adder.inTurn(nameOf(`${label}: remove`, 'id', id), () =>
         queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] }),

@@ -111,7 +111,7 @@ export interface FailedJob<Data = unknown> extends Pick<Job<Data>, 'id' | 'data'
 export interface WorkOptions<Data = unknown> {
   /** The most jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number | undefined
-  /** A worker that is silent for this long loses its jobs. Raise it for handlers that block the event loop. Default 10,000. */
+  /** A worker that is silent for this long loses its jobs. Default 10,000, and longer after a handler has blocked the event loop. */
   readonly leaseMs?: number | undefined
   /** How long a stop lets running jobs finish, also the stop of the peer or client. Default 30,000. */
   readonly stopMs?: number | undefined
@@ -162,6 +162,11 @@ export interface Queue<Data = unknown, Result = unknown> {
    * `force`, its group goes on although the handler may still run.
    */
   cancel(id: string, o?: Call & { readonly force?: boolean | undefined }): Promise<boolean>
+  /**
+   * Ends a job's delay or backoff, so that it starts as soon as its group, a pause and the queue's limits allow. Resolves with
+   * false if the job has no delay left, is reserved for a blocked worker, or is not kept. Needs level 8.
+   */
+  promote(id: string, o?: Call): Promise<boolean>
   /** Deletes a job, which frees its id. Resolves with false if it is active, or not kept. */
   remove(id: string, o?: Call): Promise<boolean>
   /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */

@@ -4,6 +4,7 @@ import { deferred } from '../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
+import { marked } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
@@ -13,10 +14,15 @@ import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
 import { fitting } from './batch.js'
 import type { Failures } from './failures.js'
 import { type Weight, weightOfKeys } from './input.js'
+import type { Choice } from './lease-choice.js'
 
 export type End = Params<'queues.exchange'>['ends'][number]
 
 export interface SessionWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
+  readonly worker: string
+  readonly concurrency: number
+  /** The worker's sessions, which share its slots. Only the newest takes jobs. */
+  readonly sessions: ReadonlySet<WorkerSession>
   readonly failures: Failures
   /** Takes the ends that the lease can no longer report. Never rejects. */
   readonly reportLate: (ends: readonly End[], after?: Promise<void>) => Promise<void>
@@ -31,12 +37,13 @@ interface Report extends Weight {
 const roundTripMs = 1_000
 /** Without a leader, the log and `onFailed` wait this long for the report of a failure. */
 const lateReportMs = 5_000
+const mayBlock = marked({ mayBlock: true })
 
 export class WorkerSession {
   readonly id: string
+  readonly lease: HeldLease
   readonly #world: SessionWorld
-  readonly #lease: HeldLease
-  readonly #concurrency: number
+  readonly #mayBlock: boolean
   readonly #running = new Set<Attempt>()
   /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
   readonly #hung = new Set<Attempt>()
@@ -46,21 +53,42 @@ export class WorkerSession {
   /** By job. A revocation can overtake the answer that brings its job. */
   #revoked: ReadonlyMap<string, Revocation> | undefined
   #turns = 0
+  /** The jobs that the exchange in flight may bring. */
+  #taking = 0
   #isWoken = false
   #isExchanging = false
+  #isRetired = false
   #isClosing = false
 
-  constructor(world: SessionWorld, lease: HeldLease, concurrency: number) {
-    this.id = makeId(world.random)
+  constructor(world: SessionWorld, lease: HeldLease, { mayBlock }: Pick<Choice, 'mayBlock'>) {
+    this.id = `${world.worker}.${makeId(world.random)}`
     this.#world = world
-    this.#lease = lease
-    this.#concurrency = concurrency
+    this.lease = lease
+    this.#mayBlock = mayBlock
     this.#unlisten = lease.signal.aborted
       ? () => undefined
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
   }
 
-  /** Resolves after `close`, as that does. */
+  /** False below level 8. */
+  get mayBlock(): boolean {
+    return this.#mayBlock && this.lease.hasHandBack
+  }
+
+  /** The number of attempts that run, or wait to be reported. */
+  get size(): number {
+    return this.#running.size + this.#reports.length
+  }
+
+  /** How many more jobs this session could take. */
+  get free(): number {
+    if (this.#isRetired || this.lease.signal.aborted) return 0
+    let used = 0
+    for (const each of this.#world.sessions) used += each.size - each.#hung.size + (each === this ? 0 : each.#taking)
+    return Math.max(0, this.#world.concurrency - used)
+  }
+
+  /** Resolves after `retire` or `close`, when every attempt has ended, and is reported or has lost its lease. */
   get done(): Promise<void> {
     return this.#done.promise
   }
@@ -75,11 +103,17 @@ export class WorkerSession {
     this.#exchangeSoon()
   }
 
-  /** Takes no more jobs. Resolves when every attempt has ended, and is reported or has lost its lease. */
+  /** Takes no more jobs. */
+  retire(): void {
+    this.#isRetired = true
+    this.#exchangeSoon()
+  }
+
+  /** Also hands back the jobs that have not started. Resolves as `done`. */
   close(): Promise<void> {
     this.#isClosing = true
     for (const attempt of this.#running) attempt.withdraw()
-    this.#exchangeSoon()
+    this.retire()
     return this.#done.promise
   }
 
@@ -94,22 +128,25 @@ export class WorkerSession {
   }
 
   async #exchange(): Promise<void> {
-    if (!this.#lease.isLive()) while (this.#reports.length > 0) this.#reportLate(this.#nextReports())
+    if (!this.lease.isLive()) while (this.#reports.length > 0) this.#reportLate(this.#nextReports())
     const reports = this.#nextReports()
     const ends = reports.map(({ end }) => end)
-    const used = this.#running.size - this.#hung.size + this.#reports.length
-    const free = this.#isClosing || this.#lease.signal.aborted ? 0 : this.#concurrency - used
+    const { free } = this
+    // The leader does not know that the slots of a retired session pass to its successor.
+    if (this.#isRetired) for (const each of this.#world.sessions) if (!each.#isRetired) each.receive(true)
     if (ends.length === 0 && !(this.#isWoken && free > 0)) {
       this.#isExchanging = false
-      if (!this.#isClosing || this.#running.size > 0) return
+      if (!this.#isRetired || this.#running.size > 0) return
       this.#unlisten()
       return this.#done.resolve()
     }
     const take = Math.min(free, jobsPerCommand)
     this.#isWoken = false
+    this.#taking = take
     const [{ queue }, turn] = [this.#world, `${this.id}.${this.#turns++}`]
     try {
-      const jobs = await this.#lease.call('queues.exchange', { queue, lease: this.#lease.id, worker: this.id, turn, ends, take })
+      const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
+      const jobs = await this.lease.call('queues.exchange', request)
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
       for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end)
@@ -117,9 +154,10 @@ export class WorkerSession {
     } catch (error) {
       // Renewals would keep the unreported jobs for ever.
       const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
-      void this.#lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
+      void this.lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
       this.#reportLate(reports)
     }
+    this.#taking = 0
     this.#world.starter.atBreak(() => void this.#exchange())
   }
 
@@ -130,13 +168,14 @@ export class WorkerSession {
   #reportLate(reports: readonly Report[]): void {
     const [{ reportLate, failures, clock }, ends] = [this.#world, reports.map(({ end }) => end)]
     void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
-    // A failure follows the end of the lease, because that decides whether the job is dead.
-    const reported = settlesWithin(reportLate(ends.filter(isFailure), this.#lease.close(undefined)), clock, lateReportMs)
+    // A failure follows the end of the lease, because that decides whether the job is dead. Any outcome ends a reservation.
+    const others = ends.filter((end) => (this.mayBlock ? end.outcome !== 'completed' : isFailure(end)))
+    const reported = settlesWithin(reportLate(others, this.lease.close(undefined)), clock, lateReportMs)
     for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
   }
 
   #start(job: TakenJob, turn: string): void {
-    const attempt = new Attempt(this.#world, job, turn, this.#lease, this.#ended)
+    const attempt = new Attempt(this.#world, job, turn, this.lease, this.#ended)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
     if (this.#isClosing || job[5] === 0) attempt.withdraw()

@@ -1,15 +1,21 @@
 /** Keeps a worker under a lease and connected to the leader, and stops it gracefully. */
-import { abortable } from '../../base/async/abort.js'
+import { abortable, whenAborted } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
+import { marked } from '../../base/wire/known-fields.js'
+import type { WorkerNotice } from '../../protocol/contract/apps/queues.js'
+import { GracefulStop } from '../coordination/graceful-stop.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { Holder } from '../coordination/holder.js'
 import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
 import { type AttemptWorld, graceMs, newScope } from './attempt.js'
 import { Failures, type FailureWorld } from './failures.js'
+import { type Choice, LeaseChoice } from './lease-choice.js'
 import { starterOf } from './starter.js'
 import { type End, type SessionWorld, WorkerSession } from './worker-session.js'
 
@@ -23,31 +29,37 @@ export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pi
 const farewellMs = 1_000
 /** A thousand jobs may fail in a second. Their errors are kept with them. */
 const warnEveryMs = 1_000
+/** A lease's timer is this late only after a block or a pause. In a partition it fires on time. */
+const blockedMs = 250
 
 export class Worker {
   readonly #holder: Holder
   readonly #terms: WorkerTerms
   readonly #stopping = new AbortController()
-  /** Aborts when the running jobs have had their time. */
-  readonly #overdue = new AbortController()
+  readonly #gracefulStop: GracefulStop
+  readonly #choice: LeaseChoice
   readonly #world: SessionWorld
   /** By kind: the last warning, and how many were left out since. */
   readonly #warned = new Map<string, { readonly atMs: number; leftOut: number }>()
-  readonly #isWorking = (): boolean => !this.#isDone
-  #session: WorkerSession | undefined
+  readonly #sessions = new Set<WorkerSession>()
+  readonly #isUsing = (lease: HeldLease): boolean => [...this.#sessions].some((session) => session.lease === lease)
   #work: Promise<void> = Promise.resolve()
   #lateReports: Promise<unknown> = Promise.resolve()
-  #isDone = false
 
   constructor(holder: Holder, terms: WorkerTerms) {
     this.#holder = holder
     this.#terms = terms
-    const { queue, handler, onFailed } = terms
+    this.#gracefulStop = new GracefulStop(holder.world.clock)
+    this.#choice = new LeaseChoice(terms.lease, { hasThread: holder.world.openLease !== undefined })
+    const { queue, handler, onFailed, concurrency } = terms
     const world = {
       ...holder.world,
       queue,
       handler,
       onFailed,
+      concurrency,
+      worker: makeId(holder.world.random),
+      sessions: this.#sessions,
       scope: newScope(),
       starter: starterOf(holder.world.clock),
       warn: this.#warn.bind(this),
@@ -61,38 +73,38 @@ export class Worker {
       this.stop(Math.min(withinMs, this.#terms.stopMs)),
     )
     this.#work = this.#run()
+      .then(() => Promise.all([...this.#sessions].map(({ done }) => done)))
       .then(() => this.#finishReports())
-      .finally(() => {
-        this.#isDone = true
-        leave()
-      })
+      .finally(leave)
   }
 
   /** Never rejects. Of several calls, the one whose time ends first aborts the jobs. */
   async stop(withinMs: number): Promise<void> {
-    const { clock } = this.#holder.world
+    const { clock, worker } = this.#world
     this.#stopping.abort()
-    void this.#session?.close()
-    const cancel = clock.after(withinMs, () => this.#overdue.abort())
-    await abortable(this.#work, this.#overdue.signal, 'stop').catch(() => undefined) // the time is over
-    cancel()
-    this.#session?.abort(new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' }), 'stop')
+    for (const session of this.#sessions) void session.close()
+    const running = [...this.#sessions].flatMap(({ size, lease }) => (size === 0 ? [] : { lease, work: worker }))
+    await this.#gracefulStop.wait(running, this.#work, withinMs)
+    const reason = new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' })
+    for (const session of this.#sessions) session.abort(reason, 'stop')
     await settlesWithin(this.#work, clock, graceMs + farewellMs)
   }
 
   async #run(): Promise<void> {
     const [{ world, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
     for (let failures = 0; !signal.aborted; ) {
+      const choice = this.#choice.next(world.clock.now())
       try {
-        const lease = await abortable(leaseOf(this.#terms.lease, this.#isWorking), signal, 'lease')
+        const lease = await abortable(leaseOf(choice.terms, this.#isUsing), signal, 'lease')
         // Otherwise this worker would take the jobs again that it has just completed.
         await abortable(this.#lateReports, signal, 'late reports')
-        await this.#serve(lease)
+        await this.#serve(lease, choice)
         failures = 0
       } catch (error) {
         if (signal.aborted) return
         const isPassing = retryClassOf(error) !== undefined
-        if (!isPassing) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
+        if (!isPassing && choice.terms !== this.#terms.lease) this.#choice.refused(world.clock.now())
+        else if (!isPassing) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
         await pause(world.clock, backoffMs(failures++, { firstMs: 100, maxMs: isPassing ? 1_000 : 30_000 }, world.random), signal)
       }
     }
@@ -110,23 +122,53 @@ export class Worker {
     await Promise.all([settlesWithin(this.#lateReports, this.#world.clock, farewellMs), this.#world.failures.settled()])
   }
 
-  /** Resolves when the lease has ended or the worker stops, and its attempts are over. */
-  async #serve(lease: HeldLease): Promise<void> {
-    const [{ world }, { queue, concurrency }] = [this.#holder, this.#terms]
-    const [session, done] = [new WorkerSession(this.#world, lease, concurrency), new AbortController()]
+  /** Resolves when the worker needs another lease, or when this one has ended or the worker stops, and its attempts are over. */
+  async #serve(lease: HeldLease, choice: Choice): Promise<void> {
+    const [{ clock }, session, retired] = [this.#world, new WorkerSession(this.#world, lease, choice), deferred()]
+    const retire = (): void => {
+      session.retire()
+      retired.resolve()
+    }
+    const receive = (notice: WorkerNotice): void => {
+      if (typeof notice === 'object' && notice.leaseMs !== undefined && session.mayBlock && session.free > 0) {
+        this.#choice.asked(notice.leaseMs)
+        retire()
+      }
+      session.receive(notice)
+    }
+    const cancel = choice.forMs === undefined ? undefined : clock.after(choice.forMs, () => lease.isLive() && retire())
+    // The session may be over before the leader's first notice arrives.
+    if (choice.forMs !== undefined) session.receive(true)
+    await Promise.race([this.#follow(session, choice, receive), retired.promise]).finally(cancel)
+  }
+
+  /** Passes the leader's notices on until the session is done. */
+  async #follow(session: WorkerSession, { wasBlocked }: Choice, receive: (notice: WorkerNotice) => void): Promise<void> {
+    const [{ world }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#terms, session, new AbortController()]
+    this.#sessions.add(session)
     // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
     void session.done.then(() => done.abort())
     if (this.#stopping.signal.aborted) void session.close()
-    const request = { queue, lease: lease.id, worker: session.id, concurrency }
-    this.#session = session
+    const unlisten = whenAborted(lease.signal, () => {
+      if (session.size > 0 && lease.overdueMs > blockedMs) this.#choice.blocked(lease.ttlMs, world.clock.now())
+    })
+    const request = {
+      queue,
+      lease: lease.id,
+      worker: session.id,
+      concurrency,
+      ...(wasBlocked && lease.hasHandBack && marked({ wasBlocked })),
+    }
     // A cluster below level 6 refuses this, and then takes the worker for idle.
     if (world.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: world.task }).catch(() => undefined)
     try {
-      await lease.follow('queues.follow', request, done.signal, (notice) => session.receive(notice))
-      if (!this.#stopping.signal.aborted)
+      await lease.follow('queues.follow', request, done.signal, receive)
+      if (!this.#stopping.signal.aborted && lease.signal.aborted)
         this.#warn('lease', undefined, `any running jobs are aborted: ${messageOf(lease.signal.reason)}`)
     } finally {
+      unlisten()
       await session.close()
+      this.#sessions.delete(session)
     }
   }
 

@@ -16,6 +16,26 @@ export interface Lease extends InNamespace {
   readonly fenceBase: number
   /** The id of the task in which the process works on a queue. Needs level 6. */
   readonly task?: string
+  /** The workers and the tickets of schedules that have announced a stop, and may still run work. Needs level 8. */
+  readonly stopping?: readonly string[]
+  /** A handler can block the renewals, and its worker follows the rules for that. Needs level 8. */
+  readonly mayBlock?: true
+}
+
+/** The level of announced stops, reservations and promotion. */
+export const handBackLevel = 8
+
+/** How long the jobs of an expired lease wait for their holder. */
+export const reserveMs = {
+  /** A manager that still accepts connections is probably blocked by a handler. The job would block the next manager too. */
+  blocked: 60_000,
+  /** The holder runs again, and is about to report its attempts. */
+  closed: 5_000,
+} as const
+
+/** The lease under which a job is retried after this one has expired. */
+export function longerLeaseMs(ttlMs: number): number {
+  return Math.min(6 * ttlMs, 600_000)
 }
 
 export const claimKinds = ['lock', 'singleton', 'schedule', 'leader'] as const
@@ -63,6 +83,8 @@ export interface Run {
   readonly forMs?: number
   readonly endedMs?: number
   readonly error?: string
+  /** A stop cut this lost run short, so it does not count against the limit on starts. From level 8 on. */
+  readonly isInterrupted?: true
 }
 
 /** An inclusive range of scheduled times. */

@@ -60,6 +60,18 @@ export interface Tries {
   readonly errors: readonly JobError[]
   /** The turn of the attempt that lost its lease, while its success would still count. */
   readonly lostTurn?: string | undefined
+  /** Set when its lease has expired. A worker whose handlers may block takes the job only under a lease this long. */
+  readonly leaseMsMin?: number
+  /** Set while the job is `delayed` because it waits for the outcome of `lostTurn`. */
+  readonly reservation?: Reservation | undefined
+}
+
+/** Names an expired lease whose holder may still report. The leader times it by its monotonic clock, not by the job's `atMs`. */
+export interface Reservation {
+  readonly lease: string
+  readonly node: string
+  readonly epoch: number
+  readonly forMs: number
 }
 
 export interface Hold {
@@ -182,6 +194,11 @@ export function listedState({ state, hold }: JobRecord): QueueJobState {
 
 export function isRevoked({ state, hold }: JobRecord): boolean {
   return hold !== undefined && state !== 'active'
+}
+
+/** A turn, and the id of a worker's session, begin with the worker's id and a dot. */
+export function workerOf(id: string): string {
+  return id.split('.', 1)[0] as string
 }
 
 /** The key of a job's row. */

@@ -21,7 +21,8 @@ export function timeToRepeat({ runs, timetable }: DutyRecord): number | undefine
   const [last] = runs
   if (timetable?.missed !== 'run-once' || last?.outcome !== 'lost') return undefined
   const starts = runs.filter(({ forMs }) => forMs === last.forMs)
-  return starts.length < startsMax && !starts.some(({ outcome }) => outcome === 'ok') ? last.forMs : undefined
+  const crashes = starts.filter(({ isInterrupted }) => !isInterrupted)
+  return crashes.length < startsMax && !starts.some(({ outcome }) => outcome === 'ok') ? last.forMs : undefined
 }
 
 /** The latest time up to `nowMs` that was started or skipped, or 0. Later ones stem from a clock that was ahead. */

@@ -16,7 +16,7 @@ export interface Holders {
   readonly hasLeaderWork: boolean
   leadsIn(term: number | undefined): void
   managerLost(): void
-  finishJobs(withinMs: number): void
+  finishWork(withinMs: number): void
   stop(deserted?: AbortSignal): Promise<void>
 }
 
@@ -57,8 +57,8 @@ export class AppSide implements Holders {
     this.#coordinator.managerLost(this.#namespaces.coordinators())
   }
 
-  finishJobs(withinMs: number): void {
-    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) void each.finishJobs(withinMs)
+  finishWork(withinMs: number): void {
+    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(withinMs)
   }
 
   /** Lets the calls and broadcasts under way finish. It looks between turns of the event loop, when gathered jobs have left. */

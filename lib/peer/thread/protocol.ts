@@ -110,7 +110,7 @@ export interface AppCalls {
   /** Resolves when the reader has taken the item. */
   item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
   run(name: AppFunction): Promise<string | undefined>
-  finishJobs(withinMs: number): void
+  finishWork(withinMs: number): void
   /** Resolves with whether the app has leader work. */
   stopHolders(nothing: undefined, deserted?: AbortSignal): Promise<boolean>
 }

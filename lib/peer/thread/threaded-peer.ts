@@ -92,7 +92,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
       if (notice.type === 'event') this.#tell(notice.event, notice.value)
     }
     thread.channel.serve({
-      finishJobs: (withinMs) => this.#app.finishJobs(withinMs),
+      finishWork: (withinMs) => this.#app.finishWork(withinMs),
       stopHolders: (_, deserted) => this.#app.stop(deserted).then(() => this.#app.hasLeaderWork),
     })
     this.#ended = this.#awaitEnd()
@@ -210,8 +210,8 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     checkStop(options, this.#options.dir)
     const { drain, timeoutMs, tasks } = options
     this.#isStopping = true
-    // No job may start from now on. The thread knows the time limit, and sends it.
-    this.#app.finishJobs(Number.POSITIVE_INFINITY)
+    // No job or cron run may start from now on. The thread knows the time limit, and sends it.
+    this.#app.finishWork(Number.POSITIVE_INFINITY)
     await this.#thread.channel.tell('stop', { drain, timeoutMs, tasks })
     await this.#ended
   }

@@ -39,7 +39,10 @@ t.test('an operator finds, retries, cancels and purges a dead job', async (t) =>
     stdout: /cancelled 1 job/,
     stderr: /1 of .* unknown, or finished/,
   })
-  t.equal(await skein('queue purge mail --all'), 'queue mail: removed 1 job\n')
+  await mail.add({ to: 'bob' }, { id: 'late', delayMs: 3_600_000 })
+  await t.rejects(skein('queue promote mail late one'), { code: 1, stdout: /promoted 1 job/, stderr: /1 of .* not delayed/ })
+  t.equal((await mail.get('late'))?.state, 'waiting')
+  t.equal(await skein('queue purge mail --all'), 'queue mail: removed 2 jobs\n')
   await t.rejects(skein('queue retry mail'), { code: 1, stderr: /no queue named mail/ })
 })
 

@@ -148,13 +148,15 @@ t.test('jobs follow the roles and namespaces of skein queue, and a read-only lin
     [app, other],
   ] as const) {
     for (const path of [jobOf(target), `jobs/${target}?state=waiting`]) t.equal((await session.get(path)).status, 403)
-    for (const action of [{ verb: 'cancelJob', id }, { verb: 'retryJob', id }, { verb: 'retryAll' }])
+    for (const action of [{ verb: 'cancelJob', id }, { verb: 'retryJob', id }, { verb: 'promoteJob', id }, { verb: 'retryAll' }])
       t.equal(await session.act({ ...action, target }), 403)
   }
   t.match(await (await app.get(jobOf(own))).json(), { job: { data: "'of the tenant'" } })
   for (const query of ['', 'state=lost', 'state=dead&after=x']) t.equal((await app.get(`jobs/${own}?${query}`)).status, 400)
   t.equal(await app.act({ verb: 'retryJob', target: own }), 400)
   t.equal(await app.act({ verb: 'retryJob', target: own, id }), 409)
+  await createQueue(shop, 'mail').add('later', { id: 'late', delayMs: 3_600_000 })
+  for (const status of [200, 409]) t.equal(await app.act({ verb: 'promoteJob', target: own, id: 'late' }), status)
   for (const status of [200, 409]) t.equal(await app.act({ verb: 'cancelJob', target: own, id }), status)
   t.equal((await app.get(`service/${cart.id}`)).status, 403)
   t.equal(await app.act({ verb: 'restart', target: cart.id }), 403)

@@ -2,6 +2,7 @@
 import { pause } from '../../../lib/base/pause.js'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { createQueue, type Queue } from '../../../lib/features/queues/index.js'
+import { handBackLevel } from '../../../lib/model/apps/lease.js'
 import type { Operator } from './operator.js'
 
 const groups = ['a', 'b']
@@ -44,6 +45,7 @@ export class Mailroom {
     await pause(world.time.clock, 200)
     await untilDone(() => this.#queue.cancel(dropped!.id))
     await untilDone(() => this.#queue.add(this.#places, { id: edited!.id, group: edited!.group, attemptsMax: 10, replace: true }))
+    await this.#promote(untilDone)
     await play()
     await operator.until(() => this.#unrest().catch(String))
     for (const { id } of [...jobs, edited!])
@@ -53,6 +55,19 @@ export class Mailroom {
 
   stop(): Promise<void> {
     return this.#app.stop()
+  }
+
+  /** The delay is short, because a restore may bring it back. */
+  async #promote(untilDone: (call: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
+    const { world, terminal } = this.#operator
+    const id = `reminder${this.#places}`
+    await untilDone(async () => {
+      if (((await terminal.cluster.clusterStatus()).level ?? 1) < handBackLevel) return
+      await this.#queue.add(this.#places, { id, delayMs: 20_000, attemptsMax: 10 })
+      await this.#queue.promote(id)
+      const job = await this.#queue.get(id)
+      if (job?.state === 'delayed' && job.attempts === 0) world.judge.breaks('data', `the promoted job ${id} is still delayed`)
+    })
   }
 
   async #unrest(): Promise<string | undefined> {

@@ -115,8 +115,8 @@ t.test('calls of one process get the lock in the order in which they were made, 
 
 t.test('a recovery ends the locks from before it', async (t) => {
   const { cluster, lock } = await held()
-  const manager = { id: 'm', name: 'm', role: 'manager', availability: 'active', labels: {}, address: '', raftId: 1 } as const
-  await cluster.harness.submit({ op: 'node.create', ...manager }, { op: 'cluster.recover', keep: 'm' })
+  const manager = { id: 'r', name: 'r', role: 'manager', availability: 'active', labels: {}, address: '', raftId: 1 } as const
+  await cluster.harness.submit({ op: 'node.create', ...manager }, { op: 'cluster.recover', keep: 'r' })
   await cluster.run(2_100)
   t.ok(lock.signal.aborted)
 })

@@ -30,6 +30,7 @@ const linkLost = new SkeinError('ERR_SKEIN_LINK_LOST', 'link lost', { node: 'lea
 
 interface Leader {
   readonly keeper: LeaseKeeper
+  readonly queues: QueueKeeper
   readonly verbs: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers>
   stop(): void
 }
@@ -47,7 +48,10 @@ export class SimCluster {
 
   static async open(seed = 1, level = 6): Promise<SimCluster> {
     const harness = await openHarness({ seed })
-    await harness.submit(found, { op: 'cluster.level', level }, ...[...'abcdefghz'].flatMap((id) => node(id)))
+    const managers = [...'mn'].flatMap((id, at) =>
+      node(id).map((op) => (op.op === 'node.create' ? { ...op, role: 'manager' as const, raftId: at + 2 } : op)),
+    )
+    await harness.submit(found, { op: 'cluster.level', level }, ...[...'abcdefghz'].flatMap((id) => node(id)), ...managers)
     return new SimCluster(harness, seededRandom(seed + 1_000_000))
   }
 
@@ -73,8 +77,9 @@ export class SimCluster {
     const submit: Store['submit'] = (ops, o) => confirm().then(() => real.submit(ops, o))
     const store = { view: () => real.view(), submit, time: real.time } as Store
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
-    const keeper = new LeaseKeeper({ store, clock, confirm, dial })
-    const queues = new QueueKeeper({ store, clock, logger: silentLogger })
+    const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
+    const keeper = new LeaseKeeper({ store, clock, confirm, dial, membership })
+    const queues = new QueueKeeper({ store, clock, dial, membership, logger: silentLogger })
     keeper.start()
     queues.start()
     const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
@@ -86,7 +91,7 @@ export class SimCluster {
       queueKeeper: () => queues,
     })
     const stop = (): void => void Promise.all([keeper.stop(), queues.stop()])
-    this.leader = { keeper, verbs: { ...verbs, ...ofQueues }, stop }
+    this.leader = { keeper, queues, verbs: { ...verbs, ...ofQueues }, stop }
     return this.leader
   }
 
@@ -128,6 +133,7 @@ export class SimCluster {
 export class SimProcess {
   readonly coordinator: Coordinator
   readonly app
+  readonly epoch: number
   readonly clock: Clock
   readonly warnings: string[] = []
   /** `cut` drops packets, and `rejected` answers them with resets. `nat` refuses only incoming connections. */
@@ -146,6 +152,7 @@ export class SimProcess {
 
   constructor(cluster: SimCluster, id: string, epoch: number, rate: number) {
     this.#cluster = cluster
+    this.epoch = epoch
     const base = cluster.harness.clock
     const timer = (kind: 'after' | 'every') => (ms: number, act: () => void) => {
       const own = (): void => act()
@@ -244,7 +251,7 @@ export class SimProcess {
     setMaxListeners(0, link)
     const unlisten = [whenAborted(link, () => ended.abort()), whenAborted(signal, () => this.#isConnected && ended.abort())]
     const context = { namespace: 'default', signal: ended.signal, principal: { role: 'worker' } } as never
-    for await (const item of (this.stuckWith ?? this.#cluster.leader).verbs[verb](params, context)) {
+    for await (const item of (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, context)) {
       await pause(this.clock, stepMs)
       // The reader left during a cut.
       if (this.#isConnected && signal.aborted) break

@@ -35,6 +35,7 @@ export function factsOf({ tables, nowMs }: BenchCluster, more: Partial<Facts> = 
     lastRequestsOf: () => undefined,
     listeningOf: () => ({ state: 'unknown', atMs: 0 }),
     workersOf: () => undefined,
+    hasBlockedWorker: () => undefined,
     certificates: [],
     keepers: [],
     dialOf: () => undefined,

@@ -250,7 +250,15 @@ t.test('a cancelled handler that hangs frees its slot, is a problem, and gives u
   const { cluster, queue, ofA, jobOf } = await open()
   const { store } = cluster.harness
   const problems = (laterMs: number) =>
-    Array.from(findQueues({ view: store.view(), nowMs: store.time.now() + laterMs, workersOf: () => 1 } as never), ({ id }) => id)
+    Array.from(
+      findQueues({
+        view: store.view(),
+        nowMs: store.time.now() + laterMs,
+        workersOf: () => 1,
+        hasBlockedWorker: () => false,
+      } as never),
+      ({ id }) => id,
+    )
   ofA.work(({ id }) => (id === 'a' ? deferred().promise : id))
   await cluster.settle(queue.addMany([...jobsOf('ab', { group: 'g' }), ...jobsOf('c')]))
   await cluster.run(300)

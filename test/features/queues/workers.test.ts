@@ -176,7 +176,7 @@ t.test('finished jobs are bounded, and a wait that began in time still gets its 
   ofA.work(({ data }) => data, { concurrency: 40 })
   t.same(await cluster.settle(Promise.all(results)), [...results.keys()])
   t.equal((await cluster.settle(queue.status())).counts.completed, 2)
-  await t.rejects(cluster.settle(queue.result('j0')), { code: 'ERR_SKEIN_NOT_FOUND' })
+  t.equal(await cluster.settle(queue.get('j0')), undefined)
   await cluster.run(4_500)
   t.equal((await cluster.settle(queue.status())).counts.completed, 0)
 })

@@ -30,6 +30,7 @@ export class OwnVote {
   readonly #world: OwnVoteWorld
   readonly #closed = new AbortController()
   #hasResigned = false
+  #isAnnounced = false
   #isPublishing = false
 
   constructor(world: OwnVoteWorld) {
@@ -40,7 +41,7 @@ export class OwnVote {
   get isStopping(): boolean {
     const { store, node, floor } = this.#world
     const own = this.#hasResigned ? store.view().node(node) : undefined
-    return own !== undefined && announcesStop(own, floor(), levelOf(store.view().cluster))
+    return own !== undefined && (this.#isAnnounced || announcesStop(own, floor(), levelOf(store.view().cluster)))
   }
 
   /** Keeps the record's flag current, which also clears that of the previous process. Returns a function that stops this. */
@@ -57,6 +58,12 @@ export class OwnVote {
   resign(): void {
     this.#hasResigned = true
     this.#publishIfStale()
+  }
+
+  /** Sets `Node.isStopping` also on a manager that keeps its vote, so that the others do not count on it. Needs `resignLevel`. */
+  announceStop(): void {
+    this.#isAnnounced = true
+    this.resign()
   }
 
   /** Resolves once `isVoteSettled` holds, or after `settleWithinMs`. Never rejects. @param isNew False after a restart. */

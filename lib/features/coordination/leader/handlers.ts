@@ -1,17 +1,17 @@
 /** The verbs of leases, claims and runs. */
 
-import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { Writer } from '../../../control/manager/api/writer.js'
-import { keyIn, leaseId, nameKey, type Run } from '../../../model/apps/lease.js'
+import { keyIn, leaseId, nameKey, type Run, reserveMs } from '../../../model/apps/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
-import { afterFairly } from '../../../overlay/transport/index.js'
-import type { leaseVerbs } from '../../../protocol/contract/apps/leases.js'
+import type { LeaseAnswer, leaseVerbs } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/nouns/lease/ops.js'
 import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
+import { hasHandBack } from '../../../protocol/store/nouns/lease/queries.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import { dialBriefly } from './dial-holder.js'
 import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from './lease-keeper.js'
 import { presentDuties } from './present-duties.js'
 
@@ -23,8 +23,6 @@ export interface LeaseWorld extends Pick<LeaseKeeperWorld, 'store' | 'clock' | '
 
 /** A default lease lasts at least this many election timeouts, so that it survives the loss of a leader. */
 const defaultElections = 5
-/** A firewall that drops the dial must not use up the new lease's time. */
-const dialWithinMs = 200
 /** Work that ran this long before it failed starts again after the shortest delay. */
 const steadyMs = 60_000
 
@@ -37,6 +35,7 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
     const claim = leases.claim(keyIn(namespace, ticket))
     return (claim && leases.duty(nameKey(claim))?.runs) ?? []
   }
+  const answer = (): LeaseAnswer => ({ wallMs: clock.wallMs(), ...(hasHandBack(store.view()) && { hasHandBack: true }) })
   return {
     'leases.open': async ({ nonce, node, epoch, ttlMs: askedMs, mayExtend }, context) => {
       const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
@@ -46,19 +45,23 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, context)
       const lease = store.view().leases.lease(leaseId(nonce, version))
       if (lease === undefined) throw leaseEnded()
-      return { lease: lease.id, ttlMs: lease.ttlMs, wallMs: clock.wallMs() }
+      return { lease: lease.id, ttlMs: lease.ttlMs, ...answer() }
     },
     'leases.renew': async ({ lease }, { namespace }) => {
       const sent = await world.leaseKeeper().renew(lease, namespace)
       const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
-      return { sent, wallMs: clock.wallMs(), ...(isKeyless && { isKeyless }) }
+      return { sent, ...answer(), ...(isKeyless && { isKeyless }) }
     },
     'leases.setTask': async ({ lease, task }, context) => {
       await submit([{ op: 'lease.task', lease, task, ...inNamespace(context.namespace) }], context)
       return null
     },
-    'leases.close': async ({ lease }, context) => {
-      await write({ op: 'lease.end', lease }, context)
+    'leases.announceStop': async ({ lease, work }, context) => {
+      await submit([{ op: 'lease.stopping', lease, work, ...inNamespace(context.namespace) }], context)
+      return null
+    },
+    'leases.close': async ({ lease, isExpired }, context) => {
+      await write({ op: 'lease.end', lease, ...(isExpired && { reserveMs: reserveMs.closed }) }, context)
       return null
     },
     lease: ({ lease }, { namespace, signal }) => world.leaseKeeper().follow(lease, namespace, signal),
@@ -117,14 +120,9 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
 }
 
 /** Returns '' unless the node accepts a connection. A node behind NAT always refuses, which must not count as its death. */
-async function acceptingAddress({ store, clock, dial }: LeaseWorld, node: string): Promise<string> {
-  const address = store.view().node(node)?.address ?? ''
-  if (address === '') return ''
-  const late = deferred()
-  const cancel = afterFairly(clock, dialWithinMs, late.resolve)
-  const finding = await Promise.race([dial(address), late.promise])
-  cancel()
-  return finding === 'accepting' ? address : ''
+async function acceptingAddress(world: LeaseWorld, node: string): Promise<string> {
+  const address = world.store.view().node(node)?.address ?? ''
+  return address !== '' && (await dialBriefly(world, address)) === 'accepting' ? address : ''
 }
 
 /** The holder is added here, because the outcome that `apply` stores must be the same in every release. */

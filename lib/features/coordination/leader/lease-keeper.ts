@@ -4,11 +4,10 @@
  */
 
 import { deferred } from '../../../base/async/deferred.js'
-import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { queueMicrotask } from '../../../base/timers.js'
-import { Confirmations, type DialFinding } from '../../../control/dispatcher/confirmations.js'
+import { Confirmations } from '../../../control/dispatcher/confirmations.js'
 import type { Keeper } from '../../../control/manager/keepers/leadership.js'
 import { deathGraceMs, type Lease, nameKey, ticketKey } from '../../../model/apps/lease.js'
 import { settledUntil, timeToRepeat } from '../../../model/apps/schedule-history.js'
@@ -17,14 +16,13 @@ import type { Grant } from '../../../protocol/contract/apps/leases.js'
 import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
 import type { LeaseRow, LeaseView } from '../../../protocol/store/nouns/lease/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
+import { type DialWorld, reserveMsOf } from './dial-holder.js'
 import { planYields } from './spread.js'
 
-export interface LeaseKeeperWorld {
+export interface LeaseKeeperWorld extends DialWorld {
   readonly store: Pick<Store, 'view' | 'submit'>
-  readonly clock: Clock
   /** Resolves once a majority has confirmed, after the call, that this manager still leads. */
   confirm(): Promise<void>
-  dial(address: string): Promise<DialFinding>
 }
 
 /** Long enough for a dying process to close its port, and too short for its replacement to open the port again. */
@@ -190,7 +188,7 @@ export class LeaseKeeper implements Keeper {
 
   #extend(tracked: Tracked): void {
     this.#cancelTimers(tracked)
-    tracked.cancelExpiry = this.#world.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked))
+    tracked.cancelExpiry = this.#world.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
   }
 
   #suspect(tracked: Tracked): void {
@@ -211,17 +209,19 @@ export class LeaseKeeper implements Keeper {
     tracked.cancelDeath?.()
     tracked.cancelDeath = clock.after(
       Math.max(0, tracked.suspectedMs + deathGraceMs - clock.now()),
-      () => void this.#end(tracked),
+      () => void this.#end(tracked, 'died'),
     )
   }
 
-  async #end(tracked: Tracked): Promise<void> {
+  async #end(tracked: Tracked, why: 'expired' | 'died'): Promise<void> {
     if (tracked.isEnding) return
     tracked.isEnding = true
     const [{ store, clock }, { id: lease, namespace }] = [this.#world, tracked.lease]
+    const reserveMs = why === 'expired' ? await reserveMsOf(this.#world, store.view(), lease) : undefined
+    const end = { op: 'lease.end', lease, ...(reserveMs !== undefined && { reserveMs }), ...inNamespace(namespace) } as const
     while (this.#tracked.has(lease)) {
       try {
-        await store.submit([{ op: 'lease.end', lease, wallMs: clock.wallMs(), ...inNamespace(namespace) }], { by: 'leader' })
+        await store.submit([{ ...end, wallMs: clock.wallMs() }], { by: 'leader' })
         return
       } catch {
         // Raft is busy or has no quorum. If the term ends, the next leader takes over.

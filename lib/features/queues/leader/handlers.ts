@@ -94,12 +94,13 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       return null
     },
     'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
+    'queues.promote': async (which, context) => (await submit({ op: 'queue.promote', ...which }, context)).result ?? 0,
     'queues.follow': (request, { namespace, signal }) =>
       world.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
-    async *'queues.results'({ queue, ids }, { namespace, signal }) {
+    async *'queues.results'(request, { namespace, signal }) {
       // A new leader may not have applied a job yet that its predecessor acknowledged.
       await world.linearizable(world.leaderWaitMs)
-      yield* world.queueKeeper().results(keyIn(namespace, queue), ids, signal)
+      yield* world.queueKeeper().results(request, namespace, signal)
     },
     'queues.list': async (_, context) => {
       const view = store.view()

@@ -1,4 +1,4 @@
-/** Finds the queues that have dead jobs, hung handlers, or jobs that no worker takes. Pure. */
+/** Finds the queues that have dead jobs, hung or blocking handlers, or jobs that no worker takes. Pure. */
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
@@ -16,7 +16,7 @@ export const queueProblems = { finders: [findQueues], endings: { queue: endOfQue
 
 export function* findQueues(facts: Facts): Generator<Found> {
   for (const queue of facts.view.queues.all())
-    yield* [ofDeadJobs(facts, queue), ofHungHandlers(facts, queue), ofNoWorker(facts, queue)].filter((each) => !!each)
+    yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofNoWorker].flatMap((find) => find(facts, queue) ?? [])
 }
 
 function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
@@ -40,6 +40,15 @@ function ofHungHandlers({ view, nowMs }: Facts, queue: QueueRecord): Found | und
     ...about(queue, 'hung', `still runs ${counted(hung.length, 'cancelled or replaced job')}`),
     detail: 'a handler ignores its signal, and its group and its replacement wait for it',
     remedy: `skein queue jobs ${name} --state active shows the node; restart that worker, or run skein queue cancel ${name} ID --force`,
+  }
+}
+
+function ofBlockedWorker({ hasBlockedWorker }: Facts, queue: QueueRecord): Found | undefined {
+  if (!hasBlockedWorker(nameKey(queue))) return undefined
+  return {
+    ...about(queue, 'blocked', 'has a worker that blocks its event loop'),
+    detail: 'the worker could not renew its lease during a job, so jobs may run twice',
+    remedy: 'pass thread: true to createPeer or connect in that app',
   }
 }
 
@@ -68,6 +77,7 @@ function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
   if (what === 'dead') return closed('its dead jobs were retried or deleted')
   if (what === 'hung') return closed('those handlers have finished, or were abandoned')
   if (workers === undefined) return unknown('only the leader knows the workers')
+  if (what === 'blocked') return closed('no connected worker has lost its lease that way for ten minutes')
   return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
 }
 

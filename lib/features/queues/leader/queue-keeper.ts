@@ -3,13 +3,12 @@
  * leader cannot learn from the tables and from the streams that workers open again.
  */
 
-import type { Clock } from '../../../base/clock.js'
 import { messageOf } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import { queueMicrotask } from '../../../base/timers.js'
 import type { Keeper } from '../../../control/manager/keepers/leadership.js'
-import { nameKey } from '../../../model/apps/lease.js'
-import { isRevoked, jobsPerCommand } from '../../../model/apps/queue.js'
+import { keyIn, nameKey } from '../../../model/apps/lease.js'
+import { isRevoked, type JobRecord, jobsPerCommand, workerOf } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
@@ -20,16 +19,17 @@ import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { Feed } from './feed.js'
 import { revocationsFor } from './present.js'
+import { Reservations, type ReservationWorld } from './reservations.js'
 import { ResultFeeds } from './result-feeds.js'
 
-export interface QueueKeeperWorld {
+export interface QueueKeeperWorld extends ReservationWorld {
   readonly store: Pick<Store, 'view' | 'submit' | 'time'>
-  readonly clock: Clock
   readonly logger: Pick<Logger, 'debug'>
 }
 
 interface Follower {
   readonly lease: string
+  readonly wasBlocked: boolean
   readonly feed: Feed
   /** The slots that its last exchange left empty. 0 once it was woken. */
   free: number
@@ -48,8 +48,10 @@ const answerMs = 100
 const gatherMs = 5
 /** Old jobs are dropped this much later, so that many share a command. */
 const dropLateMs = 1_000
-/** The leader's time can jump ahead of a timer, for example after a suspend. */
+/** A delay may be longer than a timer allows. */
 const sleepMsMax = 60_000
+/** The leader's time can jump ahead of the timers, for example after a suspend. */
+const checkClockMs = 1_000
 const retryMs = 500
 
 export class QueueKeeper implements Keeper {
@@ -58,15 +60,18 @@ export class QueueKeeper implements Keeper {
   /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
   readonly #followers = new Map<string, Map<string, Follower>>()
   readonly #results = new ResultFeeds()
+  readonly #reservations: Reservations
   readonly #changed = new Set<string>()
   readonly #timers = new Map<string, Timer>()
   readonly #tidying = new Set<string>()
   #unobserve: (() => void) | undefined
   #cancelMarks: (() => void) | undefined
+  #cancelClockChecks: (() => void) | undefined
   #isStopped = false
 
   constructor(world: QueueKeeperWorld) {
     this.#world = world
+    this.#reservations = new Reservations(world)
   }
 
   start(): void {
@@ -83,19 +88,26 @@ export class QueueKeeper implements Keeper {
     this.#isStopped = true
     this.#unobserve?.()
     this.#cancelMarks?.()
+    this.#cancelClockChecks?.()
+    this.#reservations.watch([])
     for (const { cancel } of this.#timers.values()) cancel()
     for (const feed of this.#feeds()) feed.end()
   }
 
+  /** A worker that changes its lease has several sessions for a while. */
   workersOf(queue: string): number {
-    return this.#followers.get(queue)?.size ?? 0
+    return new Set([...(this.#followers.get(queue)?.keys() ?? [])].map(workerOf)).size
+  }
+
+  hasBlockedWorker(queue: string): boolean {
+    return [...(this.#followers.get(queue)?.values() ?? [])].some(({ wasBlocked }) => wasBlocked)
   }
 
   /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
   async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     if (this.#isStopped) return
-    const { lease, worker, concurrency } = request
-    const follower: Follower = { lease, feed: new Feed(), free: concurrency, woken: undefined }
+    const { lease, worker, concurrency, wasBlocked = false } = request
+    const follower: Follower = { lease, wasBlocked, feed: new Feed(), free: concurrency, woken: undefined }
     const followers = this.#followers.get(queue) ?? new Map<string, Follower>()
     followers.get(worker)?.feed.end()
     this.#followers.set(queue, followers.set(worker, follower))
@@ -111,10 +123,21 @@ export class QueueKeeper implements Keeper {
   }
 
   /** The tables must include every job that was acknowledged before the call. */
-  async *results(queue: string, ids: readonly string[], signal: AbortSignal | undefined): AsyncGenerator<JobEnding[]> {
+  async *results(
+    { queue: name, ids }: Params<'queues.results'>,
+    namespace: string,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<JobEnding[]> {
     if (this.#isStopped) return
     this.#startMarks()
-    yield* this.#results.follow(this.#queues, queue, ids, signal)
+    const [{ store }, queue] = [this.#world, keyIn(namespace, name)]
+    const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
+    const find = (id: string): JobRecord | undefined => {
+      const dropped = this.#queues.dropped.get(queue, id, nowMs)
+      // An earlier namespace of this name may have belonged to another tenant.
+      return this.#queues.index(queue).get(id) ?? (dropped !== undefined && dropped.addedAtMs >= sinceMs ? dropped : undefined)
+    }
+    yield* this.#results.follow(find, queue, ids, signal)
   }
 
   /**
@@ -150,8 +173,11 @@ export class QueueKeeper implements Keeper {
 
   #noticeFor(queue: string, { lease, woken }: Follower): WorkerNotice {
     const [queues, nowMs] = [this.#queues, this.#world.store.time.now()]
-    const isReady = woken?.isAhead ?? (startable(queues, queue, nowMs) > 0 && nextFor(queues, queue, lease) !== undefined)
+    const next = startable(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
+    const [isReady, leaseMs] = [woken?.isAhead ?? next !== undefined, next?.tries.leaseMsMin]
     const revoked = revocationsFor(lease, queues.index(queue).revoked)
+    if (leaseMs !== undefined && leaseMs > (this.#world.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
+      return { isReady, revoked, leaseMs }
     return revoked.length === 0 ? isReady : { isReady, revoked }
   }
 
@@ -176,6 +202,7 @@ export class QueueKeeper implements Keeper {
     this.#changed.clear()
     if (this.#isStopped) return
     this.#results.flush()
+    this.#reservations.watch(this.#queues.reservations())
     for (const queue of queues) {
       const nowMs = this.#world.store.time.now()
       const [tidyMs, wakeMs] = [
@@ -206,7 +233,7 @@ export class QueueKeeper implements Keeper {
   #tidyAtMs(queue: string): number {
     if (this.#tidying.has(queue)) return Number.POSITIVE_INFINITY
     if (this.#queues.countHeldBy(noLease) > 0 && this.#queues.index(queue).revoked.size > 0) return 0
-    const dueMs = this.#queues.index(queue).first('delayed')?.atMs ?? Number.POSITIVE_INFINITY
+    const dueMs = this.#queues.index(queue).nextDue(1)[0]?.atMs ?? Number.POSITIVE_INFINITY
     return Math.min(dueMs, (nextToDrop(this.#queues, queue)?.atMs ?? Number.POSITIVE_INFINITY) + dropLateMs)
   }
 
@@ -221,6 +248,17 @@ export class QueueKeeper implements Keeper {
       this.#lookSoon(queue)
     })
     this.#timers.set(queue, { atMs: nowMs + waitMs, cancel })
+    this.#cancelClockChecks ??= this.#world.clock.every(checkClockMs, () => this.#fireOverdueTimers())
+  }
+
+  #fireOverdueTimers(): void {
+    const nowMs = this.#world.store.time.now()
+    for (const [queue, { atMs, cancel }] of this.#timers) {
+      if (atMs > nowMs) continue
+      cancel()
+      this.#timers.delete(queue)
+      this.#lookSoon(queue)
+    }
   }
 
   async #tidy(queue: string): Promise<void> {

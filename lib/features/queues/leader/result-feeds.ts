@@ -2,7 +2,6 @@
 
 import { isFinished, type JobRecord, jobKey, resultBytesMax } from '../../../model/apps/queue.js'
 import type { JobEnding } from '../../../protocol/contract/apps/queues.js'
-import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import { Feed } from './feed.js'
 import { endingOf } from './present.js'
 
@@ -19,13 +18,18 @@ export class ResultFeeds {
   /** The awaited jobs that the commands being applied have ended. The same command may drop a job that it finishes. */
   readonly #ended = new Map<string, readonly [id: string, job: JobRecord | undefined]>()
 
-  /** The tables must include every job that was acknowledged before the call. */
-  follow(queues: QueueView, queue: string, ids: readonly string[], signal: AbortSignal | undefined): AsyncIterable<JobEnding[]> {
+  /** @param find Must know every job that was acknowledged before the call. */
+  follow(
+    find: (id: string) => JobRecord | undefined,
+    queue: string,
+    ids: readonly string[],
+    signal: AbortSignal | undefined,
+  ): AsyncIterable<JobEnding[]> {
     const reader: Reader = { feed: new Feed(), unsent: new Map() }
     const left = new Set(ids)
     this.#readers.add(reader)
     for (const id of left) {
-      const [job, key] = [queues.index(queue).get(id), jobKey(queue, id)]
+      const [job, key] = [find(id), jobKey(queue, id)]
       if (job === undefined || isFinished(job)) reader.unsent.set(id, job)
       else this.#awaited.set(key, (this.#awaited.get(key) ?? new Set()).add(reader))
     }

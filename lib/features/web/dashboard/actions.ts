@@ -15,7 +15,7 @@ const schema = v.variant('verb', [
   v.strictObject({ verb: v.literal('rollback'), target, to: v.exactOptional(v.number()) }),
   v.strictObject({ verb: v.literal('rollbackStack'), target, to: v.number() }),
   v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'drain', 'activate', 'retryAll']), target }),
-  v.strictObject({ verb: v.picklist(['retryJob', 'cancelJob']), target, id: v.string() }),
+  v.strictObject({ verb: v.picklist(['retryJob', 'promoteJob', 'cancelJob']), target, id: v.string() }),
 ])
 /** A restart of a job starts a run. */
 const methods = {
@@ -47,7 +47,7 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
     const { queues, name } = scopeOf(cluster, target)
     return await queues.retry(name)
   }
-  if (verb === 'retryJob' || verb === 'cancelJob') return await changeJob(cluster, action)
+  if (verb === 'retryJob' || verb === 'promoteJob' || verb === 'cancelJob') return await changeJob(cluster, action)
   const service = await cluster.services.get(target)
   const { services } = cluster.namespace(namespaceOf(service))
   if (verb === 'scale') return await services.scale(service.id, action.replicas)
@@ -57,9 +57,13 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
 
 async function changeJob(cluster: Cluster, { verb, target, id }: Extract<Action, { id: string }>): Promise<void> {
   const { queues, name } = scopeOf(cluster, target)
-  const changed = await (verb === 'retryJob' ? queues.retry(name, { ids: [id], deadlineMs: 10_000 }) : queues.cancel(name, [id]))
-  if (changed > 0) return
-  const words = `Nothing was changed: job ${id} ${verb === 'retryJob' ? 'is no longer dead' : 'has already finished'}, or was removed.`
+  const { change, whyNot } = {
+    retryJob: { change: () => queues.retry(name, { ids: [id], deadlineMs: 10_000 }), whyNot: 'is no longer dead' },
+    promoteJob: { change: () => queues.promote(name, [id]), whyNot: 'is no longer delayed, is reserved for a blocked worker' },
+    cancelJob: { change: () => queues.cancel(name, [id]), whyNot: 'has already finished' },
+  }[verb]
+  if ((await change()) > 0) return
+  const words = `Nothing was changed: job ${id} ${whyNot}, or was removed.`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'job', reason: 'not-applicable' })
 }
 

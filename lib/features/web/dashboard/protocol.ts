@@ -310,7 +310,7 @@ export type Action =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
   | { readonly verb: 'rollback'; readonly target: string; readonly to?: number }
   | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }
-  | { readonly verb: 'retryJob' | 'cancelJob'; readonly target: string; readonly id: string }
+  | { readonly verb: 'retryJob' | 'promoteJob' | 'cancelJob'; readonly target: string; readonly id: string }
   | { readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate' | 'retryAll'; readonly target: string }
 
 /** The last message of a terminal. */

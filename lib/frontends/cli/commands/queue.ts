@@ -26,6 +26,7 @@ export function addQueueCommands(program: Command, act: Act): void {
     .option('--limit <n>', 'maximum number of jobs to list (default 100)', count)
     .action(act(jobs))
   add('retry <queue> [id...]', 'retry dead-letter jobs (default: all of them)').action(act(retry))
+  add('promote <queue> <id...>', 'start delayed jobs now').action(act(promote))
   add('cancel <queue> <id...>', 'cancel jobs permanently, aborting any that are running')
     .option('--force', 'unblock their groups, even though a handler may still be running')
     .action(act(cancel))
@@ -96,6 +97,12 @@ async function retry(session: Session, name: string, ids: readonly string[]): Pr
   const { queues } = await find(session, name)
   const retried = await queues.retry(name, { ...session.call, ids: ids.length === 0 ? undefined : ids })
   return report(session, name, ids, ['retried', retried], 'unknown, or not dead')
+}
+
+async function promote(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+  const { queues } = await find(session, name)
+  const promoted = await queues.promote(name, ids, session.call)
+  return report(session, name, ids, ['promoted', promoted], 'unknown, not delayed, or reserved for a blocked worker')
 }
 
 async function cancel(

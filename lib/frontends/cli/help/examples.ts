@@ -88,6 +88,7 @@ skein queue ls
 skein queue jobs mail --state dead
 skein queue retry mail order-7
 skein queue inspect mail order-7
+skein queue promote mail order-7
 skein queue cancel mail order-7
 skein queue purge mail --state completed
 skein queue pause mail

@@ -1,7 +1,15 @@
 /** Locks, singletons, leader work and schedules, and the leases behind them. See docs/guides/coordination.md. */
 
 import * as v from 'valibot'
-import { claimKinds, claimNameBytesMax, leaderDuty, leaseMsMax, leaseMsMin, runErrorCharsMax } from '../../../model/apps/lease.js'
+import {
+  claimKinds,
+  claimNameBytesMax,
+  handBackLevel,
+  leaderDuty,
+  leaseMsMax,
+  leaseMsMin,
+  runErrorCharsMax,
+} from '../../../model/apps/lease.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
@@ -215,6 +223,13 @@ export interface Grant {
   readonly isRequested?: true
 }
 
+/** What the leader adds when it opens or renews a lease. */
+export interface LeaseAnswer {
+  readonly wallMs: number
+  /** The cluster is at `handBackLevel`, so every manager knows the fields of that level. */
+  readonly hasHandBack?: true
+}
+
 export const claimNameWords = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
 
 export function isClaimName(name: unknown): name is string {
@@ -241,7 +256,7 @@ export const leaseVerbs = {
       ttlMs: whole(leaseMsMin, leaseMsMax),
       mayExtend: v.boolean(),
     }),
-    result: returns<{ readonly lease: string; readonly ttlMs: number; readonly wallMs: number }>(),
+    result: returns<LeaseAnswer & { readonly lease: string; readonly ttlMs: number }>(),
     effect: 'write',
     target: ['nonce'],
     access: 'everybody',
@@ -255,7 +270,7 @@ export const leaseVerbs = {
    */
   'leases.renew': verb({
     params: byLease,
-    result: returns<{ readonly sent: number | null; readonly wallMs: number; readonly isKeyless?: true }>(),
+    result: returns<LeaseAnswer & { readonly sent: number | null; readonly isKeyless?: true }>(),
     effect: 'write',
     target: ['lease'],
     access: 'everybody',
@@ -274,8 +289,20 @@ export const leaseVerbs = {
     level: 6,
     lane: 'claims',
   }),
+  /** A worker, or the holder of a schedule's ticket, starts no more work and is finishing the rest. */
+  'leases.announceStop': verb({
+    params: v.strictObject({ ...byLease.entries, work: id }),
+    result: returns<null>(),
+    effect: 'write',
+    target: ['lease', 'work'],
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: handBackLevel,
+    lane: 'claims',
+  }),
+  /** With `isExpired`, the lease's jobs wait a moment for the holder's late reports. */
   'leases.close': verb({
-    params: byLease,
+    params: v.strictObject({ ...byLease.entries, isExpired: v.optional(v.boolean()) }),
     result: returns<null>(),
     effect: 'write',
     target: ['lease'],

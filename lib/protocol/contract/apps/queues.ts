@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
 import { transactionItemsMax } from '../../../model/apps/kv.js'
+import { handBackLevel } from '../../../model/apps/lease.js'
 import {
   endOutcomes,
   errorCharsMax,
@@ -168,6 +169,8 @@ export interface Queues {
   retry(name: string, o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
   /** Ends up to 1,000 unfinished jobs for good, and aborts those that run. `force` frees their groups at once. Resolves with their number. */
   cancel(name: string, ids: readonly string[], o?: Call & { readonly force?: boolean | undefined }): Promise<number>
+  /** Ends the delay or the backoff of up to 1,000 jobs. Groups, pauses and limits still apply. Resolves with their number. */
+  promote(name: string, ids: readonly string[], o?: Call): Promise<number>
   /** Removes jobs, and resolves with their number. */
   purge(name: string, o?: Call & QueuePurge): Promise<number>
   /** Starts no further job on any worker. Active jobs go on. */
@@ -191,8 +194,14 @@ export type TakenJob = readonly [
 /** An attempt that its worker must abort. @internal */
 export type Revocation = readonly [id: string, turn: string, why: 'cancelled' | 'replaced']
 
-/** Whether a job can start. A worker of 0.5.0 reads the object as true, which costs it one exchange. @internal */
-export type WorkerNotice = boolean | { readonly isReady: boolean; readonly revoked: readonly Revocation[] }
+/**
+ * Whether a job can start. `leaseMs` is set if the next job needs a longer lease than the worker's. A worker of 0.5.0 reads the
+ * object as true, which costs it one exchange.
+ * @internal
+ */
+export type WorkerNotice =
+  | boolean
+  | { readonly isReady: boolean; readonly revoked: readonly Revocation[]; readonly leaseMs?: number }
 
 /** `gone`: the job is not kept. A completed job with `error` has lost its result. @internal */
 export interface JobEnding {
@@ -287,6 +296,8 @@ export const queueVerbs = {
       turn: token,
       ends: atMost(end, jobsPerCommand),
       take: v.pipe(count, v.maxValue(jobsPerCommand)),
+      /** See `Lease.mayBlock`. */
+      mayBlock: v.optional(v.boolean()),
     }),
     result: returns<readonly TakenJob[]>(),
     effect: 'write',
@@ -308,7 +319,14 @@ export const queueVerbs = {
   }),
   /** Wakes the worker, and names its revoked attempts. False is a mark. Ends with the leader's term. */
   'queues.follow': verb({
-    params: v.strictObject({ queue: name, lease: token, worker: token, concurrency: within('concurrency') }),
+    params: v.strictObject({
+      queue: name,
+      lease: token,
+      worker: token,
+      concurrency: within('concurrency'),
+      /** The worker's event loop was lately blocked for longer than its lease. */
+      wasBlocked: v.optional(v.boolean()),
+    }),
     result: returns<WorkerNotice>(),
     effect: 'stream',
     servedBy: 'leader',
@@ -379,6 +397,16 @@ export const queueVerbs = {
     target: { of: ({ queue, ids }) => [queue, ids?.length, ...(ids ?? []).toSorted()] },
     ...ofApps,
     level: jobControlLevel,
+    audit: 'refusals',
+    isQueued: true,
+  }),
+  'queues.promote': verb({
+    params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand) }),
+    result: returns<number>(),
+    effect: 'write',
+    target: { of: ({ queue, ids }) => [queue, ids.length, ...ids.toSorted()] },
+    ...ofApps,
+    level: handBackLevel,
     audit: 'refusals',
     isQueued: true,
   }),

@@ -124,10 +124,9 @@ t.test('in a backup an active job waits again', async (t) => {
 t.test('dead jobs are a problem, and so are waiting jobs without a worker', async (t) => {
   const { cluster, add, take, end, configure } = open()
   const found = (workers: number | undefined) =>
-    [...findQueues({ view: cluster.tables, workersOf: () => workers } as unknown as Facts)].map(({ title, graceMs }) => [
-      title,
-      graceMs,
-    ])
+    [...findQueues({ view: cluster.tables, workersOf: () => workers, hasBlockedWorker: () => false } as unknown as Facts)].map(
+      ({ title, graceMs }) => [title, graceMs],
+    )
   add(2)
   t.same([found(0), found(1), found(undefined)], [[['Queue team/mail has no worker', 60_000]], [], []])
   take(1)

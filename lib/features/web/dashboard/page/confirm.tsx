@@ -18,6 +18,7 @@ const words = {
   activate: ['Activate', 'The node accepts new tasks again.'],
   retryJob: ['Retry', 'The job runs again, with all its attempts.'],
   retryAll: ['Retry all', 'Every dead-letter job in this queue is retried, including those on other pages.'],
+  promoteJob: ['Promote', 'The job’s delay ends now. Its group, a pause and the queue’s limits still apply.'],
   cancelJob: ['Cancel job', 'The job never runs again. If it is running, its handler is aborted.'],
 } as const
 

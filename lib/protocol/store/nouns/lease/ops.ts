@@ -2,7 +2,16 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { boolean, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type Claim, claimKinds, keyIn, type Lease, leaseId, nameKey, ticketKey } from '../../../../model/apps/lease.js'
+import {
+  type Claim,
+  claimKinds,
+  handBackLevel,
+  keyIn,
+  type Lease,
+  leaseId,
+  nameKey,
+  ticketKey,
+} from '../../../../model/apps/lease.js'
 import { levelOf } from '../../../../model/level.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
@@ -11,7 +20,8 @@ import type { OpsOf } from '../../operation.js'
 import { keyRow } from '../kv/rows.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { checkRoom } from '../namespace/room.js'
-import { freeJobsOf } from '../queue/moves.js'
+import { type Expiry, expiryOf, freeJobsOf, shortenReservation } from '../queue/lost-jobs.js'
+import { unfinishedWork } from './queries.js'
 import { closeSchedules, recordGrant, recordRelease, reserveDuty, type runOps } from './run-ops.js'
 
 /** Limits for `default`. The leader keeps a timer for each lease, and one answer lists all claims. */
@@ -33,9 +43,22 @@ export const leaseOps = {
       draft.write({ kind: 'lease', key: id, record: { id, node, epoch, address, ttlMs, fenceBase, ...inNamespace(namespace) } })
     },
   ),
-  'lease.end': operationInNamespace({ level: 3, fields: { wallMs: number, lease: string } }, (draft, op) => {
-    const lease = draft.tables.leases.lease(op.lease)
-    if (lease !== undefined && lease.namespace === op.namespace) endLease(draft, lease, op.wallMs)
+  /** `reserveMs` says that the lease has expired, and how long its jobs wait for the holder. It may be 0. */
+  'lease.end': operationInNamespace(
+    { level: 3, fields: { wallMs: number, lease: string, reserveMs: optional(natural) } },
+    (draft, { lease: id, reserveMs, wallMs, namespace }) => {
+      const lease = draft.tables.leases.lease(id)
+      if (lease === undefined && reserveMs) shortenReservation(draft, id, reserveMs)
+      if (lease !== undefined && lease.namespace === namespace) endLease(draft, lease, wallMs, expiryOf(lease, reserveMs))
+    },
+    ({ reserveMs }) => (reserveMs === undefined ? undefined : { what: 'reserveMs', level: handBackLevel }),
+  ),
+  /** `work` is a worker's id or a schedule's ticket. Also forgets the earlier announcements whose work has ended. */
+  'lease.stopping': operationInNamespace({ level: handBackLevel, fields: { lease: string, work: string } }, (draft, op) => {
+    const lease = leaseOf(draft, op.lease, op.namespace)
+    const running = unfinishedWork(draft.tables, lease.id)
+    const stopping = [...new Set([...(lease.stopping ?? []), op.work])].filter((work) => running.has(work))
+    draft.write({ kind: 'lease', key: lease.id, record: { ...lease, stopping } })
   }),
   /** Skips a task of another cluster or namespace. */
   'lease.task': operationInNamespace({ level: 6, fields: { lease: string, task: string } }, (draft, op) => {
@@ -93,7 +116,7 @@ export const leaseOps = {
     const claim = draft.tables.leases.claim(ticketKey(op))
     if (claim === undefined) return
     draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
-    recordRelease(draft, claim, claim.kind === 'schedule' ? 'lost' : 'stopped', wallMs)
+    recordRelease(draft, claim, claim.kind === 'schedule' ? 'interrupted' : 'stopped', wallMs)
     grantNext(draft, nameKey(claim), wallMs)
   }),
 }
@@ -109,14 +132,15 @@ export function leaseEnded(): SkeinError {
   return new SkeinError('ERR_SKEIN_SESSION_INVALID', 'the lease of this process has ended; try again', { node: '' })
 }
 
-function endLease(draft: Draft, { id: lease }: Lease, wallMs: number): void {
+function endLease(draft: Draft, ended: Lease, wallMs: number, expiry?: Expiry): void {
+  const { id: lease, stopping } = ended
   const claims = [...draft.tables.leases.claimsOfLease(lease)]
   draft.write({ kind: 'lease', key: lease, record: undefined })
   for (const key of draft.tables.keyLifetimes.ofLease(lease)) draft.write(keyRow(key, undefined))
-  freeJobsOf(draft, lease)
+  freeJobsOf(draft, ended, expiry)
   for (const claim of claims) {
     draft.write({ kind: 'claim', key: ticketKey(claim), record: undefined })
-    recordRelease(draft, claim, 'lost', wallMs)
+    recordRelease(draft, claim, stopping?.includes(claim.ticket) ? 'interrupted' : 'lost', wallMs)
   }
   for (const claim of claims) grantNext(draft, nameKey(claim), wallMs)
 }

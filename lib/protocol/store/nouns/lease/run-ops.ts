@@ -3,8 +3,9 @@
 import { assert } from '../../../../base/assert.js'
 import { SkeinError } from '../../../../base/errors.js'
 import { natural, number, oneOf, optional, string } from '../../../../base/wire/decode.js'
-import { type Claim, type DutyRecord, keyIn, nameKey, type Run, ticketKey } from '../../../../model/apps/lease.js'
+import { type Claim, type DutyRecord, handBackLevel, keyIn, nameKey, type Run, ticketKey } from '../../../../model/apps/lease.js'
 import { mayStart, withSpan } from '../../../../model/apps/schedule-history.js'
+import { levelOf } from '../../../../model/level.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { fenceOf } from '../../fences.js'
@@ -101,8 +102,14 @@ export function recordGrant(draft: Draft, claim: Claim): void {
   write(draft, { ...duty, timetable, sinceMs: isSame ? Math.min(duty.sinceMs, sinceMs) : sinceMs })
 }
 
-export function recordRelease(draft: Draft, claim: Claim, outcome: 'lost' | 'stopped', endedMs: number): void {
-  if (claim.kind !== 'lock' && claim.fence !== undefined) finish(draft, claim, () => true, { outcome, endedMs })
+export function recordRelease(draft: Draft, claim: Claim, how: 'lost' | 'interrupted' | 'stopped', endedMs: number): void {
+  if (claim.kind === 'lock' || claim.fence === undefined) return
+  const isInterrupted = how === 'interrupted' && levelOf(draft.tables.cluster) >= handBackLevel
+  finish(draft, claim, () => true, {
+    outcome: how === 'stopped' ? how : 'lost',
+    endedMs,
+    ...(isInterrupted && { isInterrupted }),
+  })
 }
 
 /** Counts every time up to now as started. */

@@ -8,7 +8,7 @@ import type { View } from '../../view.js'
 import { reclaims } from '../namespace/history.js'
 import { fitsQuota, quotaOf } from '../namespace/quotas.js'
 import { checkRoom, tenantsMax } from '../namespace/room.js'
-import { dropJob, writeQueue } from './moves.js'
+import { dropFinished, writeQueue } from './moves.js'
 
 export interface Amount {
   readonly jobs: number
@@ -67,7 +67,7 @@ function dropSpent(draft: Draft, namespace: string | undefined, isEnough: () => 
     const key = nameKey(record)
     const oldest = () => (isEnough() ? undefined : tables.queues.index(key).firstSpent)
     if (oldest() === undefined) continue
-    for (let job = oldest(); job !== undefined; job = oldest()) dropJob(draft, job)
+    for (let job = oldest(); job !== undefined; job = oldest()) dropFinished(draft, job)
     writeQueue(draft, key, record)
   }
 }
@@ -111,6 +111,6 @@ function evictQueue(draft: Draft, namespace: string | undefined): void {
     .sort((a, b) => queues.use.queues.of(b.namespace) - queues.use.queues.of(a.namespace) || ageOf(a) - ageOf(b))
   if (spent === undefined) return
   for (const state of ['completed', 'cancelled'] as const)
-    for (const job of indexOf(spent).slice(state, Infinity)) dropJob(draft, job)
+    for (const job of indexOf(spent).slice(state, Infinity)) dropFinished(draft, job)
   writeQueue(draft, nameKey(spent), spent)
 }

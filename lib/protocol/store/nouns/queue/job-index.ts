@@ -40,6 +40,7 @@ export class JobIndex {
   readonly #revoked = new Set<JobRecord>()
   readonly #revokedByGroup = new Map<string, JobRecord>()
   readonly #lostByGroup = new Map<string, JobRecord>()
+  #reserved = 0
   #sizeBytes = 0
   #spentBytes = 0
 
@@ -82,6 +83,11 @@ export class JobIndex {
   slice(state: QueueJobState, count: number, from?: TimePlace): readonly JobRecord[] {
     return this.#states[state].slice(count, from)
   }
+  /** The first delayed jobs that only wait for their time. */
+  nextDue(count: number): readonly JobRecord[] {
+    const jobs = this.slice('delayed', count + this.#reserved)
+    return jobs.filter(({ tries }) => tries.reservation === undefined).slice(0, count)
+  }
   /** The job for which the rest of the group waits. */
   headOf(group: string): JobRecord | undefined {
     const [job] = this.#grouped.slice(1, { group, seq: 0 })
@@ -112,6 +118,7 @@ export class JobIndex {
     const isSuspect = job.tries.losses >= suspectLosses
     const state = listedState(job)
     this.#states[state][act](job)
+    if (job.tries.reservation !== undefined) this.#reserved += by
     if (isRevoked(job)) this.#revoked[act](job)
     if (job.hold?.group) listUnder(this.#revokedByGroup, job.hold.group, job, act)
     if (job.group !== '' && job.tries.lostTurn !== undefined) listUnder(this.#lostByGroup, job.group, job, act)

@@ -27,7 +27,11 @@ export function started(tries: Tries): Tries {
 /** From now on, no late success counts. */
 export function withoutLostTurn(tries: Tries): Tries {
   if (tries.lostTurn === undefined) return tries
-  const { lostTurn: _, ...rest } = tries
+  const { lostTurn: _, ...rest } = unreserved(tries)
+  return rest
+}
+
+export function unreserved({ reservation: _, ...rest }: Tries): Tries {
   return rest
 }
 

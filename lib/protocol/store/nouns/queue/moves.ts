@@ -1,7 +1,6 @@
 /** How a job changes its state. The command that frees a group also unblocks its next job. Pure. */
 
 import {
-  isRevoked,
   type JobError,
   type JobRecord,
   jobKey,
@@ -12,11 +11,9 @@ import {
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { moved, withoutLostTurn } from './job.js'
-import { hasJobControl, nextToDrop } from './queries.js'
+import { nextToDrop } from './queries.js'
 
 const errorsKept = 10
-/** A job may lose as many workers as it has attempts, within these bounds. With fewer, ordinary crashes would kill jobs. */
-const [lossesMin, lossesMax] = [3, 10]
 
 export type Counts = { -readonly [Name in keyof QueueTotals]?: number }
 
@@ -27,6 +24,12 @@ export function writeJob(draft: Draft, job: JobRecord): void {
 export function dropJob(draft: Draft, job: JobRecord): void {
   draft.write({ kind: 'queueJob', key: jobKey(job.queue, job.id), record: undefined })
   unblockNext(draft, job)
+}
+
+/** Drops a job that nobody asked to remove. Its caller may be just about to ask for the result. */
+export function dropFinished(draft: Draft, job: JobRecord): void {
+  dropJob(draft, job)
+  draft.tables.queues.dropped.add(job, draft.atMs)
 }
 
 export function emptyQueue(name: string, namespace: string | undefined): QueueRecord {
@@ -58,7 +61,7 @@ export function settle(draft: Draft, key: string, count: number, counts: Counts 
   for (let left = count; left > 0; left--) {
     const next = nextToDrop(queues, key)
     if (next === undefined || next.atMs > draft.atMs) break
-    dropJob(draft, next.job)
+    dropFinished(draft, next.job)
   }
   const record = { ...was }
   for (const name of ['completed', 'failed', 'lost', 'dead'] as const) record[name] += counts[name] ?? 0
@@ -124,7 +127,7 @@ export function fail(draft: Draft, job: JobRecord, tries: Tries, next: 'retry' |
   else writeJob(draft, moved(job, waitMs > 0 ? 'delayed' : 'waiting', draft.atMs + waitMs, failed))
 }
 
-function bury(draft: Draft, job: JobRecord, tries: Tries, counts: Counts): void {
+export function bury(draft: Draft, job: JobRecord, tries: Tries, counts: Counts): void {
   counts.dead = (counts.dead ?? 0) + 1
   writeJob(draft, moved(job, 'dead', draft.atMs, tries))
   unblockNext(draft, job)
@@ -141,23 +144,4 @@ function backoffOf({ seq, policy: [, firstMs, maxMs] }: JobRecord, failures: num
 export function putBack(draft: Draft, job: JobRecord, tries: Tries): void {
   const oldest = draft.tables.queues.index(job.queue).first('waiting') ?? job
   writeJob(draft, moved(job, 'waiting', Math.min(job.atMs, oldest.atMs), tries))
-}
-
-/** The holder of a lease aborts its jobs before the lease can end. A loss is no failure: the handler may never have started. */
-export function freeJobsOf(draft: Draft, lease: string): void {
-  const byQueue = new Map<string, Counts>()
-  for (const job of draft.tables.queues.heldBy(lease).sort((a, b) => a.seq - b.seq)) {
-    if (isRevoked(job)) {
-      endRevoked(draft, job)
-      continue
-    }
-    const counts = byQueue.get(job.queue) ?? {}
-    byQueue.set(job.queue, counts)
-    counts.lost = (counts.lost ?? 0) + 1
-    const lost = withError(draft, job, 'lost', 'its worker died, was blocked, or lost contact with the leader')
-    const tries = { ...lost, losses: lost.losses + 1, ...(hasJobControl(draft.tables) && { lostTurn: job.hold?.turn }) }
-    if (tries.losses < Math.min(Math.max(job.policy[0], lossesMin), lossesMax)) putBack(draft, job, tries)
-    else bury(draft, job, tries, counts)
-  }
-  for (const [key, counts] of byQueue) settle(draft, key, counts.dead ?? 0, counts)
 }

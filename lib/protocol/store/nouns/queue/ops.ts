@@ -11,7 +11,7 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
-import { keyIn } from '../../../../model/apps/lease.js'
+import { handBackLevel, keyIn } from '../../../../model/apps/lease.js'
 import {
   asText,
   isFinished,
@@ -24,11 +24,13 @@ import {
   settingNames,
 } from '../../../../model/apps/queue.js'
 import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
 import { operationInNamespace } from '../namespace/operation.js'
 import { admitQueue, makeRoom } from './capacity.js'
 import { moved, noLease, shared, untried } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
-import { cancel, dropJob, emptyQueue, endRevoked, entryState, freeJobsOf, settle, writeJob, writeQueue } from './moves.js'
+import { freeJobsOf, releaseAll } from './lost-jobs.js'
+import { cancel, dropJob, emptyQueue, endRevoked, entryState, settle, writeJob, writeQueue } from './moves.js'
 
 const newJob: Reader<NewJob> = (value, path) => {
   if (isNewJob(value)) return value
@@ -79,6 +81,21 @@ export const queueOps = {
       draft.result = jobs.length
     },
   ),
+  /** Ends the delays of jobs that are not reserved. A blocked job still waits for its group. The result is their number. */
+  'queue.promote': operationInNamespace(
+    { level: handBackLevel, fields: { queue: string, ids: array(string) } },
+    (draft, { queue, ids, namespace }) => {
+      const jobs = chosen(draft, keyIn(namespace, queue), ['delayed', 'blocked'], { ids, count: 0 }).filter(
+        ({ state, atMs, tries }) => (state === 'delayed' ? tries.reservation === undefined : atMs > draft.atMs),
+      )
+      for (const job of jobs)
+        writeJob(
+          draft,
+          moved(job, job.state === 'delayed' ? 'waiting' : 'blocked', Math.min(job.atMs, draft.atMs), job.tries, job.hold),
+        )
+      draft.result = jobs.length
+    },
+  ),
   /** Null restores a setting's default. */
   'queue.configure': operationInNamespace(
     { level: 5, fields: { queue: string, isPaused: optional(boolean), settings: record(naturalOrNull) } },
@@ -125,14 +142,17 @@ export const queueOps = {
     { level: 5, isAnonymous: true, fields: { queue: string, count: natural } },
     (draft, { queue, count, namespace }) => {
       const key = keyIn(namespace, queue)
-      freeJobsOf(draft, noLease)
-      for (let left = count; left > 0; left--) {
-        const job = draft.tables.queues.index(key).first('delayed')
-        if (job === undefined || job.atMs > draft.atMs) break
+      freeJobsOf(draft, { id: noLease })
+      for (const job of draft.tables.queues.index(key).nextDue(count)) {
+        if (job.atMs > draft.atMs) break
         writeJob(draft, moved(job, 'waiting', job.atMs))
       }
       settle(draft, key, count)
     },
+  ),
+  /** Ends the wait for the holder of an expired lease. */
+  'queue.release': operation({ level: handBackLevel, isAnonymous: true, fields: { lease: string } }, (draft, op) =>
+    releaseAll(draft, op.lease),
   ),
 }
 

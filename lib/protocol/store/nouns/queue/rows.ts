@@ -16,7 +16,7 @@ import {
 import { unchanged } from '../../backup-rule.js'
 import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
-import { moved, noLease, shared, untried } from './job.js'
+import { moved, noLease, shared, untried, withoutLostTurn } from './job.js'
 import { QueueTables, type QueueView } from './tables.js'
 
 const queueForm = openFields<QueueRecord>({
@@ -70,9 +70,11 @@ const jobForm: Form<JobRecord> = {
   },
 }
 
-/** A backup holds no leases, so an active job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
+/** A backup holds no leases, so an active or reserved job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
 function unheld(job: JobRecord): JobRecord {
   if (job.state === 'active') return moved(job, 'waiting', job.atMs)
+  if (job.tries.reservation !== undefined)
+    return moved(job, 'waiting', job.atMs - job.tries.reservation.forMs, withoutLostTurn(job.tries))
   return job.hold === undefined ? job : { ...job, hold: { ...job.hold, lease: noLease } }
 }
 

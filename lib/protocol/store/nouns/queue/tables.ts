@@ -1,10 +1,11 @@
 /** The tables of queues and their jobs. Pure. */
 import { keyIn } from '../../../../model/apps/lease.js'
-import { type JobRecord, jobKey, jobStates, type QueueRecord } from '../../../../model/apps/queue.js'
+import { type JobRecord, jobKey, jobStates, type QueueRecord, type Reservation } from '../../../../model/apps/queue.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { Tally, type TallyView } from '../../collections/tally.js'
 import type { RowOf } from '../../noun.js'
+import { DroppedJobs } from './dropped-jobs.js'
 import { JobIndex, type JobIndexView } from './job-index.js'
 
 export type QueueView = Omit<QueueTables, 'tables'>
@@ -14,10 +15,13 @@ export type QueueObserver = (queue: string, id?: string, job?: JobRecord) => voi
 const noJobs: JobIndexView = new JobIndex('')
 
 export class QueueTables {
+  readonly dropped = new DroppedJobs()
   readonly #records = new SortedTable<QueueRecord>()
   readonly #indexes = new Map<string, JobIndex>()
   /** The active jobs of each lease, by turn. */
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
+  /** By the lease that has expired. */
+  readonly #reserved = new Map<string, Set<JobRecord>>()
   readonly #use = { queues: new Tally(), jobs: new Tally(), bytes: new Tally() }
   readonly #spent = { jobs: new Tally(), bytes: new Tally() }
   readonly #observers = new Set<QueueObserver>()
@@ -77,9 +81,21 @@ export class QueueTables {
   heldBy(lease: string): JobRecord[] {
     return [...(this.#held.get(lease)?.turns.values() ?? [])].flatMap((jobs) => [...jobs])
   }
+  /** The turns in which the lease's jobs were taken. */
+  turnsOf(lease: string): readonly string[] {
+    return [...(this.#held.get(lease)?.turns.keys() ?? [])]
+  }
   /** In the order of taking, unless the tables were restored since. */
   takenIn(lease: string, turn: string): readonly JobRecord[] {
     return [...(this.#held.get(lease)?.turns.get(turn) ?? [])]
+  }
+  /** One for each expired lease that still has reserved jobs. */
+  reservations(): readonly Reservation[] {
+    return [...this.#reserved.values()].flatMap(([job]) => job?.tries.reservation ?? [])
+  }
+  /** In no fixed order. */
+  reservedFor(lease: string): JobRecord[] {
+    return [...(this.#reserved.get(lease) ?? [])]
   }
 
   /** Reports each write while its command is still being applied. If the write is undone, that is reported too. */
@@ -110,7 +126,17 @@ export class QueueTables {
     }
     if (was !== undefined) this.#hold(was, -1)
     if (job !== undefined) this.#hold(job, 1)
+    if (was?.tries.reservation !== undefined) this.#reserve(was.tries.reservation, was, 'delete')
+    if (job?.tries.reservation !== undefined) this.#reserve(job.tries.reservation, job, 'add')
+    if (was === undefined) this.dropped.forget(queue, id)
     for (const observer of this.#observers) observer(queue, id, job)
+  }
+
+  #reserve({ lease }: Reservation, job: JobRecord, act: 'add' | 'delete'): void {
+    const jobs = this.#reserved.get(lease) ?? new Set()
+    jobs[act](job)
+    if (jobs.size === 0) this.#reserved.delete(lease)
+    else this.#reserved.set(lease, jobs)
   }
 
   #hold(job: JobRecord, by: 1 | -1): void {

@@ -1,7 +1,7 @@
 /** The operations of a worker, which ends attempts and takes the next jobs. Pure. */
 
-import { array, bytes, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
-import { keyIn } from '../../../../model/apps/lease.js'
+import { array, boolean, bytes, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
+import { handBackLevel, keyIn } from '../../../../model/apps/lease.js'
 import {
   asText,
   dataBytesMax,
@@ -20,6 +20,7 @@ import { operationInNamespace } from '../namespace/operation.js'
 import { evict, hasRoom } from './capacity.js'
 import { moved, started, withoutLostTurn } from './job.js'
 import { keyChanges, tryToChangeKeys } from './key-changes.js'
+import { release } from './lost-jobs.js'
 import { type Counts, complete, endRevoked, fail, putBack, settle, withError, writeJob, writeQueue } from './moves.js'
 import { nextFor, startable } from './queries.js'
 import { withStarts } from './rate.js'
@@ -38,11 +39,19 @@ type End = Read<typeof end>
 const nothing = { jobs: 0, bytes: 0 }
 
 export const workOps = {
-  /** Ignores the end of an attempt that no longer holds its job. `QueueView.takenIn` has the jobs that were taken. */
+  /**
+   * Ignores the end of an attempt that no longer holds its job. `QueueView.takenIn` has the jobs that were taken.
+   * With `mayBlock`, taking stops at a job that needs a longer lease.
+   */
   'queue.exchange': operationInNamespace(
-    { level: 5, isAnonymous: true, fields: { queue: string, lease: string, turn: string, ends: array(end), take: natural } },
-    (draft, { queue, lease, turn, ends, take, namespace }) => {
-      const [{ queues }, key, { node }] = [draft.tables, keyIn(namespace, queue), leaseOf(draft, lease, namespace)]
+    {
+      level: 5,
+      isAnonymous: true,
+      fields: { queue: string, lease: string, turn: string, ends: array(end), take: natural, mayBlock: optional(boolean) },
+    },
+    (draft, { queue, lease, turn, ends, take, mayBlock, namespace }) => {
+      const [{ queues }, key, held] = [draft.tables, keyIn(namespace, queue), leaseOf(draft, lease, namespace)]
+      if (mayBlock && !held.mayBlock) draft.write({ kind: 'lease', key: lease, record: { ...held, mayBlock } })
       const counts: Counts = {}
       for (const each of ends) {
         const job = queues.index(key).get(each.id)
@@ -50,9 +59,13 @@ export const workOps = {
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
       // A repetition may come after the store has forgotten the request's id.
-      if (queues.takenIn(lease, turn).length === 0) takeJobs(draft, key, take, { lease, node, turn })
+      if (queues.takenIn(lease, turn).length > 0) return
+      takeJobs(draft, key, take, { lease, node: held.node, turn }, mayBlock ? held.ttlMs : Number.POSITIVE_INFINITY)
     },
-    ({ ends }) => (ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined),
+    ({ ends, mayBlock }) => {
+      if (mayBlock) return { what: 'mayBlock', level: handBackLevel }
+      return ends.some(({ stack }) => stack !== undefined) ? { what: 'stack', level: jobControlLevel } : undefined
+    },
   ),
   /** Ends attempts whose worker has lost its lease. The lease may not have ended here yet. After a refused commit, the job runs again. */
   'queue.endLate': operationInNamespace(
@@ -63,7 +76,10 @@ export const workOps = {
         const job = draft.tables.queues.index(key).get(each.id)
         if (job === undefined) continue
         if (job.hold?.turn === each.turn && each.outcome === 'completed') endAttempt(draft, job, each, namespace, counts)
-        else if (job.tries.lostTurn === each.turn) endLostAttempt(draft, job, each, namespace, counts)
+        else if (job.tries.lostTurn === each.turn) {
+          if (job.tries.reservation !== undefined) release(draft, job)
+          endLostAttempt(draft, draft.tables.queues.index(key).get(each.id) ?? job, each, namespace, counts)
+        }
       }
       tidyAfter(draft, key, ends.length, namespace, counts)
     },
@@ -76,14 +92,14 @@ function tidyAfter(draft: Draft, key: string, ends: number, namespace: string | 
   evict(draft, namespace, nothing)
 }
 
-function takeJobs(draft: Draft, key: string, take: number, hold: Hold): void {
+function takeJobs(draft: Draft, key: string, take: number, hold: Hold, leaseMs: number): void {
   const { queues } = draft.tables
   const most = Math.min(take, startable(queues, key, draft.atMs))
   let taken = 0
   // The answer carries the data, so its size is bounded too.
   for (let bytes = 0; taken < most && bytes < dataBytesMax; taken++) {
     const job = nextFor(queues, key, hold.lease)
-    if (job === undefined) break
+    if (job === undefined || (job.tries.leaseMsMin ?? 0) > leaseMs) break
     bytes += job.data.length
     writeJob(draft, moved(job, 'active', draft.atMs, started(job.tries), hold))
     // The group moves on, so a late success would commit out of order.

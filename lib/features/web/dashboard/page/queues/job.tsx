@@ -10,9 +10,14 @@ import { looks } from './states.js'
 /** Each read carries the job's data. */
 const everyMs = 4_000
 
-export function JobButton({ queue, job: { id, state } }: { queue: string; job: JobRow }) {
+export function JobButtons({ queue, job: { id, state } }: { queue: string; job: JobRow }) {
   if (!useSite().identity.mayOperate || state === 'completed' || state === 'cancelled') return null
-  return <ActionButton name={id} action={{ verb: state === 'dead' ? 'retryJob' : 'cancelJob', target: queue, id }} />
+  return (
+    <>
+      {state === 'delayed' && <ActionButton name={id} action={{ verb: 'promoteJob', target: queue, id }} />}{' '}
+      <ActionButton name={id} action={{ verb: state === 'dead' ? 'retryJob' : 'cancelJob', target: queue, id }} />
+    </>
+  )
 }
 
 export function Job({ queue, id, backHref }: { queue: string; id: string; backHref: string }) {
@@ -28,7 +33,7 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
             {id}
           </h3>
           {job && <Badge tone={looks[job.state].tone}>{job.state}</Badge>}
-          <span class="end">{job && <JobButton queue={queue} job={job} />}</span>
+          <span class="end">{job && <JobButtons queue={queue} job={job} />}</span>
         </div>
         <Fault text={fault} />
         {job && <Details {...job} />}

@@ -7,7 +7,7 @@ import { whole } from '../format.js'
 import { Fault, Panel, Time } from '../parts.js'
 import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
-import { JobButton } from './job.js'
+import { JobButtons } from './job.js'
 import { looks } from './states.js'
 
 const everyMs = 2_000
@@ -62,7 +62,7 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
                 </td>
                 <td class="last-error">{job.error}</td>
                 <td class="figure">
-                  <JobButton queue={queue.id} job={job} />
+                  <JobButtons queue={queue.id} job={job} />
                 </td>
               </tr>
             ))}

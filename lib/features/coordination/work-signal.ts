@@ -1,8 +1,8 @@
-/** The signal of one attempt. It knows whether the handler may have seen the abort, and so may have returned before its work was done. */
+/** The signal of one attempt or run. It knows whether the work may have seen the abort, and so may have returned before it was done. */
 import { getEventListeners } from 'node:events'
-import { guarded } from '../coordination/own-claim.js'
+import { guarded } from './own-claim.js'
 
-export class JobSignal {
+export class WorkSignal {
   readonly #controller = new AbortController()
   readonly signal: AbortSignal = this.#controller.signal
   #isAborted = false
@@ -24,6 +24,11 @@ export class JobSignal {
 
   get isSeen(): boolean {
     return this.#isSeen
+  }
+
+  /** The work may learn of the abort in another way. */
+  assumeSeen(): void {
+    this.#isSeen ||= this.#isAborted
   }
 
   abort(reason: unknown): void {

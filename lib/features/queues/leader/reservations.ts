@@ -1,0 +1,66 @@
+/**
+ * Ends the wait for the holder of an expired lease, when its time is over or its process is gone. The time is monotonic, so no
+ * jump of the wall clock ends it. A new leader gives every reservation its full time again.
+ */
+
+import { pause } from '../../../base/pause.js'
+import { reserveMs } from '../../../model/apps/lease.js'
+import type { Reservation } from '../../../model/apps/queue.js'
+import type { Store } from '../../../protocol/store/store.js'
+import { type DialWorld, hasRestarted } from '../../coordination/leader/dial-holder.js'
+
+export interface ReservationWorld extends DialWorld {
+  readonly store: Pick<Store, 'view' | 'submit'>
+}
+
+const dialEveryMs = 1_000
+const retryMs = 200
+
+export class Reservations {
+  readonly #world: ReservationWorld
+  /** By lease. */
+  readonly #watched = new Map<string, { readonly forMs: number; readonly over: AbortController }>()
+
+  constructor(world: ReservationWorld) {
+    this.#world = world
+  }
+
+  /** Takes all reservations of the tables. None ends every watch. */
+  watch(reservations: readonly Reservation[]): void {
+    const times = new Map(reservations.map(({ lease, forMs }) => [lease, forMs]))
+    for (const [lease, { forMs, over }] of this.#watched) {
+      if (times.get(lease) === forMs) continue
+      this.#watched.delete(lease)
+      over.abort()
+    }
+    for (const reservation of reservations.filter(({ lease }) => !this.#watched.has(lease))) {
+      const over = new AbortController()
+      this.#watched.set(reservation.lease, { forMs: reservation.forMs, over })
+      void this.#wait(reservation, over.signal).then(() => this.#release(reservation, over.signal))
+    }
+  }
+
+  async #wait(reservation: Reservation, over: AbortSignal): Promise<void> {
+    const [{ clock }, { forMs }] = [this.#world, reservation]
+    // A holder that has closed its lease may be a client, which has no address.
+    if (forMs < reserveMs.blocked) return await pause(clock, forMs, over)
+    const endMs = clock.now() + forMs
+    do await pause(clock, dialEveryMs, over)
+    while (!over.aborted && clock.now() < endMs && (await this.#mayBeAlive(reservation)))
+  }
+
+  async #mayBeAlive(holder: Reservation): Promise<boolean> {
+    const address = this.#world.store.view().node(holder.node)?.address
+    if (address === undefined || hasRestarted(this.#world, holder)) return false
+    return ['accepting', 'local'].includes(await this.#world.dial(address))
+  }
+
+  async #release({ lease }: Reservation, over: AbortSignal): Promise<void> {
+    const { store, clock } = this.#world
+    while (!over.aborted) {
+      // Raft may be busy or have no quorum. If the term ends, the next leader takes over.
+      await store.submit([{ op: 'queue.release', lease }], { by: 'leader' }).catch(() => undefined)
+      await pause(clock, retryMs, over)
+    }
+  }
+}

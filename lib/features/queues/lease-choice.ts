@@ -1,0 +1,56 @@
+/** Chooses the lease under which a worker takes its next jobs. A handler that blocks the event loop needs a longer one. Pure. */
+import { longerLeaseMs } from '../../model/apps/lease.js'
+import type { LeaseTerms } from '../coordination/lease-pool.js'
+
+export interface Choice {
+  readonly terms: LeaseTerms
+  /** The worker leaves a job alone if it needs a longer lease. */
+  readonly mayBlock: boolean
+  readonly wasBlocked: boolean
+  /** The worker chooses again after this time. */
+  readonly forMs?: number
+}
+
+const keptMs = 600_000
+/** Long enough to take the jobs that need the lease. Any other job that is taken meanwhile moves later after a partition. */
+const askedMs = 1_000
+
+export class LeaseChoice {
+  readonly #own: LeaseTerms
+  readonly #mayBlock: boolean
+  #askedTtlMs: number | undefined
+  #kept = { ttlMs: 0, untilMs: Number.NEGATIVE_INFINITY }
+  #refusedUntilMs = Number.NEGATIVE_INFINITY
+
+  /** @param hasThread A thread renews the lease, whatever the handlers do. */
+  constructor(own: LeaseTerms, { hasThread }: { readonly hasThread: boolean }) {
+    this.#own = own
+    this.#mayBlock = own.mayExtend && !hasThread
+  }
+
+  /** The next job needs a lease this long. */
+  asked(ttlMs: number): void {
+    this.#askedTtlMs = ttlMs
+  }
+
+  /** The event loop was blocked for longer than a lease of `ttlMs`. */
+  blocked(ttlMs: number, nowMs: number): void {
+    const earlierMs = nowMs < this.#kept.untilMs ? this.#kept.ttlMs : 0
+    this.#kept = { ttlMs: Math.max(longerLeaseMs(ttlMs), earlierMs), untilMs: nowMs + keptMs }
+  }
+
+  /** The cluster grants no further lease, as at a quota. The queue must not wait for one. */
+  refused(nowMs: number): void {
+    this.#refusedUntilMs = nowMs + keptMs
+  }
+
+  next(nowMs: number): Choice {
+    const [terms, askedTtlMs, kept] = [this.#own, this.#askedTtlMs, this.#kept]
+    const [mayBlock, wasBlocked] = [this.#mayBlock, this.#mayBlock && nowMs < kept.untilMs]
+    this.#askedTtlMs = undefined
+    if (nowMs < this.#refusedUntilMs) return { terms, mayBlock: false, wasBlocked, forMs: this.#refusedUntilMs - nowMs }
+    if (askedTtlMs !== undefined) return { terms: { ...terms, ttlMs: askedTtlMs }, mayBlock, wasBlocked, forMs: askedMs }
+    if (wasBlocked) return { terms: { ...terms, ttlMs: kept.ttlMs }, mayBlock, wasBlocked, forMs: kept.untilMs - nowMs }
+    return { terms, mayBlock, wasBlocked }
+  }
+}

@@ -1,0 +1,86 @@
+/** Keeps a stopping voter in Raft while other stopping processes finish their jobs and cron runs, which need a quorum. */
+
+import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
+import type { Manager } from '../../control/manager/index.js'
+import { hasHandBack, unfinishedWork } from '../../protocol/store/nouns/lease/queries.js'
+import type { View } from '../../protocol/store/view.js'
+
+export interface QuorumView {
+  readonly self: string
+  /** This manager removes itself from the voters, so a smaller majority is enough afterwards. */
+  readonly leavesForGood: boolean
+  readonly voters: readonly { readonly node: string; readonly isPresent: boolean; readonly isStopping: boolean }[]
+  /** The peers and clients that run a job or a cron run. */
+  readonly busy: readonly { readonly node: string; readonly hasAnnounced: boolean }[]
+  /** Processes that got their signal together with this one may still be sending their announcements. */
+  readonly isEarly: boolean
+}
+
+export interface QuorumWorld extends Pick<QuorumView, 'leavesForGood'> {
+  readonly manager: Pick<Manager, 'node' | 'store' | 'vote' | 'voters'>
+  readonly clock: Clock
+  /** When the peer's stop began, and when its time is over. */
+  readonly beganMs: number
+  readonly untilMs: number
+  /** Whether another manager is linked, and has not left. */
+  isPresent(node: string): boolean
+}
+
+const earlyMs = 500
+/** How long this manager waits for its own stop to reach its tables. */
+const recordedWithinMs = 1_000
+const lookEveryMs = 20
+
+/** Whether this manager's exit would end a quorum that a stopping process still needs. Pure. */
+export function mustStay(view: QuorumView): boolean {
+  if (!isInQuorum(view)) return false
+  const { self, leavesForGood, voters, busy, isEarly } = view
+  const others = voters.filter(({ node }) => node !== self)
+  const present = others.filter(({ isPresent }) => isPresent)
+  // A stopping voter that is busy makes this decision later, and then knows that this manager has gone.
+  const staying = present.filter(({ node, isStopping }) => !isStopping || busy.some((each) => each.node === node))
+  if (staying.length * 2 > (leavesForGood ? others : voters).length) return false
+  return busy.some(({ node, hasAnnounced }) => node !== self && (hasAnnounced || isEarly))
+}
+
+function isInQuorum({ self, voters }: QuorumView): boolean {
+  const present = voters.filter(({ node, isPresent }) => node === self || isPresent)
+  return present.some(({ node }) => node === self) && present.length * 2 > voters.length
+}
+
+/** Returns at once if no other process is busy. Never rejects. */
+export async function keepQuorum(world: QuorumWorld): Promise<void> {
+  const { manager, clock, untilMs } = world
+  if (!hasHandBack(manager.store.view())) return
+  const recordedByMs = clock.now() + recordedWithinMs
+  while (clock.now() < untilMs) {
+    const view = viewOf(world)
+    if (!isInQuorum(view) || view.busy.every(({ node }) => node === view.self)) return
+    manager.vote.announceStop()
+    // Two voters that stop together must not each count on the other. The log orders their stops, so the later one sees both.
+    const isRecorded = manager.store.view().node(view.self)?.isStopping && !view.busy.some(({ node }) => node === view.self)
+    if ((isRecorded || clock.now() >= recordedByMs) && !mustStay(view)) return
+    await pause(clock, Math.min(lookEveryMs, untilMs - clock.now()))
+  }
+}
+
+function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumWorld): QuorumView {
+  const view = manager.store.view()
+  return {
+    self: manager.node,
+    leavesForGood,
+    voters: manager
+      .voters()
+      .map((node) => ({ node, isPresent: isPresent(node), isStopping: view.node(node)?.isStopping === true })),
+    busy: busyIn(view),
+    isEarly: clock.now() < beganMs + earlyMs,
+  }
+}
+
+function busyIn(view: View): QuorumView['busy'] {
+  return [...view.leases.all()].flatMap(({ id, node, stopping = [] }) => {
+    const work = unfinishedWork(view, id)
+    return work.size === 0 ? [] : { node, hasAnnounced: stopping.some((each) => work.has(each)) }
+  })
+}

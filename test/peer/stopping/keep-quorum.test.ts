@@ -1,0 +1,39 @@
+import t from 'tap'
+import { mustStay, type QuorumView } from '../../../lib/peer/stopping/keep-quorum.js'
+
+/** Each other voter is `up`, `stopping` or `gone`. The first is named b. A busy process ends with `!` if it has announced its stop. */
+function viewOf(others: string, busy: string, more: Partial<QuorumView> = {}): QuorumView {
+  const states = ['stopping', ...others.split(' ').filter(Boolean)]
+  return {
+    self: 'a',
+    leavesForGood: false,
+    isEarly: false,
+    voters: states.map((state, at) => ({
+      node: 'abcde'.charAt(at),
+      isPresent: state !== 'gone',
+      isStopping: state === 'stopping',
+    })),
+    busy: busy.split(' ').map((name) => ({ node: name.replace('!', ''), hasAnnounced: name.endsWith('!') })),
+    ...more,
+  }
+}
+
+t.test('a voter stays only if its exit would end a quorum that an announced stop needs', async (t) => {
+  const cases: readonly (readonly [string, QuorumView, boolean])[] = [
+    ['two voters remain', viewOf('up up', 'client!'), false],
+    ['the others stop too', viewOf('stopping stopping', 'c!'), true],
+    ['one is gone', viewOf('gone up', 'client!'), true],
+    ['a busy voter remains while it works', viewOf('up stopping', 'c!'), false],
+    ['nobody has announced a stop', viewOf('gone up', 'c client'), false],
+    ['an announcement may be on its way', viewOf('gone up', 'c', { isEarly: true }), true],
+    ['the quorum is already lost', viewOf('gone gone', 'client!'), false],
+    ['the only voter', viewOf('', 'client!'), true],
+    ['only its own work is left', viewOf('', 'a!'), false],
+    ['a learner', viewOf('stopping stopping', 'c!', { self: 'z' }), false],
+    ['one of two', viewOf('up', 'b!'), true],
+    ['one of two that removes itself', viewOf('up', 'b!', { leavesForGood: true }), false],
+    ['three of five remain', viewOf('up up up stopping', 'client!'), false],
+    ['two of five remain', viewOf('up up gone stopping', 'client!'), true],
+  ]
+  for (const [name, view, stays] of cases) t.equal(mustStay(view), stays, name)
+})
