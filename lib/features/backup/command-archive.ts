@@ -1,6 +1,7 @@
 /** Turns the output of a backup command into what a backup stores, and that into an archive for a restore. No I/O. */
 import { posix } from 'node:path'
 import { natural, object, string } from '../../base/wire/decode.js'
+import { databaseMarkers } from '../../model/data/database-markers.js'
 import { type Change, type Entry, Refusal, type Top } from '../../runtime/files/mirror/changes.js'
 import { tarOf } from '../../runtime/files/mirror-to-tar.js'
 import { archiveEnd, headerOf, paddingOf } from '../../runtime/files/tar.js'
@@ -11,6 +12,13 @@ type Bytes = AsyncIterable<Uint8Array>
 /** A directory of the volume, as it is on the node. The path of the top is empty. */
 export interface Directory extends Top {
   readonly path: string
+}
+
+/** Learns what an archive holds while it is read. */
+export interface ArchiveListener {
+  onWarning(text: string): void
+  /** Called for each database marker that is nearer to the top than all earlier ones. The path is relative to the volume. */
+  onMarker(path: string): void
 }
 
 /** The check of an archive keeps the names of its directories and links in the leader's memory. */
@@ -36,17 +44,23 @@ export async function* storedArchive(
   output: Bytes,
   directories: readonly Directory[],
   wallMs: number,
-  onWarning: (text: string) => void,
+  { onWarning, onMarker }: ArchiveListener,
 ): AsyncGenerator<Uint8Array> {
   const top = directories.at(-1)
   const moved = (path: string): string => posix.join('0', top?.path ?? '', path.slice(2))
   const common = { type: 'directory', modifiedUs: Math.floor(wallMs) * 1000, sizeBytes: 0, link: '', isSparse: false } as const
   let namesBytes = 0
+  let markerDepth = Number.POSITIVE_INFINITY
   const enter = (entry: Entry): readonly Change[] => {
     const { type, path, link } = entry
     if (type === 'directory' || type === 'link') namesBytes += bytesPerName + path.length + link.length
     if (namesBytes > namesBytesMax) throw new Refusal('the archive has too many directories and links')
     if (path === '0') return []
+    if (databaseMarkers.includes(posix.basename(path)) && path.split('/').length < markerDepth) {
+      markerDepth = path.split('/').length
+      // An entry's path has one character for each byte.
+      onMarker(posix.join(top?.path ?? '', Buffer.from(path.slice(2), 'latin1').toString()))
+    }
     return [{ type: 'entry', entry: { ...entry, path: moved(path), link: type === 'hard-link' ? moved(link) : link } }]
   }
   async function* changes(): AsyncGenerator<Change> {

@@ -7,10 +7,11 @@ import { restoredArchive } from '../backup/command-archive.js'
 import type { RunFacts } from '../backup/founded-tables.js'
 import type { RunVolume } from '../backup/off-site/manifest.js'
 import { openTarget } from '../backup/off-site/open-target.js'
-import { type OpenRun, openRun } from '../backup/off-site/read-run.js'
+import type { OpenRun } from '../backup/off-site/read-run.js'
+import { newerDataWords, openWithNewer } from './newer-data.js'
 
 /** @param call The public name, for messages. @throws {SkeinError} as `openRun` */
-export async function openSource(call: string, source: RunSource, clock: Clock, open = openRun): Promise<OpenRun> {
+export async function openSource(call: string, source: RunSource, clock: Clock, open = openWithNewer): Promise<OpenRun> {
   refuseUnknown(call, source, ['url', 's3', 'passphrase', 'run', 'signal'] satisfies (keyof RunSource)[])
   const { url, s3, ...rest } = source
   return await open(openTarget({ url, ...(s3 && { s3 }) }, clock), rest)
@@ -44,6 +45,7 @@ export function warningsOf(run: OpenRun): readonly string[] {
   const { missing, leftOut, skipped = [] } = run.manifest
   return [
     ...passedOverWords(run),
+    ...newerDataWords(run.manifest, run.newer ?? []),
     ...missing.map(({ name, why }) => `the backup lacks ${name}, so its tasks will wait: ${why}`),
     ...leftOut.map(({ service, mount }) => `the backup does not hold ${mount} of ${service}`),
     ...skipped.map((name) => `${name} has the backup mode skip, so it starts empty`),

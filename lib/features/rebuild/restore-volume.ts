@@ -26,9 +26,11 @@ export async function restoreVolume(
   const run = await openSource('rebuild.restoreVolume', { ...source, signal }, clock, (target, opener) =>
     openNewestWith(target, opener, wanted),
   )
-  const [volume, holder] = findVolume(run.manifest, namespace, name)
+  const { volumes, misplaced = [] } = run.manifest
+  const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
+  const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
   for (const text of [...passedOverWords(run), ...holder.omissions]) o.onWarning?.(text)
-  const lacking = run.manifest.missing.map(labelOf)
+  const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) o.onWarning?.(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   const archive = archiveOf(run, holder, signal, o.onWarning)
   // The tasks made these links themselves.

@@ -13,7 +13,7 @@ export interface MountBackup {
    * `skip` leaves the volume out, and it starts empty after disaster recovery. `command` stores the output of `command`.
    */
   readonly mode: BackupMode
-  /** Runs in the task, and prints an uncompressed tar archive of the volume. Required with the mode `command`. */
+  /** Runs in the task, and prints an uncompressed tar archive of the directory `$SKEIN_BACKUP_DIR`. Required with the mode `command`. */
   readonly command?: readonly string[]
   /** The subdirectory of the volume into which the command's archive is restored. Default: the top of the volume. */
   readonly path?: string
@@ -25,6 +25,8 @@ export interface MountBackup {
 
 export const backupModes = ['pause', 'live', 'skip', 'command'] as const
 export const defaultCommandTimeoutMs = 3_600_000
+/** A backup is finished only with its last volume, so a namespace's command that hangs must not run for its whole timeout. */
+export const tenantSilenceMs = 3_600_000
 
 /** What a service's spec says about a mount or an image's VOLUME. Undefined means the default, which is `pause`. */
 export function mountBackupAt(spec: { readonly backupModes?: readonly MountBackup[] }, target: string): MountBackup | undefined {

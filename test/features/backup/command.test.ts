@@ -14,7 +14,7 @@ const plain = { mode: 0o600, sizeBytes: 0, modifiedMs: 0 }
 const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeBytes: 4 }), Buffer.from('rows'), paddingOf(4)]
 const ownTop = headerOf({ ...plain, path: './', type: 'directory' })
 const stored = (parts: readonly Buffer[], directories = [top]) =>
-  buffer(storedArchive(Readable.from(parts), directories, 0, () => {}))
+  buffer(storedArchive(Readable.from(parts), directories, 0, { onWarning() {}, onMarker() {} }))
 const output = (stream: 'stdout' | 'stderr', words: string): TaskAnswer => ({ type: 'output', stream, data: Buffer.from(words) })
 const exit = (code: number): TaskAnswer => ({ type: 'exit', code })
 

@@ -41,7 +41,6 @@ const databases = {
       .replace(/postgres:(?!17)/g, 'nested:')
       .replace('postgres:17', 'postgres:18')
       .replace('/data]', ']')
-      .replace('/data ]', '/18/docker ]')
       .replace(/( +)command:/, '$1path: 18/docker\n$&'),
   },
   mariadb: {

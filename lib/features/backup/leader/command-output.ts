@@ -21,11 +21,13 @@ export function again(why: string): SkeinError {
  * Yields the command's stdout. Only the waits for the command count towards `timeoutMs`, so a stalled target never looks like a
  * hanging command.
  * @param start Its signal aborts when the command is no longer read.
+ * @param silenceMs The longest wait for any output, on stdout or stderr.
  */
 export async function* commandOutput(
   clock: Clock,
   timeoutMs: number,
   start: (over: AbortSignal) => AsyncIterable<TaskAnswer>,
+  silenceMs = timeoutMs,
 ): AsyncGenerator<Uint8Array> {
   const over = new AbortController()
   const answers = start(over.signal)[Symbol.asyncIterator]()
@@ -35,13 +37,14 @@ export async function* commandOutput(
     return refusal(`its backup command ${how}${said && `: ${said}`}`)
   }
   const next = async (): Promise<TaskAnswer> => {
-    const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, leftMs), () => over.abort())]
+    const [sinceMs, cancel] = [clock.now(), clock.after(Math.max(0, Math.min(leftMs, silenceMs)), () => over.abort())]
     if (leftMs <= 0) over.abort()
     try {
       const result = await abortable(answers.next(), over.signal, 'backup')
       if (result.done) throw new Error('it has no exit code')
       return result.value
     } catch (error) {
+      if (over.signal.aborted && silenceMs < leftMs) throw failure(`printed nothing for ${silenceMs / 1000} s, so it was stopped`)
       if (over.signal.aborted) throw failure(`did not finish within its timeout of ${timeoutMs / 1000} s`)
       throw again(`its backup command was interrupted: ${messageOf(error)}`)
     } finally {

@@ -16,6 +16,7 @@ import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
 import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
+import { awaitingCommands } from './awaiting-commands.js'
 import { hasImagePaths } from './image-paths.js'
 import { rememberOps } from './known-ops.js'
 import { omissionsOf } from './left-out.js'
@@ -82,6 +83,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     level: levelOf(view.cluster),
     wallMs: Math.floor(clock.wallMs()),
     bindings: describeBindings(view, names),
+    awaitingCommands: awaitingCommands(view, names),
     withoutData: [...view.volumes()].flatMap(({ name, node }) => (node === undefined || names.includes(name) ? [] : name)),
     warnings: [
       ...wordsOfUses(lost).map((words) => `no node holds ${words}, so the backup does not include it; deploy or push it again`),

@@ -7,7 +7,7 @@ import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { commandTasksOf, type ModeChoice } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
-import { defaultCommandTimeoutMs } from '../../../model/data/backup-mode.js'
+import { defaultCommandTimeoutMs, tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
@@ -22,13 +22,22 @@ import { rootName } from '../../../runtime/files/sent-archive.js'
 import { faultOfData, lookWithinMs, refusal, senderOf } from '../../volumes/transfers/begin.js'
 import { exportFrames } from '../../volumes/transfers/export.js'
 import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
-import { type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
+import { type ArchiveListener, type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
 import { throwIfAborted } from '../off-site/target.js'
 import { again, atMost, commandOutput } from './command-output.js'
 
 /** An older node archives a vanishing file as zeros, recognises no database, and cannot kill a command. */
 const modesLevel = 7
 const pollMs = 500
+/** Exits with 0 if the path exists, with 3 if it does not, and with 4 if the task's user may not look there. */
+const findPath = `[ ! -e "$1" ] || exit 0; up=$1; until [ -e "$up/" ]; do up=\${up%/*}; done; [ -x "$up/" ] && exit 3; exit 4`
+
+/** What reading a volume has found out, besides its bytes. */
+interface Remarks {
+  readonly omissions: string[]
+  /** Why a restore would put the archive's database in the wrong directory. */
+  misfit?: string
+}
 
 export class UnpausedData {
   readonly #world: FeatureWorld & { readonly bulk: Bulk }
@@ -41,18 +50,23 @@ export class UnpausedData {
 
   /** One archive, closed by its `archived`. @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed */
   async *read(binding: string, choice: ModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
-    const [node, { mode }, omissions] = [senderOf(this.#world.store.view(), binding), choice.setting, [] as string[]]
+    const [node, { mode }] = [senderOf(this.#world.store.view(), binding), choice.setting]
+    const remarks: Remarks = { omissions: [] }
+    const { omissions } = remarks
     if (nodeLevelOf(node) < modesLevel)
       throw refusal(`the backup mode ${mode} needs a newer release on ${node.name}; upgrade that node`)
-    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#inTurn(choice, node, omissions, signal)
+    const chunks = mode === 'live' ? this.#live(binding, node, omissions, signal) : this.#inTurn(choice, node, remarks, signal)
     for await (const bytes of chunks) yield { type: 'data', bytes }
-    yield { type: 'archived', binding, omissions }
+    if (remarks.misfit === undefined) return yield { type: 'archived', binding, omissions }
+    // The error makes the backup incomplete also for an older client, which does not keep the archive.
+    yield { type: 'archived', binding, omissions: [...omissions, remarks.misfit], isMisplaced: true }
+    throw refusal(remarks.misfit)
   }
 
   async *#live(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
     try {
       for (const task of tasksToPrepare(this.#world.store.view(), { names: [name] }, 'any'))
-        await runBefore(this.#world, { task, from: refOf(node) }, signal)
+        await runBefore(this.#world, { task, from: refOf(node) }, 'backup', signal)
       for await (const change of changesIn(exportFrames(this.#world, { name, spare: undefined, live: true }, signal))) {
         if (change.type === 'data') yield change.bytes
         if (change.type !== 'warning') continue
@@ -64,7 +78,7 @@ export class UnpausedData {
     }
   }
 
-  async *#inTurn(choice: ModeChoice, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#inTurn(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const [{ clock }, { binding, setting }] = [this.#world, choice]
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {
@@ -74,13 +88,13 @@ export class UnpausedData {
     }
     this.#running.add(binding)
     try {
-      yield* this.#command(choice, node, omissions, signal)
+      yield* this.#command(choice, node, remarks, signal)
     } finally {
       this.#running.delete(binding)
     }
   }
 
-  async *#command(choice: ModeChoice, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  async *#command(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const [{ store, clock, askTask }, { binding, service, setting }] = [this.#world, choice]
     const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
     const running = (): readonly string[] =>
@@ -96,14 +110,23 @@ export class UnpausedData {
     const limit = quotaBytes < diskBytes ? "twice the namespace's quota volumeBytes" : "the size of the volume's disk"
     const limited = (chunks: AsyncIterable<Uint8Array>) => atMost(Math.min(quotaBytes, diskBytes), limit, chunks)
     const backupKey = createHash('sha256').update(binding).digest('hex').slice(0, 16)
-    const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey } as const
+    const env = { SKEIN_BACKUP_DIR: posix.resolve('/', setting.target, setting.path ?? '') }
+    const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey, env } as const
+    const silenceMs = service.namespace === undefined ? timeoutMs : tenantSilenceMs
     const output = limited(
-      commandOutput(clock, timeoutMs, (over) => askTask(node.id, task, request, AbortSignal.any([signal, over]))),
+      commandOutput(clock, timeoutMs, (over) => askTask(node.id, task, request, AbortSignal.any([signal, over])), silenceMs),
     )
+    let marker: string | undefined
+    const listener: ArchiveListener = {
+      onWarning: (text) => remarks.omissions.push(text),
+      onMarker(path) {
+        marker = posix.resolve('/', setting.target, path)
+      },
+    }
     try {
       if (file !== undefined) yield* storedFile(output, file, directories[0] as Directory, clock.wallMs())
       // The holes of a sparse file are stored as zeros, so the result needs the limit too.
-      else yield* limited(storedArchive(output, directories, clock.wallMs(), (text) => omissions.push(text)))
+      else yield* limited(storedArchive(output, directories, clock.wallMs(), listener))
     } catch (error) {
       if (!running().includes(task)) throw again('the task was stopped during its backup command')
       if (!(error instanceof Refusal) && !isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
@@ -111,6 +134,31 @@ export class UnpausedData {
         `the output of its backup command cannot be restored: ${error.message}; print an uncompressed tar archive, or set file`,
       )
     }
+    const found = marker === undefined ? 'present' : await this.#find(node, task, marker, signal)
+    if (found === 'hidden')
+      remarks.omissions.push(
+        `the user of ${service.spec.name} cannot see ${marker}, so check with a test restore that its archive belongs there`,
+      )
+    if (found === 'missing')
+      remarks.misfit = `the archive of its backup command would be restored as ${marker}, but the task keeps its database elsewhere; set path to the database's directory within ${setting.target}`
+  }
+
+  /** Looks in the task, because an image's VOLUME may cover a part of the volume. */
+  async #find(node: Node, task: string, path: string, signal: AbortSignal): Promise<'present' | 'missing' | 'hidden'> {
+    const { engines, askTask } = this.#world
+    const request = { type: 'exec', id: randomUUID(), command: ['/bin/sh', '-c', findPath, 'sh', path], hasInput: false } as const
+    const ask = async (overdue: AbortSignal) => {
+      for await (const answer of askTask?.(node.id, task, request, AbortSignal.any([signal, overdue])) ?? []) {
+        if (answer.type !== 'exit') continue
+        if (answer.code === 0) return 'present'
+        if (answer.code === 3) return 'missing'
+        if (answer.code === 4) return 'hidden'
+      }
+      throw new Error('its shell has failed')
+    }
+    return await engines.within(lookWithinMs, ask).catch((error: unknown) => {
+      throw again(`the task could not be checked for ${path}: ${withoutScopes(messageOf(error))}`)
+    })
   }
 
   async #look({ binding, setting }: ModeChoice, node: Node, signal: AbortSignal) {

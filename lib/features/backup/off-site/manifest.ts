@@ -43,6 +43,8 @@ export const readManifest = object({
   endedAtMs: natural,
   state: stream,
   volumes: array(volume),
+  /** Archives that do not fit their mounts. Their bindings are `missing`, and only a restore that names this backup reads them. */
+  misplaced: optional(array(volume)),
   withoutData: array(string),
   missing: array(object({ ...named, binding: string, why: string })),
   leftOut: array(object({ namespace: optional(string), service: string, mount: string, why: string, cure: string })),
@@ -85,8 +87,8 @@ export function objectSizesOf(stream: Stream): readonly (readonly [name: string,
   return objectsOf(stream).map((name, at) => [name, sealBytes + Math.min(objectBytes, storedBytes - at * objectBytes)])
 }
 
-export function streamsOf({ state, volumes }: Manifest): readonly Stream[] {
-  return [state, ...volumes.flatMap(({ archive }) => archive ?? [])]
+export function streamsOf({ state, volumes, misplaced = [] }: Manifest): readonly Stream[] {
+  return [state, ...[...volumes, ...misplaced].flatMap(({ archive }) => archive ?? [])]
 }
 
 export function labelOf(data: InNamespace & { readonly name: string }): string {

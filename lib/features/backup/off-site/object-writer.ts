@@ -5,13 +5,15 @@ import { keyOf, objectName } from './layout.js'
 import { objectBytes, type Stream } from './manifest.js'
 import type { Target } from './target.js'
 
-/** Each holds one object in memory, and one more object is being filled. */
+/** Each holds one object in memory, and each writer fills one more. */
 const uploadsMax = 2
 
+/** The objects of a stream have consecutive numbers, so each writer of a backup has a range. This one holds 160 TB. */
+const numbersPerWriter = 10_000_000
+
 export class ObjectWriter {
-  /** The target's error. It ends the run, whereas an error of a stream's source concerns only that stream. */
-  failure: unknown
-  readonly #uploads = new Set<Promise<void>>()
+  /** Shared by the writers of one backup. */
+  #shared: { readonly uploads: Set<Promise<void>>; writers: number; failure?: unknown } = { uploads: new Set(), writers: 1 }
   readonly #to: { target: Target; run: string; head: string; key: Uint8Array; signal: AbortSignal }
   #next = 1
   #stream = { first: 1, sizeBytes: 0, storedBytes: 0 }
@@ -22,6 +24,20 @@ export class ObjectWriter {
   /** @param to.head The head's line, which every seal covers. */
   constructor(to: { target: Target; run: string; head: string; key: Uint8Array; signal: AbortSignal }) {
     this.#to = to
+  }
+
+  /** The target's error. It ends the run, whereas an error of a stream's source concerns only that stream. */
+  get failure(): unknown {
+    return this.#shared.failure
+  }
+
+  /** A writer for streams that are written at the same time as this one's. Call `begin` on it first. */
+  fork(): ObjectWriter {
+    const other = new ObjectWriter(this.#to)
+    other.#shared = this.#shared
+    other.#next = this.#shared.writers++ * numbersPerWriter + 1
+    other.#isCompressing = this.#isCompressing
+    return other
   }
 
   /** Gives up a stream that has not ended. Its objects stay on the target. */
@@ -65,23 +81,24 @@ export class ObjectWriter {
     return stream
   }
 
-  /** Waits for the uploads. Never rejects. */
+  /** Waits for the uploads of all writers. Never rejects. */
   async settle(): Promise<void> {
-    await Promise.all(this.#uploads)
+    await Promise.all(this.#shared.uploads)
   }
 
   async #upload(): Promise<void> {
     const { target, run, signal } = this.#to
-    while (this.#uploads.size >= uploadsMax) await Promise.race(this.#uploads)
+    const { uploads } = this.#shared
+    while (uploads.size >= uploadsMax) await Promise.race(uploads)
     if (this.failure !== undefined) throw this.failure
     if (this.#object === undefined) return
     const upload = target
       .put(keyOf(run, objectName(this.#next++)), this.#object.sealer.end(), signal)
       .catch((error: unknown) => {
-        this.failure ??= error
+        this.#shared.failure ??= error
       })
-      .finally(() => this.#uploads.delete(upload))
-    this.#uploads.add(upload)
+      .finally(() => uploads.delete(upload))
+    uploads.add(upload)
     this.#object = undefined
   }
 }

@@ -29,6 +29,8 @@ export interface OpenRun {
   readonly key: PassphraseKey
   /** The newer runs that lack a volume or a manifest, of its cluster or of one that may succeed it. Empty for a named run. */
   readonly passedOver: readonly StoredRun[]
+  /** The manifests of the incomplete ones among them, if the caller has read them. */
+  readonly newer?: readonly Manifest[]
   /** An ordinary backup file with images. Like `volume`, it yields only authenticated bytes, and throws ERR_SKEIN_CORRUPT. */
   state(signal?: AbortSignal): AsyncIterable<Uint8Array>
   /** A tar archive. */
@@ -72,7 +74,8 @@ export async function verifyRun(target: Target, o: Opener): Promise<BackupRun> {
   try {
     const { manifest, passedOver, state, volume } = await open(target, runs, run, keyed, o)
     for await (const _ of state(o.signal));
-    for (const each of manifest.volumes) if (each.archive) for await (const _ of volume(each, o.signal));
+    for (const each of [...manifest.volumes, ...(manifest.misplaced ?? [])])
+      if (each.archive) for await (const _ of volume(each, o.signal));
     if (run.objects.has(damagedName)) await target.delete(mark, o.signal)
     const newer = passedOver.map((each) => `the newer backup ${each.name} is ${each.state}`)
     return completeRun({ ...manifest, warnings: [...manifest.warnings, ...newer] }, run.sizeBytes)
@@ -168,7 +171,7 @@ async function open(
   }
   const manifest = readManifest(JSON.parse(Buffer.from(await read(run.manifest ?? '', '', o.signal)).toString()), 'manifest')
   const partOf = (stream: Stream): string => {
-    const volume = manifest.volumes.find(({ archive }) => archive === stream)
+    const volume = [...manifest.volumes, ...(manifest.misplaced ?? [])].find(({ archive }) => archive === stream)
     return `(a part of ${volume ? labelOf(volume) : "the cluster's state"}) `
   }
   // The listing shows most losses before a restore has begun.

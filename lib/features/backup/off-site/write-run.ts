@@ -12,6 +12,7 @@ import type { ControlCaller } from '../../../protocol/contract/control.js'
 import type { BackupEvent, BackupPlan, RunBinding, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import { type PassphraseKey, seal } from '../../../protocol/security/index.js'
 import { isLastPiece } from '../pieces.js'
+import { lanesAtOnce, lanesOf } from './lanes.js'
 import { headName, keyOf, manifestName, runName } from './layout.js'
 import {
   compressionLevel,
@@ -127,27 +128,33 @@ async function saveState({ caller, key, signal }: RunWorld, writer: ObjectWriter
   return await writer.end()
 }
 
-async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan) {
+async function saveVolumes(outer: RunWorld, writer: ObjectWriter, first: RunPlan) {
   // The state was read between the two plans, so together they name its bindings.
-  const { bindings, withoutData: empty, leftOut, skipped, warnings: lost } = await repeated(world, writer, () => planOf(world))
+  const second = await repeated(outer, writer, () => planOf(outer))
+  const { leftOut, skipped } = second
   const [saved, missing] = [new Map<string, RunVolume>(), new Map<string, Manifest['missing'][number]>()]
-  const [withoutData, warnings] = [new Set([...first.withoutData, ...empty]), [...lost]]
-  const all = new Map([...first.bindings, ...bindings].map((each) => [each.binding, each]))
-  for (const [group, data] of [...all.values()].entries()) {
-    const { binding, namespace, name } = data
-    if (saved.has(binding) || missing.has(binding)) continue
-    const members = [data]
+  const misplaced: RunVolume[] = []
+  const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
+  const all = [...new Map([...first.bindings, ...second.bindings].map((each) => [each.binding, each])).values()]
+  const failed = new AbortController()
+  const world = { ...outer, signal: AbortSignal.any([outer.signal, failed.signal]) }
+
+  async function save(data: RunBinding, writer: ObjectWriter): Promise<void> {
+    const [{ binding, namespace, name }, group] = [data, all.indexOf(data)]
+    if (saved.has(binding) || missing.has(binding)) return
+    const found: Found = { members: [data], misplaced: [] }
     try {
-      const read = (attempt: number) => saveGroup(world, writer, { name: binding, mustCopy: attempt > 0 }, members)
+      const read = (attempt: number) => saveGroup(world, writer, { name: binding, mustCopy: attempt > 0 }, found)
       for (const volume of await repeated(world, writer, read)) saved.set(volume.binding, { ...volume, group })
     } catch (error) {
       throwIfAborted(world.signal)
       if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
+      misplaced.push(...found.misplaced.map((each) => ({ ...each, group })))
       if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'binding') {
         withoutData.add(binding)
         warnings.push(`${labelOf({ ...inNamespace(namespace), name })} was removed during the backup`)
       } else
-        for (const each of members)
+        for (const each of found.members)
           missing.set(each.binding, {
             binding: each.binding,
             ...inNamespace(each.namespace),
@@ -156,8 +163,18 @@ async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan
           })
     }
   }
+
+  const lanes = [...lanesOf(all, new Set(second.awaitingCommands))]
+  async function work(own: ObjectWriter): Promise<void> {
+    for (let lane = lanes.shift(); lane !== undefined; lane = lanes.shift()) for (const data of lane) await save(data, own)
+  }
+  const writers = Array.from({ length: Math.min(lanesAtOnce, lanes.length) }, (_, at) => (at === 0 ? writer : writer.fork()))
+  // All lanes end before the caller deletes the objects of a failed backup.
+  await Promise.all(writers.map((own) => work(own).catch((error: unknown) => failed.abort(error))))
+  if (failed.signal.aborted) throw failed.signal.reason
   return {
-    volumes: [...saved.values()],
+    volumes: [...saved.values()].sort((a, b) => a.group - b.group),
+    ...(misplaced.length > 0 && { misplaced }),
     withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
     missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)),
     leftOut,
@@ -166,16 +183,23 @@ async function saveVolumes(world: RunWorld, writer: ObjectWriter, first: RunPlan
   }
 }
 
-/** @param members Gets the group's bindings, which all share a failure. */
+/** What the last attempt at a group has found, also if it has failed. */
+interface Found {
+  /** The group's bindings, which all share a failure. */
+  members: readonly RunBinding[]
+  misplaced: Omit<RunVolume, 'group'>[]
+}
+
 async function saveGroup(
   { caller, signal, emit }: RunWorld,
   writer: ObjectWriter,
   params: { readonly name: string; readonly mustCopy: boolean },
-  members: RunBinding[],
+  found: Found,
 ): Promise<readonly Omit<RunVolume, 'group'>[]> {
   const archives = new Map<string, Pick<RunVolume, 'archive' | 'sizeBytes' | 'omissions' | 'pausedMs'>>()
+  found.misplaced = []
   for await (const item of caller.stream('backups.data', params, signal)) {
-    if (item.type === 'group') members.splice(0, members.length, ...item.bindings)
+    if (item.type === 'group') found.members = item.bindings
     else if (item.type === 'data') await writer.write(item.bytes)
     else if (item.type === 'archived') {
       const archive = await writer.end()
@@ -185,8 +209,10 @@ async function saveGroup(
         omissions: item.omissions,
         ...(item.pausedMs && { pausedMs: item.pausedMs }),
       })
+      const member = item.isMisplaced && found.members.find(({ binding }) => binding === item.binding)
+      if (member) found.misplaced.push({ ...member, archive, sizeBytes: archive.sizeBytes, omissions: item.omissions })
     } else {
-      const volumes = members.map((each) => ({ ...each, sizeBytes: 0, omissions: [], ...archives.get(each.binding) }))
+      const volumes = found.members.map((each) => ({ ...each, sizeBytes: 0, omissions: [], ...archives.get(each.binding) }))
       for (const each of volumes)
         emit?.({
           type: 'saved',

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
+import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import { isMidway } from '../../../model/data/restore.js'
 import type { Transfer } from '../../../model/data/transfer.js'
@@ -41,7 +42,7 @@ export async function prepare(world: PassWorld, transfer: Transfer, signal: Abor
   const { id, kind, names, to } = transfer
   const view = world.store.view()
   for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isRunCopy(transfer) ? 'any' : 'all') : [])
-    await runBefore(world, { ...transfer, task }, signal)
+    await runBefore(world, { ...transfer, task }, isRunCopy(transfer) ? 'backup' : 'snapshot', signal)
   const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
   const damage = spare && (await damageOf(world, spare, originOf(transfer), signal))
   if (damage !== undefined)
@@ -60,10 +61,12 @@ export async function prepare(world: PassWorld, transfer: Transfer, signal: Abor
 export async function runBefore(
   { store, engines, askTask }: PassWorld,
   { task = '', from }: Pick<Transfer, 'task' | 'from'>,
+  purpose: 'backup' | 'snapshot',
   signal: AbortSignal,
 ): Promise<void> {
-  const { before: command, timeoutMs = backupDefaults.timeoutMs } =
-    store.view().service(task.split('.')[0] ?? '')?.spec.backup ?? {}
+  const service = store.view().service(task.split('.')[0] ?? '')
+  const { before: command, timeoutMs: ownMs = backupDefaults.timeoutMs } = service?.spec.backup ?? {}
+  const timeoutMs = purpose === 'backup' && service?.namespace !== undefined ? Math.min(ownMs, tenantSilenceMs) : ownMs
   if (command === undefined || askTask === undefined) return
   let [code, last] = [-1, '']
   await engines.within(timeoutMs, async (overdue) => {

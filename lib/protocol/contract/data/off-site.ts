@@ -188,6 +188,8 @@ export interface RunPlan extends Omit<BackupPlan, 'volumes'> {
   readonly wallMs: number
   readonly bindings: readonly RunBinding[]
   readonly withoutData: readonly string[]
+  /** The bindings that are read only after, or by, a command in a task. Managers before 0.8.0 omit this. */
+  readonly awaitingCommands?: readonly string[]
   readonly warnings: readonly string[]
 }
 
@@ -195,7 +197,14 @@ export interface RunPlan extends Omit<BackupPlan, 'volumes'> {
 export type GroupItem =
   | { readonly type: 'group'; readonly bindings: readonly RunBinding[] }
   | { readonly type: 'data'; readonly bytes: Uint8Array }
-  | { readonly type: 'archived'; readonly binding: string; readonly omissions: readonly string[]; readonly pausedMs?: number }
+  | {
+      readonly type: 'archived'
+      readonly binding: string
+      readonly omissions: readonly string[]
+      readonly pausedMs?: number
+      /** The archive does not fit its mount. An error follows. */
+      readonly isMisplaced?: true
+    }
   | { readonly type: 'end' }
 
 /** These messages repeat no value. */

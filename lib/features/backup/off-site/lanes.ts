@@ -1,0 +1,22 @@
+import type { RunBinding } from '../../../protocol/contract/data/off-site.js'
+
+/** The first lane, and the commands of four namespaces. Each lane holds an object in memory. */
+export const lanesAtOnce = 5
+
+/**
+ * Splits a backup's volumes into lanes. Each lane is read in order, and the lanes side by side, so that a command that hangs
+ * delays only the commands of its own namespace. The volumes without commands share the first lane, so that their temporary
+ * snapshots never compete for disk space. Pure.
+ */
+export function lanesOf(
+  bindings: readonly RunBinding[],
+  awaitingCommands: ReadonlySet<string>,
+): readonly (readonly RunBinding[])[] {
+  const namespaces = [...new Set(bindings.map(({ namespace }) => namespace))]
+  if (namespaces.length <= 1) return [bindings]
+  const waiting = bindings.filter(({ binding }) => awaitingCommands.has(binding))
+  return [
+    bindings.filter(({ binding }) => !awaitingCommands.has(binding)),
+    ...namespaces.map((namespace) => waiting.filter((each) => each.namespace === namespace)),
+  ].filter((lane) => lane.length > 0)
+}
