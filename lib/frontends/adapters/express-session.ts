@@ -5,6 +5,7 @@
 
 import expressSession, { type SessionData, type Store } from 'express-session'
 import type { Cluster } from '../../protocol/contract/cluster.js'
+import { HeldResponses } from './held-responses.js'
 import type { SessionStoreOptions } from './session-options.js'
 import { hasSameData, nextRecord, type SessionRecord, sessionOf } from './session-record.js'
 import { callBack, Sessions } from './sessions.js'
@@ -14,7 +15,8 @@ export type { SessionStoreOptions }
 type Callback<T = void> = (error: unknown, result?: T) => void
 
 /**
- * Makes a store for express-session, with `touch`, `all`, `length` and `clear`. Without a quorum, its calls fail after `deadlineMs`.
+ * Makes a store for express-session, with `touch`, `all`, `length` and `clear`. A response waits until its session is saved or
+ * destroyed. Without a quorum, its calls fail after `deadlineMs`.
  * @throws ERR_SKEIN_INVALID_OPTION
  * @example
  * import express from 'express'
@@ -34,6 +36,7 @@ class SkeinSessionStore extends expressSession.Store {
   readonly #sessions: Sessions
   /** What each session object held when it was loaded or last saved. A session without an entry is new. */
   readonly #known = new WeakMap<object, SessionRecord>()
+  readonly #responses = new HeldResponses()
 
   constructor(sessions: Sessions) {
     super()
@@ -53,6 +56,7 @@ class SkeinSessionStore extends expressSession.Store {
   override createSession(...[request, loaded]: Parameters<Store['createSession']>): ReturnType<Store['createSession']> {
     const [session, record] = [super.createSession(request, loaded), this.#known.get(loaded)]
     if (record !== undefined) this.#known.set(session, record)
+    this.#responses.track(session.id, request)
     return session
   }
 
@@ -62,7 +66,8 @@ class SkeinSessionStore extends expressSession.Store {
       // With `resave`, express-session saves unchanged sessions too.
       if (known !== undefined && hasSameData(known, given)) return await this.#renew(given, known)
       // A request that was in flight during a logout must not bring the session back.
-      await this.#sessions.save(id, (stored) => (stored === undefined && known !== undefined ? undefined : given))
+      const saving = this.#sessions.save(id, (stored) => (stored === undefined && known !== undefined ? undefined : given))
+      await this.#responses.holdOwn(id, (session as { readonly req?: object }).req, saving)
       if (session instanceof expressSession.Session) this.#known.set(session, given)
     }, callback)
   }
@@ -72,7 +77,7 @@ class SkeinSessionStore extends expressSession.Store {
   }
 
   destroy(id: string, callback?: Callback): void {
-    callBack(() => this.#sessions.destroy(id), callback)
+    callBack(() => this.#responses.holdAll(id, this.#sessions.destroy(id)), callback)
   }
 
   override all(callback: Callback<Record<string, SessionData>>): void {
