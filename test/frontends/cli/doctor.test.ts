@@ -66,6 +66,15 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
   type Row = readonly [what: string, facts: Facts, check: Check, state: Finding['state'], words: RegExp]
   const rows: readonly Row[] = [
     ['three managers', factsWith(all), 'quorum', 'fine', /^3 of 3 managers respond, and 2 are needed$/],
+    ['one server, as it is', factsWith([m1], { isHealthCheck: true }, 1, 1), 'quorum', 'fine', /^1 of 1/],
+    [
+      'two of three, as they are',
+      factsWith([m1, m2, { ...m3, ...down }], { isHealthCheck: true }, 2),
+      'quorum',
+      'fine',
+      /^2 of 3/,
+    ],
+    ['one of three, as it is', factsWith(all, { isHealthCheck: true }, 1), 'quorum', 'stop', /^1 of 3/],
     ['one is away', factsWith([m1, m2, { ...m3, ...down }], {}, 2), 'quorum', 'stop', /^2 of 3 .* bring back m3$/],
     ['the one that is away is to stop', factsWith([m1, m2, { ...m3, ...down }], { next: m3.id }, 2), 'quorum', 'fine', /2 of 3/],
     ['another one is to stop', factsWith([m1, m2, { ...m3, ...down }], { next: m2.id }, 2), 'quorum', 'stop', /bring back m3/],

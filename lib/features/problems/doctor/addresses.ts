@@ -48,7 +48,7 @@ export function findAddresses(facts: Facts): Finding {
   const others = nodes.some(({ state }) => state === 'down') ? 'other nodes that are up' : 'other nodes'
   const fine = nodes.length === 1 ? 'there is no other node to connect to' : `the managers and the ${others} can reach each other`
   return findingOf('addresses', nodes.some(({ address }) => address === '') ? `${fine}, where they listen` : fine, [
-    ...remarksOnDependants(facts, dials),
+    ...(facts.isHealthCheck ? [] : remarksOnDependants(facts, dials)),
     ...remarksOnClosed(facts, dials),
     ...remarkOn(untried, 'dials-untried', remedy, unknown),
   ])

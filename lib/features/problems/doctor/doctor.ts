@@ -4,7 +4,7 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { type ClientWorld, callsOver, filterOf } from '../../../control/client/calls.js'
 import { callerIn } from '../../../control/client/namespaces.js'
 import { tasksOver } from '../../../control/client/tasks.js'
-import { Workflow } from '../../../control/client/workflow.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import { uncheckedHost } from '../../../model/nodes/host-problem.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
@@ -29,12 +29,15 @@ export async function diagnose(
   o: DoctorOptions | undefined,
   everywhere = everywhereOver(world),
 ): Promise<Diagnosis> {
-  const own = ['node', 'only']
+  const own = ['node', 'only', 'health']
   headOf('doctor', o, own)
-  const { node, only } = o ?? {}
+  const { node, only, health = false } = o ?? {}
+  refuseNonFlags('doctor', { health })
+  if (health && (node ?? only) !== undefined)
+    throw invalidOption('health', 'doctor: health checks the whole cluster, so it takes neither a node nor only', health)
   if (only !== undefined && only !== 'hosts') throw invalidOption('only', 'doctor: only: expected hosts', only)
   const flow = new Workflow(world, 'doctor', o, own)
-  const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, everywhere, node)
+  const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, everywhere, { node, health })
   return { safe: findings.every(({ state }) => state !== 'stop'), findings }
 }
 
@@ -48,7 +51,11 @@ function everywhereOver({ caller, clock, warnings }: ClientWorld): Everywhere {
   }
 }
 
-async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | undefined): Promise<readonly Finding[]> {
+async function findAll(
+  flow: Workflow,
+  everywhere: Everywhere,
+  { node: ref, health }: DoctorOptions,
+): Promise<readonly Finding[]> {
   const { cluster, calls, call } = flow
   const list = everywhere.problems(call)
   const listed = problemsIfKnown(list)
@@ -77,7 +84,7 @@ async function findAll(flow: Workflow, everywhere: Everywhere, ref: string | und
   const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
   const nowMs = flow.clock.wallMs()
   return [
-    ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, nowMs }),
+    ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, isHealthCheck: health === true, nowMs }),
     ...findOverload(nodes, problems),
     ...hosts,
     ...findPlatform(nodes, nowMs),

@@ -17,6 +17,8 @@ export interface Facts {
   readonly authority: CertificateAuthority
   /** Id of the node to be stopped. Undefined means any one manager. */
   readonly next: string | undefined
+  /** No peer is to be stopped, so only the present state counts. */
+  readonly isHealthCheck?: boolean
   /** Or why there is no report. `isLasting`: asking again does not help. */
   readonly dials: DialReport | { readonly why: string; readonly remedy: string; readonly isLasting: boolean }
   readonly nowMs: number

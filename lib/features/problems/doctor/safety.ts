@@ -40,7 +40,7 @@ function findQuorum(facts: Facts): Finding {
   const needed = Math.floor(voters / 2) + 1
   const stopping = nodes.find(({ id }) => id === next)
   const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
-  const isMissed = stopping === undefined || (isVoting && stopping.state !== 'down')
+  const isMissed = !facts.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down'))
   const isLed = !status.stale && !isStale
   if (!isLed || reachable - Number(isMissed) < needed)
     return findingOf('quorum', '', [
@@ -65,7 +65,7 @@ function quorumRemedy({ nodes, status }: Facts, isLed: boolean): string {
   if (!isWhole) return 'bring the others back, or wait until they are found'
   const learners = nodes.filter(({ raft }) => raft === 'learner')
   if (learners.length > 0) return `wait until ${namesOf(learners)} may vote`
-  return 'the cluster works, but cannot be changed while a manager is stopped; for failover, add or promote nodes until three managers vote (skein node promote)'
+  return 'the cluster works, but cannot be changed while a manager is stopped; for failover, add or promote nodes until three managers vote (skein node promote); skein doctor --health checks only the present state'
 }
 
 /** Finds nodes that are not ready, and nodes that report no health data for the other checks. */

@@ -9,6 +9,12 @@ import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { printable, type Tone } from '../print/print.js'
 import type { Session } from '../session.js'
 
+interface DoctorFlags {
+  readonly host?: true
+  readonly health?: true
+  readonly report?: string
+}
+
 export function addDoctorCommand(program: Command, act: Act): void {
   const words = 'check cluster health and whether a node can be stopped safely for an upgrade or removal; exits 1 if not'
   addSharedOptions(
@@ -18,19 +24,25 @@ export function addDoctorCommand(program: Command, act: Act): void {
       '--host',
       'only check host permissions, firewall and container DNS, and exit 1 on a warning; checks this machine if no peer is running',
     )
+    .addOption(
+      new Option('--health', 'check the cluster as it is, without asking whether a node can be stopped').conflicts([
+        'host',
+        'report',
+      ]),
+    )
     .addOption(new Option('--report <file>', 'write diagnostic data for a bug report, without secrets').conflicts('host'))
     .action(
-      act((session, ref: string | undefined, flags: { readonly host?: true; readonly report?: string }) =>
+      act((session, ref: string | undefined, flags: DoctorFlags) =>
         flags.report === undefined
-          ? (flags.host ? examineHosts : examine)(session, ref)
+          ? (flags.host ? examineHosts : examine)(session, ref, flags)
           : writeReport(session, ref, flags.report),
       ),
     )
 }
 
-async function examine(session: Session, ref: string | undefined): Promise<ExitCode> {
+async function examine(session: Session, ref: string | undefined, { health }: DoctorFlags): Promise<ExitCode> {
   const { output } = session
-  const { safe, findings } = await (await session.cluster()).doctor({ ...session.call, node: ref })
+  const { safe, findings } = await (await session.cluster()).doctor({ ...session.call, node: ref, ...(health && { health }) })
   output.value({ safe, findings }, linesOf(findings), safe ? 'safe' : 'unsafe')
   return safe ? exitCodes.done : exitCodes.failed
 }

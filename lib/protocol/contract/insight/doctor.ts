@@ -3,12 +3,14 @@ import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { FindingReason } from '../../../model/reasons/finding.js'
 import type { Call } from '../call.js'
 
-/** Narrows `doctor` to one node, or to the checks of hosts. */
+/** Narrows `doctor` to one node, to the checks of hosts, or to the present health. */
 export interface DoctorOptions extends Call {
   /** The name or id of the node that is to be stopped. Default: any one manager. */
   readonly node?: string | undefined
   /** With `hosts`, only tests the rights, the firewall and the names that containers need, on `node` or on all nodes. */
   readonly only?: 'hosts' | undefined
+  /** Checks the cluster as it is, instead of whether a peer may stop. It excludes `node` and `only`. Default false. */
+  readonly health?: boolean | undefined
 }
 
 /** The verdict of `doctor` on stopping a peer now, with its reasons. */
