@@ -13,3 +13,6 @@ export interface VolumeBackup {
 }
 
 export const backupDefaults = { keep: 3, timeoutMs: 300_000 } as const
+
+/** From this feature level on, a cluster with one engine keeps scheduled snapshots beside their data. */
+export const localSnapshotsLevel = 8

@@ -8,6 +8,7 @@ import { goalAfter, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
 import { Workflow } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
 import { warnOfKeptFiles } from './kept-files.js'
+import { warnOfLocalSnapshots } from './local-snapshots.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { noteUnreachableNames } from './unreachable-names.js'
 
@@ -31,6 +32,7 @@ export async function waitForServices(
       await outcomes
         .wait((service) => goalAfter(after ?? kindOfWrite(service), service))
         .finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
+      await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)
       await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)
       await warnOfImageVolumes(flow, outcomes.services).catch(() => undefined)
     }

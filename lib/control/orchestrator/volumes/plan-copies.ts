@@ -4,6 +4,9 @@ import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
 import type { TransferPlan } from '../../../model/data/transfer.js'
 import { isActive } from '../../../model/data/transfer.js'
+import { localSnapshotsLevel } from '../../../model/data/volume-backup.js'
+import { levelOf } from '../../../model/level.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { rank, type Task, taskId } from '../../../model/tasks/task.js'
@@ -56,11 +59,18 @@ export function* planCopies(
     for (const name of names) begun.add(name)
     const id = createHash('sha256').update(`${service.id} ${names} ${wallMs}`).digest('hex').slice(0, 12)
     const version = { service: service.id, specVersion: service.specVersion }
-    const target = copyTargetFor(view, version, node, last?.phase === 'failed' ? last.to.node : undefined)
+    const failed = last?.phase === 'failed' ? last.to.node : undefined
+    const target = isOnlyEngine(view, node) ? node : copyTargetFor(view, version, node, failed)
     const plan = { ...copyPlan(view, id, names, node, target ?? node, servingTaskOf(view, schedule)), scheduledAtMs: wallMs }
     const failure = absenceOf(node) ?? (target === undefined ? noOtherNode : refusalOf(view, plan))
     yield { ops: [{ op: 'transfer.begin', ...plan, ...(failure && { failure }) }], wakeAtMs: undefined }
   }
+}
+
+/** A second engine that is merely down or drained still counts, so that its absence shows as failed snapshots. */
+function isOnlyEngine(view: View, { id }: Node): boolean {
+  if (levelOf(view.cluster) < localSnapshotsLevel) return false
+  return [...view.nodes()].every((node) => node.id === id || engineDriverOf(node) === undefined)
 }
 
 function awaitsTask(view: View, schedule: Schedule): boolean {

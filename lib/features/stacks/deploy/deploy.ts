@@ -5,6 +5,7 @@ import type { ClientWorld } from '../../../control/client/calls.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
 import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
+import { warnOfLocalSnapshots } from '../../../control/client/waiting/local-snapshots.js'
 import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
@@ -210,6 +211,7 @@ async function carryOut(
     } else await runInClient(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.
+    await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
     await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
     await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)

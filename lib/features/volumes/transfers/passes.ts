@@ -18,6 +18,7 @@ import { copiesDisplacedBy } from '../../../protocol/store/nouns/transfer/querie
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace, Stillness } from '../../../runtime/drivers/engine-data.js'
 import { faultOfData } from './begin.js'
+import { finishLocal, isLocalSnapshot, lackBeforeCopy } from './local-snapshots.js'
 import { bytesLeftIn, originOf, routeOf } from './places.js'
 import { damageOf, lackWithoutUndo } from './safeguards.js'
 import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
@@ -40,6 +41,8 @@ export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal
 /** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
 export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to } = transfer
+  const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(world, transfer, signal) : undefined
+  if (lack !== undefined) throw new PermanentError(lack)
   const view = world.store.view()
   for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isRunCopy(transfer) ? 'any' : 'all') : [])
     await runBefore(world, { ...transfer, task }, isRunCopy(transfer) ? 'backup' : 'snapshot', signal)
@@ -185,5 +188,7 @@ export async function finish(world: PassWorld, transfer: Transfer, signal: Abort
     )
   })
   const op: Op = { op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }
-  await submitAll(world, await leavingSpace(world, transfer, op, signal), signal)
+  const ops = await (isLocalSnapshot(transfer) ? finishLocal : leavingSpace)(world, transfer, op, signal)
+  if (typeof ops === 'string') throw new PermanentError(ops)
+  await submitAll(world, ops, signal)
 }

@@ -96,7 +96,7 @@ function canCheck(node: Node | undefined): node is Node {
 }
 
 /** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
-async function survey(
+export async function survey(
   world: World,
   id: string,
   { names }: TransferPlan,

@@ -17,7 +17,7 @@ type World = Pick<ControlWorld, 'clock' | 'engines' | 'store'>
 
 const askWithinMs = 10_000
 /** A receiver checks for space ahead of its writes, and its container takes a little. */
-const marginBytes = 4 * 1024 * 1024
+export const marginBytes = 4 * 1024 * 1024
 const deletionWaitMs = 600_000
 
 /** True if a failed snapshot lacked space or paused its tasks for long. The backup modes avoid both. */
@@ -42,21 +42,26 @@ export async function leavingSpace(world: World, transfer: Transfer, finish: Op,
 
 /** Called after a pass has found the disk full. Resolves with true if space was freed for another attempt. */
 export async function makeSpace(world: World, transfer: Transfer, signal: AbortSignal): Promise<boolean> {
-  const { store, clock } = world
+  const { store } = world
   const disk = await surveyTarget(world, transfer, signal)
   if (disk === undefined) return false
   const plan = planSpace(store.view(), transfer, 'incomplete', expectedBytes(world, transfer) - disk.usedBytes - disk.freeBytes)
   if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
   const isDeleting = () => [...store.view().spares()].some(({ node, isDropped }) => isDropped && node === transfer.to.node)
   if (plan.deleted.length === 0) return plan.lackingBytes === 0 && isDeleting()
-  const endMs = clock.now() + deletionWaitMs
-  while (plan.deleted.some(({ id }) => store.view().spare(id)) && !signal.aborted && clock.now() < endMs)
-    await pause(clock, 200, signal)
+  await awaitDeletions(world, transfer.to.node, signal)
   return true
 }
 
+/** Waits, for a limited time, until the node has deleted the snapshots that were dropped. */
+export async function awaitDeletions({ store, clock }: World, node: string, signal: AbortSignal): Promise<void> {
+  const endMs = clock.now() + deletionWaitMs
+  const isDeleting = () => [...store.view().spares()].some((each) => each.isDropped && each.kind === 'copy' && each.node === node)
+  while (isDeleting() && !signal.aborted && clock.now() < endMs) await pause(clock, 200, signal)
+}
+
 /** A receiver that refuses at once reports no size, so the last measurement and the last snapshot count too. */
-function expectedBytes({ store }: World, { id, names, parts }: Transfer): number {
+export function expectedBytes({ store }: World, { id, names, parts }: Transfer): number {
   const [view, sizes] = [store.view(), sizesByName(store.view())]
   const bySource = new Map(names.map((name) => [sourceOf(name), sizes.get(name) ?? 0]))
   const measured = parts.reduce((sum, { source }) => sum + (bySource.get(source) ?? 0), 0)
@@ -73,10 +78,10 @@ async function surveyTarget({ store, engines }: World, transfer: Transfer, signa
   return { usedBytes, freeBytes: survey.engineDisk.freeBytes - marginBytes, startBytes: Math.max(0, survey.startBytes ?? 0) }
 }
 
-function shortageOp({ id, pass }: Transfer, { deleted, lackingBytes }: SpacePlan): Op {
+export function shortageOp({ id, pass }: Transfer, { deleted, lackingBytes }: SpacePlan): Op {
   return { op: 'transfer.shortage', id, pass, deleted: deleted.length, lackingBytes }
 }
 
-function dropOps({ deleted }: SpacePlan): readonly Op[] {
+export function dropOps({ deleted }: SpacePlan): readonly Op[] {
   return deleted.map(({ id, kind }) => ({ op: 'spare.drop', id, kind }))
 }

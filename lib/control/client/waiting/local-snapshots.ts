@@ -1,0 +1,22 @@
+import { localSnapshotsLevel } from '../../../model/data/volume-backup.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Workflow } from '../workflow.js'
+
+/** Snapshots on the data's own disk undo a bad migration, but are lost with the server. */
+export async function warnOfLocalSnapshots(flow: Workflow, services: readonly Service[]): Promise<void> {
+  const names = services.filter(({ spec }) => spec.backup !== undefined).map(({ name }) => name)
+  if (names.length === 0) return
+  const { items } = await flow.cluster.nodes.list(flow.call)
+  const [only, ...others] = items.filter((node) => engineDriverOf(node) !== undefined)
+  if (only === undefined || others.length > 0) return
+  const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
+  const fate =
+    level < localSnapshotsLevel
+      ? `fail below feature level ${localSnapshotsLevel}`
+      : 'stay on that node, and would be lost with it'
+  flow.warn(
+    'volume',
+    `only ${only.name} has a container engine, so the scheduled snapshots of ${names.join(', ')} ${fate}; keep off-site backups too, with skein backups schedule URL`,
+  )
+}

@@ -1,0 +1,65 @@
+/** Keeps a fifth of the disk free of the scheduled snapshots that a single server stores beside their data. */
+import { timerMaxMs } from '../../../base/clock.js'
+import { memory } from '../../../base/text/size-text.js'
+import { planSpace } from '../../../control/orchestrator/volumes/snapshot-space.js'
+import { isActive, type Transfer } from '../../../model/data/transfer.js'
+import type { Op } from '../../../protocol/store/command.js'
+import type { DiskRoom } from '../../../runtime/drivers/engine-data.js'
+import { reserveOf } from '../../../runtime/files/mirror/disk.js'
+import { faultOfData } from './begin.js'
+import { routeOf } from './places.js'
+import { survey } from './safeguards.js'
+import { awaitDeletions, dropOps, expectedBytes, marginBytes, shortageOp } from './snapshot-costs.js'
+
+type World = Parameters<typeof awaitDeletions>[0]
+
+export function isLocalSnapshot({ scheduledAtMs, from, to }: Transfer): boolean {
+  return scheduledAtMs !== undefined && from.node === to.node
+}
+
+/** What can be written before less than a fifth of the disk is free. Negative if that is so already. Pure. */
+export function bytesAboveFifth({ sizeBytes, freeBytes }: DiskRoom): number {
+  return freeBytes + reserveOf(sizeBytes) - sizeBytes / 5
+}
+
+/** Runs before the first byte is copied, and deletes older snapshots if that is enough. Resolves with why there is no space. */
+export async function lackBeforeCopy(world: World, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
+  const [{ store }, { from, names }] = [world, transfer]
+  const found = await survey(world, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
+  signal.throwIfAborted()
+  if (found === undefined)
+    return (await faultOfData(world, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
+  const ownBytes = found.places.reduce((sum, place) => sum + (place?.usedBytes ?? 0), marginBytes)
+  const othersBytes = [...store.view().transfers()]
+    .filter((other) => other.id !== transfer.id && isLocalSnapshot(other) && isActive(other) && other.phase !== 'preparing')
+    .reduce((sum, other) => sum + Math.max(0, expectedBytes(world, other) - other.copiedBytes), 0)
+  const wantedBytes = ownBytes + othersBytes - bytesAboveFifth(found.engineDisk)
+  if (wantedBytes <= 0) return undefined
+  const plan = planSpace(store.view(), transfer, 'incomplete', wantedBytes)
+  if (plan.lackingBytes > 0) return skipped(transfer, plan.lackingBytes)
+  if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
+  await awaitDeletions(world, from.node, signal)
+  return undefined
+}
+
+/**
+ * Checks again before the snapshot is recorded, because its data and other data may have grown meanwhile. Resolves with the
+ * operations that finish it, or with why it must be discarded.
+ */
+export async function finishLocal(
+  world: World,
+  transfer: Transfer,
+  finish: Op,
+  signal: AbortSignal,
+): Promise<readonly Op[] | string> {
+  const places = routeOf(transfer).received
+  const { engineDisk } = await world.engines.ask(transfer.to.node, 'surveyData', { places }, timerMaxMs, signal)
+  const plan = planSpace(world.store.view(), transfer, 'complete', -bytesAboveFifth(engineDisk))
+  if (plan.lackingBytes > 0) return skipped(transfer, plan.lackingBytes)
+  return plan.deleted.length === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]
+}
+
+/** Managers recognise "the disk is full"; see `model/legacy-text/transfer`. */
+function skipped({ to }: Transfer, lackingBytes: number): string {
+  return `it was skipped, because the disk is full: ${to.nodeName} needs ${memory(lackingBytes)} more to keep a fifth of it free`
+}
