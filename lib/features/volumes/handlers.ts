@@ -38,6 +38,7 @@ import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../pro
 import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { within } from '../../protocol/store/within.js'
+import { holdsDatabase } from './database-files.js'
 import { isDescribed, knownCopies } from './disks/copies.js'
 import { fatesOf } from './fates.js'
 import { slotOf } from './slots/facts.js'
@@ -109,6 +110,13 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       const ops = await bindingsFor(world, specs, context.namespace)
       if (ops.length > 0) await submit(ops, context)
       return null
+    },
+    'volumes.holdDatabase': async ({ names }, context) => {
+      const meant = (binding: string): boolean =>
+        namespaceOfData(view(), binding) === context.namespace &&
+        names.some((given) => unscopedData(binding) === given || isCalled(binding, given))
+      const bindings = Array.from(view().volumes(), ({ name }) => name).filter(meant)
+      return (await Promise.all(bindings.map((name) => holdsDatabase(world, name)))).includes(true)
     },
     'files.report': async ({ ref, task: id, report }, context) => {
       const [task, node] = [view().taskById(id), view().node(ref)]

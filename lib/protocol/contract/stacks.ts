@@ -132,6 +132,8 @@ export interface StackFromText {
 export interface PlanOptions extends LongCall<StackEvent> {
   /** Removes the stack's services that the source no longer names, once the others work. Default false. */
   readonly prune?: boolean | undefined
+  /** Only warns if a new service writes the volume of a service that the source no longer names. Default false. */
+  readonly shareVolumes?: boolean | undefined
   /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. `compose` needs feature level 7. */
   readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. Default true. */

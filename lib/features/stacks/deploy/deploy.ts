@@ -43,6 +43,7 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
     'ifVersion',
     'confirm',
     'acceptsAny',
+    'shareVolumes',
   ])
   const options = checkDeployOptions(flow, o)
   const place = takePlace(flow)
@@ -56,13 +57,13 @@ type CheckedOptions = ReturnType<typeof checkDeployOptions> &
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
-  const { prune = false, build = true, wait = true, ifVersion, confirm, acceptsAny = false } = o ?? {}
-  refuseNonFlags(flow.name, { prune, build, wait, acceptsAny })
+  const { prune = false, build = true, wait = true, ifVersion, confirm, acceptsAny = false, shareVolumes = false } = o ?? {}
+  refuseNonFlags(flow.name, { prune, build, wait, acceptsAny, shareVolumes })
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  return { prune, build, wait, ifVersion, confirm, acceptsAny, mode: o?.mode }
+  return { prune, build, wait, ifVersion, confirm, acceptsAny, shareVolumes, mode: o?.mode }
 }
 
 /** @param target The release that `given` was made from, in a rollback. */

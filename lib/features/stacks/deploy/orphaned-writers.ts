@@ -1,7 +1,7 @@
 /** Finds a service that was renamed without `prune`, so that the old and the new one would write the same data. Pure. */
 
+import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { SkeinError } from '../../../base/errors.js'
 import { readImage } from '../../../model/data/image.js'
 import { isDatabasePath } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -10,29 +10,66 @@ import { dependsOnService } from '../../../model/tasks/task-templates.js'
 import { claimsOf } from '../../../model/traffic/handover.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 
+/** A new service and an orphan that would both write these volumes. */
+export interface SecondWriter {
+  readonly spec: ServiceSpec
+  readonly old: ServiceSpec
+  readonly shared: readonly string[]
+  /** `if-database`: the two are rejected only if a volume holds a database's files. */
+  readonly verdict: 'reject' | 'if-database' | 'warn'
+}
+
+const serverPrograms = /^(?:postgres|mysqld|mariadbd|mongod|(?:redis|valkey)-server)$/
+const serverImages = /^(?:postgres(?:ql)?|mysql|mariadb|mongo(?:db)?|redis(?:-stack(?:-server)?)?|valkey)$/
+
 /**
- * Returns warnings. Different programs may share a volume on purpose, for example if a stack is deployed one file at a time.
+ * Different programs may share a volume on purpose, for example if a stack is deployed one file at a time.
  * @param orphans The stack's services that stay, although the files no longer name them.
- * @throws {SkeinError} ERR_SKEIN_PRECONDITION for the same program, and in Compose mode
  */
-export function checkOrphanedWriters(
+export function secondWriters(
   created: readonly ServiceSpec[],
   orphans: readonly Pick<Service, 'spec' | 'desired'>[],
-): readonly string[] {
+): readonly SecondWriter[] {
   const writers = orphans.filter(({ desired }) => desired > 0).map(({ spec }) => ({ old: spec, held: writtenBy(spec) }))
   if (writers.length === 0) return []
   return created.flatMap((spec) => {
     const wanted = writtenBy(spec)
     return writers.flatMap(({ old, held }) => {
       const shared = wanted.filter((each) => held.includes(each))
-      if (shared.length === 0) return []
-      const words = `${spec.name} and ${old.name}, which the files no longer name, would both write to ${shared.join(', ')}; deploy with --prune to replace ${old.name}, or keep it in the files to share the data`
-      const isSame =
-        isDeepStrictEqual(programOf(spec), programOf(old)) || [spec, old].every((each) => servesDatabase(each, shared))
-      if (modeOfService(spec) !== 'compose' && !isSame) return words
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', `${words}; nothing was changed`, { what: 'volume', reason: 'in-use' })
+      return shared.length === 0 ? [] : { spec, old, shared, verdict: verdictOn(spec, old, shared) }
     })
   })
+}
+
+function verdictOn(spec: ServiceSpec, old: ServiceSpec, shared: readonly string[]): SecondWriter['verdict'] {
+  const both = [spec, old]
+  if (modeOfService(spec) === 'compose' || isDeepStrictEqual(programOf(spec), programOf(old))) return 'reject'
+  if (both.every((each) => servesDatabase(each, shared))) return 'reject'
+  if (both.some(({ routes }) => routes?.length)) return 'warn'
+  // The official images of Redis and Valkey declare /data as their VOLUME.
+  if (both.every((each) => isKnownServer(each) && targetsOf(each, shared).includes('/data'))) return 'reject'
+  // Tags of one repository declare the same VOLUMEs, and both commands start the server, whatever their flags.
+  if (!isDeepStrictEqual(repositoryOf(spec), repositoryOf(old))) return 'warn'
+  return both.every(isKnownServer) ? 'reject' : 'if-database'
+}
+
+function repositoryOf({ task }: ServiceSpec): readonly (string | undefined)[] {
+  const { registry, repository } = readImage(task.image ?? '') ?? {}
+  return [registry, repository]
+}
+
+/** A command that begins with a flag goes to the image's own program. */
+function isKnownServer(spec: ServiceSpec): boolean {
+  const [first = '-', , script = ''] = spec.task.command ?? []
+  if (first.startsWith('-')) return serverImages.test(posix.basename(repositoryOf(spec)[1] ?? ''))
+  // A password from a secret is often passed with `sh -c 'exec redis-server --requirepass …'`.
+  const words = first.endsWith('sh') ? script.split(/[\s;&]+/) : [first]
+  return words.some((word) => serverPrograms.test(posix.basename(word)) && (word !== 'postgres' || words.length === 1))
+}
+
+function targetsOf({ task }: ServiceSpec, volumes: readonly string[]): readonly string[] {
+  const mounts = (task.mounts ?? []).filter((mount) => mount.type !== 'tmpfs' && volumes.includes(mount.source ?? ''))
+  return mounts.map(({ target }) => posix.resolve('/', target))
 }
 
 /** A job writes only briefly. */
@@ -47,10 +84,8 @@ function programOf({ task, routes }: ServiceSpec): unknown {
 }
 
 /** Recognises a database server under any image name, and with any flags. */
-function servesDatabase({ task }: ServiceSpec, volumes: readonly string[]): boolean {
-  const [program] = task.command ?? []
+function servesDatabase(spec: ServiceSpec, volumes: readonly string[]): boolean {
+  const [program] = spec.task.command ?? []
   if (program !== undefined && !/^-|\b(?:postgres|mysqld|mariadbd|mongod)$/.test(program)) return false
-  return (task.mounts ?? []).some(
-    (mount) => mount.type !== 'tmpfs' && volumes.includes(mount.source ?? '') && isDatabasePath(mount.target),
-  )
+  return targetsOf(spec, volumes).some(isDatabasePath)
 }

@@ -11,10 +11,10 @@ import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepa
 import { loadSource } from './source.js'
 
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['mode', 'prune', 'build'])
-  const { prune = false, build = true, mode } = o ?? {}
-  refuseNonFlags(flow.name, { prune, build })
-  return await planLoaded(flow, await loadSource(flow, source), { prune, build, mode })
+  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['mode', 'prune', 'build', 'shareVolumes'])
+  const { prune = false, build = true, shareVolumes = false, mode } = o ?? {}
+  refuseNonFlags(flow.name, { prune, build, shareVolumes })
+  return await planLoaded(flow, await loadSource(flow, source), { prune, build, shareVolumes, mode })
 }
 
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {

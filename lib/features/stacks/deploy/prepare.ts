@@ -27,9 +27,10 @@ import { withExternalVolumes } from './external-volumes.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
 import { intentOf } from './intent.js'
 import { networksToMake } from './networks.js'
-import { checkOrphanedWriters } from './orphaned-writers.js'
+import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { refuseRemoteLacks } from './remote.js'
+import { admitSecondWriters } from './second-writers.js'
 
 export interface PreparedDeploy extends AppliedMode {
   /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
@@ -52,6 +53,7 @@ export interface PreparedDeploy extends AppliedMode {
 export interface PrepareOptions extends ModeOptions {
   readonly prune: boolean
   readonly build: boolean
+  readonly shareVolumes?: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
@@ -84,7 +86,7 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
   if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(stack.services, services, o)), stack.name, current)
   const sharedVolumes = [
     ...sharedVolumeWarnings(stack.name, stack.services, current),
-    ...checkOrphanedWriters(services.create, prune ? [] : orphansOf(current, stack)),
+    ...(await admitSecondWriters(flow, secondWriters(services.create, prune ? [] : orphansOf(current, stack)), o)),
   ]
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {

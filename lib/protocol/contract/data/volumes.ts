@@ -172,6 +172,16 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
+  /** Whether one of these volumes or directories holds a database's marker file. False if its node cannot be asked. */
+  'volumes.holdDatabase': verb({
+    params: v.strictObject({ names: v.pipe(v.array(name), v.maxLength(256)) }),
+    result: returns<boolean>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 8,
+  }),
   /** Called by the node `ref` about the sent files of one of its tasks. */
   'files.report': verb({
     params: v.strictObject({ ref: shortText, task: shortText, report: filesReport }),

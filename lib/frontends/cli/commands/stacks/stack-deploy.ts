@@ -37,6 +37,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
     const options = {
       ...call,
       prune,
+      shareVolumes: flags.shareVolumes,
       build,
       ifVersion,
       wait: !detach,

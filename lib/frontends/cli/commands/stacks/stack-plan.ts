@@ -12,6 +12,7 @@ import { shownStackCall } from './stack-progress.js'
 export interface PlanFlags {
   readonly mode?: StackMode | undefined
   readonly prune?: boolean
+  readonly shareVolumes?: boolean
   /** False with `--no-build`. */
   readonly build?: boolean
 }
@@ -25,7 +26,7 @@ export async function planStack(
   const { stacks } = await session.cluster()
   const plan = await stacks.plan(
     { loaded },
-    { ...shownStackCall(session), prune: flags.prune, build: flags.build, mode: flags.mode },
+    { ...shownStackCall(session), prune: flags.prune, shareVolumes: flags.shareVolumes, build: flags.build, mode: flags.mode },
   )
   return printPlan(session, plan, flags)
 }

@@ -40,6 +40,7 @@ export function addStackCommands(program: Command, act: Act): void {
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move (dry run)'), 'found')
     .addOption(modeOption())
     .option('--prune', 'plan a deploy with --prune')
+    .option('--share-volumes', 'plan a deploy with --share-volumes')
     .option('--exit-code', exitCodeWords)
     .action(act(planStack))
   addFileOptions(add('export [stack]', 'export a Compose file or a running stack as Kubernetes manifests (preview)'), 'found')
@@ -78,6 +79,7 @@ function addDeployOptions(command: Command): Command {
   return command
     .addOption(modeOption())
     .option('--prune', 'remove services that are no longer in the Compose files, once the others are running')
+    .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
     .option('--no-build', 'use existing images instead of building them')
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')

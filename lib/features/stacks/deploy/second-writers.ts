@@ -1,0 +1,34 @@
+import { isOneOf, SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { SecondWriter } from './orphaned-writers.js'
+
+/**
+ * Resolves with a warning for each second writer that is allowed.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION for one that is not
+ */
+export async function admitSecondWriters(
+  flow: Workflow,
+  writers: readonly SecondWriter[],
+  { shareVolumes = false }: { readonly shareVolumes?: boolean | undefined },
+): Promise<readonly string[]> {
+  const warnings: string[] = []
+  for (const { spec, old, shared, verdict } of writers) {
+    const words = `${spec.name} and ${old.name}, which the files no longer name, would both write to ${shared.join(', ')}; deploy with --prune to replace ${old.name}, or keep it in the files to share the data`
+    if (!shareVolumes && (verdict === 'reject' || (verdict === 'if-database' && (await holdsDatabase(flow, shared))))) {
+      const detail = { what: 'volume', reason: 'in-use' } as const
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', `${words}; --share-volumes allows both; nothing was changed`, detail)
+    }
+    warnings.push(words)
+  }
+  return warnings
+}
+
+async function holdsDatabase({ calls, call }: Workflow, names: readonly string[]): Promise<boolean> {
+  try {
+    return await calls.call('volumes.holdDatabase', { names: [...names] }, call)
+  } catch (error) {
+    // Managers before 0.8.0 cannot look, and their deploys only warn.
+    if (isOneOf(error, ['ERR_SKEIN_UNKNOWN_METHOD'])) return false
+    throw error
+  }
+}
