@@ -11,6 +11,7 @@ import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/nouns/service/http-routes.js'
 import { type ServedRoute, servedRoutes } from '../../protocol/store/nouns/service/served-routes.js'
+import { judgeChallenge } from './acme-challenge.js'
 import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { readValidity, renewalMs } from './certificates.js'
@@ -45,8 +46,6 @@ const dnsDefaults = { timeoutMs: 120_000, waitMs: 30_000 }
 const recordSubject = 'dns-01 record'
 const pollMs = 1_000
 const quotaPollMs = 60_000
-/** Rounds in which all live nodes must confirm a challenge. After them, one listening node is enough. */
-const patientRounds = 5
 const directoryLabel = 'skein.acme-directory'
 
 /** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
@@ -217,10 +216,9 @@ export class AcmeKeeper {
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
         const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
-        if (answers.every(({ node, problem }) => problem === undefined || node.state === 'down')) return
-        if (round < patientRounds) continue
-        if (answers.some(({ problem }) => problem === undefined)) return
-        throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
+        const verdict = judgeChallenge(answers, round)
+        if (verdict === 'published') return
+        if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
       }
     }
     return await orderCertificate(host, { ...acme, accountKey, signal, publish, limited, pause: wait })

@@ -78,6 +78,8 @@ export class Ingress implements TaskTraffic {
   readonly #tickets: Tickets
   readonly #accessLogs: AccessLogs
   readonly #tasks = new Map<string, LocalTask>()
+  /** The latest ACME challenge of each host, for a proxy that starts before the authority has fetched it. */
+  readonly #challenges = new Map<string, ProxyRequest>()
   /** Aborts when a stopping peer may not wait for connections any longer. */
   readonly #overdue = new AbortController()
   /** Includes proxies that are no longer needed and only finish their connections. */
@@ -229,6 +231,7 @@ export class Ingress implements TaskTraffic {
     if (request.type === 'idle')
       return leastIdle(request, await Promise.all([...this.#started].map((proxy) => proxy.call('answerLeader', request))))
     if (this.catalog.services().length === 0) return { problem: 'no service has a route or a port' }
+    if (request.type === 'challenge') this.#challenges.set(request.host, request)
     if (request.type === 'hold')
       for (const proxy of this.#started)
         if (proxy !== this.#proxy) void this.#atMost(checkMs, proxy.call('answerLeader', request))
@@ -425,6 +428,7 @@ export class Ingress implements TaskTraffic {
     this.#send('setTrustedProxies', this.#world.options.trustedProxies)
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
+    for (const challenge of this.#challenges.values()) this.#send('answerLeader', challenge)
     this.#send('updateCatalog', this.catalog.snapshot())
     this.names.resend()
   }
