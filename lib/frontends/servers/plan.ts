@@ -182,7 +182,9 @@ function* shortagesOf(work: Work, { build }: Situation) {
   const ports = { '--advertise': address?.port, '--http-port': work.webPorts[0], '--https-port': work.webPorts[1] }
   for (const [flag, port] of Object.entries(ports).filter(([, port]) => !held.includes(port))) {
     const { program } = facts.listeners.find((each) => each.port === port && (each.isTcp || port === address?.port)) ?? {}
-    if (program) yield serverError(target, 'port', `port ${port} is taken by ${program}; stop it, or choose a port with ${flag}`)
+    const later = flag === '--advertise' ? '' : `; to keep it running for now, pass ${flag} 0, and later --unset ${flag.slice(2)}`
+    if (program)
+      yield serverError(target, 'port', `port ${port} is taken by ${program}; stop it, or choose a port with ${flag}${later}`)
   }
   const isThere = skeinIn(folder) === build.skein ? facts.folders.includes(folder) : work.adoptAs === undefined
   const disks = [

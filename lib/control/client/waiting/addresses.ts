@@ -9,12 +9,13 @@ const plainPorts = new Set(
     [25, 110, 143, 465, 587, 993, 995, 1025, 4190], // mail
     [1433, 3306, 5432, 6379, 11211, 27017], // databases
     [1883, 4222, 5671, 5672, 8883, 9092], // message brokers
-    [21, 22, 53, 389, 445, 636, 853],
+    [22, 222, 2022, 2222, 8022, 10022, 22222], // SSH
+    [21, 53, 389, 445, 636, 853],
   ].flat(),
 )
 
-function schemeOf(port: number): string {
-  if (plainPorts.has(port)) return 'tcp'
+function schemeOf(port: number, published: number | undefined, name = ''): string {
+  if (plainPorts.has(port) || published === 22 || /^(?:ssh|sftp)\b/.test(name)) return 'tcp'
   return port === 443 || port === 8443 ? 'https' : 'http'
 }
 
@@ -31,9 +32,9 @@ export async function addressesOf(
   if (node === undefined) return []
   const { address: linkAddress, name, description } = await nodes.get(node, flow.call)
   const nodeHost = /^(.+):\d+$/.exec(linkAddress)?.[1] ?? description?.hostname ?? name
-  return open.map(({ published, target = 0, protocol, address = '::' }) => {
+  return open.map(({ published, target = 0, protocol, name, address = '::' }) => {
     const bound = address.includes(':') ? `[${address}]` : address
     const host = address === '::' || address === '0.0.0.0' ? nodeHost : bound
-    return `${protocol === 'udp' ? protocol : schemeOf(target)}://${host}:${published}`
+    return `${protocol === 'udp' ? protocol : schemeOf(target, published, name)}://${host}:${published}`
   })
 }

@@ -1,6 +1,7 @@
 /** The verbs about tasks. All are read-only. */
 
-import { isSkeinError } from '../../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { isFailing } from '../../../model/spec/health.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
@@ -8,6 +9,7 @@ import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { Task, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
 import { findNode, findService, findTask } from '../../../protocol/store/index.js'
+import { newestTask } from '../../../protocol/store/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../../protocol/store/within.js'
 import { describeTurn } from '../../../scheduler/index.js'
@@ -43,8 +45,23 @@ export function taskHandlers(
       }
     },
     'tasks.get': async ({ ref }, context) => presentTask(view(), findTask(within(view(), context), ref), facts()),
-    'tasks.why': async ({ ref }, context) => why(view(), findTask(within(view(), context), ref), facts(), context.principal),
+    'tasks.why': async ({ ref }, context) => why(view(), taskToExplain(within(view(), context), ref), facts(), context.principal),
   }
+}
+
+/** A service's name stands for its first replica that does not work, or else for its first. */
+function taskToExplain(view: NamespaceView, ref: string): TaskRecord {
+  const service = view.serviceByName(ref)
+  if (service === undefined) return findTask(view, ref)
+  const slots = [...new Set(Array.from(view.tasksOfService(service.id), ({ slot }) => slot))].sort((a, b) => a - b)
+  const newest = slots.flatMap((slot) => newestTask(view, service.id, slot) ?? [])
+  const wanted = newest.filter(({ desired }) => desired !== 'remove')
+  const task = wanted.find((each) => each.observed !== 'running' || isFailing(each)) ?? wanted[0] ?? newest[0]
+  if (task !== undefined) return task
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', `the service ${ref} has no task; see skein service ps ${ref}`, {
+    kind: 'task',
+    ref,
+  })
 }
 
 function reportTimesOf(world: ControlWorld, tasks: readonly TaskRecord[]): readonly (readonly [string, number])[] {

@@ -1,5 +1,6 @@
 /** Prints what has become of changed services. */
 
+import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ServiceOutcome } from '../../../protocol/contract/waiting.js'
 import { FailureInJson, jsonFailure } from '../failure.js'
 import type { Session } from '../session.js'
@@ -8,10 +9,13 @@ import { reportRollback } from './rollback-report.js'
 /** A range can publish hundreds of ports. */
 const addressesShownMax = 8
 
-export function addressLines(name: string, addresses: readonly string[]): readonly string[] {
+export function addressLines({ name, spec }: Pick<Service, 'name' | 'spec'>, ports: readonly string[]): readonly string[] {
+  const secured = new Set(spec.routes?.flatMap(({ host, tls }) => (tls === undefined || host?.includes('*') ? [] : (host ?? []))))
+  const routes = spec.routes?.filter(({ host = '' }) => secured.has(host)) ?? []
+  const addresses = [...new Set(routes.map(({ host, path = '/' }) => `https://${host}${path}`)), ...ports]
   const lines = addresses.slice(0, addressesShownMax).map((address) => `→ ${name}: ${address}`)
   const more = addresses.length - addressesShownMax
-  return more > 0 ? [...lines, `→ ${name}: ${more} more ports`] : lines
+  return more > 0 ? [...lines, `→ ${name}: ${more} more addresses`] : lines
 }
 
 /** One entry of the JSON for each service. */

@@ -158,7 +158,8 @@ class DockerDriver {
     this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
     const root = () => this.#watch.info?.DockerRootDir
     const peek = async (volumes: readonly string[], signal: AbortSignal) => (await this.transfers()).peek(volumes, signal)
-    this.disk = new EngineDisk({ ...host, engine: this.#engine, root, peek, cluster: () => store.host.cluster })
+    const layersDir = () => this.#watch.info?.layersDir
+    this.disk = new EngineDisk({ ...host, engine: this.#engine, root, layersDir, peek, cluster: () => store.host.cluster })
     this.#dir = settings.dir ?? host.dir
     const endedBytesMax = this.#dir === undefined ? 64 * 1024 ** 2 : 1024 ** 3
     this.#logStore = new LogStore({

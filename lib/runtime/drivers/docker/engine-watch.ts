@@ -3,12 +3,14 @@ import { statfs } from 'node:fs/promises'
 import { messageOf } from '../../../base/errors.js'
 import { driverPhrases } from '../../../model/legacy-text/tasks.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
+import { type StoreInfo, separateLayersDir } from './containerd-dir.js'
 import type { Engine } from './engine.js'
 
-export interface EngineInfo {
+export interface EngineInfo extends StoreInfo {
   readonly NCPU: number
   readonly MemTotal: number
-  readonly DockerRootDir: string
+  /** Set if images and container layers are on another disk than `DockerRootDir`. */
+  readonly layersDir?: string | undefined
   readonly LoggingDriver: string
   readonly MemoryLimit: boolean
   readonly CpuCfsQuota: boolean
@@ -90,14 +92,16 @@ export class EngineWatch {
       if (this.#info !== undefined) await this.#engine.read('/containers/json', { query: { limit: 1 }, timeoutMs })
       else {
         runtime = await this.#engine.greet(timeoutMs)
-        this.#info = { ...(await this.#engine.read<EngineInfo>('/info', { timeoutMs })), isPodman: runtime.startsWith('Podman') }
+        const info = await this.#engine.read<EngineInfo>('/info', { timeoutMs })
+        this.#info = { ...info, isPodman: runtime.startsWith('Podman'), layersDir: await separateLayersDir(info) }
         this.hasLiveRestore = this.#info.LiveRestoreEnabled === true
       }
     } catch (error) {
       this.#info = undefined
       return { trouble: messageOf(error) }
     }
-    const trouble = await diskTrouble(this.#info.DockerRootDir)
+    const { DockerRootDir, layersDir } = this.#info
+    const trouble = (await diskTrouble(DockerRootDir)) ?? (layersDir && (await diskTrouble(layersDir)))
     return { runtime, ...(trouble !== undefined && { trouble }) }
   }
 }

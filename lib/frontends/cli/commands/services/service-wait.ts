@@ -27,7 +27,7 @@ export async function waitFor(
   const texts = [
     ...(detach ? changed.map(({ name, desired }) => `${name} is scaling to ${desired}`) : []),
     ...outcomes.flatMap(({ waited }) => (waited ? reachedText(waited) : [])),
-    ...outcomes.flatMap(({ service }, index) => addressLines(service.name, addresses[index] ?? [])),
+    ...outcomes.flatMap(({ service }, index) => addressLines(service, addresses[index] ?? [])),
   ]
   const values = outcomes.map(({ service, waited }, index) => {
     if (waited === undefined) return { ...service, converged: false }

@@ -14,6 +14,7 @@ import { type Column, printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
 
 interface ExecFlags {
+  readonly user?: string
   readonly interactive?: boolean
   readonly tty?: boolean
 }
@@ -29,6 +30,7 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
     .option('-i, --interactive', 'pass stdin to the command (default: on if a TTY is allocated)')
     .option('-t, --tty', 'allocate a TTY (default: on for containers when run from a terminal)')
     .option('-T, --no-tty', 'do not allocate a TTY')
+    .option('-u, --user <user>', "run as this user or UID, optionally with :GROUP (default: the task's user; containers only)")
     .action(act(exec))
   addSharedOptions(task.command('stats [task...]'))
     .description('show CPU, memory, network and disk usage of tasks or services (default: all)')
@@ -47,6 +49,7 @@ async function exec(session: Session, ref: string, command: readonly string[], f
     return (await cluster.tasks.exec(ref, command, {
       signal,
       input: input?.items,
+      ...(flags.user !== undefined && { user: flags.user }),
       terminal: hasTerminal ? { columns: world.stdout.columns || 80, rows: world.stdout.rows || 24 } : undefined,
       onOutput(stream, data) {
         world[stream].write(data)

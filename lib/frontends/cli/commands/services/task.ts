@@ -17,7 +17,7 @@ export function addTaskCommands(program: Command, act: Act): void {
     .option('--service <service>', 'only list tasks of this service')
     .option('--node <node>', 'only list tasks on this node')
     .action(act(list))
-  add('why <task>', 'explain the state and placement of a task').action(act(why))
+  add('why <task>', "explain the state and placement of a task, or of a service's first task that has a problem").action(act(why))
   add('inspect <task>', 'show details of a task as JSON').action(act(inspect))
   addLogOptions(add('logs <task>', 'show the logs of a task')).action(act(logs))
   addTaskAccessCommands(task, act)

@@ -82,7 +82,7 @@ function printResult({ output }: Session, result: DeployResult): void {
   const lines = [
     ...doneLines(result),
     ...[...services.flatMap(({ waited }) => waited ?? []), ...ended].map(reachedText),
-    ...services.flatMap(({ service, addresses }) => addressLines(service.name, addresses)),
+    ...services.flatMap(({ service, addresses }) => addressLines(service, addresses)),
   ]
   output.value({ ...factsOf(result), converged, services: outcomeValues(services) }, lines, stack)
 }

@@ -19,6 +19,8 @@ interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'>, LooksWorld {
   /** On the disk of the peer's log. */
   readonly dir: string | undefined
   cluster(): string
+  /** Where container layers are, if that is another disk than `root`. */
+  layersDir?(): string | undefined
 }
 
 export class EngineDisk {
@@ -68,6 +70,7 @@ export class EngineDisk {
     const relieve = () => this.retired.relieve()
     this.#guards = [
       new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), reserve: this.#reserve, relieve }),
+      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), root: () => world.layersDir?.() }),
       ...(process.getuid?.() === 0 ? [new DiskGuard({ ...world, closing, gauge: inodeGauge(closing) })] : []),
     ]
   }

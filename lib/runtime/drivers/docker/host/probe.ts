@@ -1,10 +1,12 @@
 /** Looks at names from inside real containers. Their image is empty and runs the peer's own Node, so no registry is needed. */
+
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { Readable } from 'node:stream'
 import { abortable } from '../../../../base/async/abort.js'
 import { defaultNetwork, type NetworkRef } from '../../../../model/traffic/network.js'
+import { Refusal } from '../../../files/mirror/changes.js'
 import { probeName } from '../../container-names.js'
 import type { Assigned, Unit } from '../../driver.js'
 import type { Engine } from '../engine.js'
@@ -122,7 +124,11 @@ function taskOf(
 }
 
 /** The program, the directories of its libraries, and what the loader needs to find them. */
-export async function pathsOfNode(): Promise<readonly string[]> {
+export async function pathsOfNode(platform = process.platform): Promise<readonly string[]> {
+  if (platform !== 'linux')
+    throw new Refusal(
+      "snapshots, exports, moves and backups of volumes need a Linux node, because they run the peer's Node.js in a container",
+    )
   const libraries = (await readFile('/proc/self/maps', 'utf8')).match(/\/\S+\.so(?:\.[.\d]+)?$/gm) ?? []
   const usual = ['/lib', '/lib64', '/usr/lib', '/usr/lib64', '/usr/share/nodejs', '/etc/ld.so.cache']
   const all = [...new Set([process.execPath, ...usual, ...libraries.map((path) => dirname(path))])].filter((path) =>
