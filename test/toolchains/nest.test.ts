@@ -9,13 +9,18 @@ const versions = [20, 22, 24]
 const nodes = versions.map((version) => `node-${version}@npm:node-${process.platform}-${process.arch}@${version}`)
 const dir = await installProject(t, 'nest', nodes)
 const manual = readFileSync(join(root, 'docs/guides/from-redis.md'), 'utf8')
-writeFileSync(join(dir, 'src/skein.module.ts'), /^## NestJS$.*?```ts\n(.*?)```/ms.exec(manual)?.[1] ?? '')
+const samples = Array.from(manual.matchAll(/```ts\n(.*?)```/gs), ([, code = '']) => code)
+for (const [file, name] of [
+  ['skein', 'SkeinModule'],
+  ['invoice-worker', 'InvoiceWorkerModule'],
+])
+  writeFileSync(join(dir, `src/${file}.module.ts`), samples.find((code) => code.includes(`export class ${name}`)) ?? '')
 
 for (const version of versions) {
   t.test(`Jest with ts-jest needs no flag on Node ${version}`, slow, async (t) => {
     const node = join(dir, `.tools/node_modules/node-${version}/bin/node`)
     const report = await run(dir, [node, 'node_modules/jest/bin/jest.js', '--json'], { TMPDIR: dir })
-    t.has(JSON.parse(report), { success: true, numPassedTests: 5 })
+    t.has(JSON.parse(report), { success: true, numPassedTests: 7 })
   })
 }
 

@@ -12,6 +12,7 @@ import { createAdapter } from '../../../lib/frontends/adapters/socket-io/index.j
 import type { Peer, Topics } from '../../../lib/index.js'
 import { patienceMs } from '../../support/eventually.js'
 import { eventually, startPeer } from '../support.js'
+import { testHeldResponses } from './adapters/held-responses.js'
 import { limitedApp, testOtherUses, testRateLimit } from './adapters/rate-limit.js'
 import { handlerOf, sessionApps, testSessionIds, testSessions, visit } from './adapters/sessions.js'
 import { ask, socketServer, testSocketIo } from './adapters/socket-io.js'
@@ -25,6 +26,7 @@ const slow = { timeout: 2 * patienceMs }
 
 for (const [at, [name, start]] of Object.entries(sessionApps).entries())
   await t.test(`${name} shares, renews and ends sessions`, slow, (t) => testSessions(t, members, start, `sessions-${at}/`))
+await t.test('express-session sends no response before its write has committed', slow, (t) => testHeldResponses(t, members))
 await t.test('any text is a session id, and stores do not see each other', slow, (t) => testSessionIds(t, members))
 await t.test('express-rate-limit counts across processes', slow, (t) => testRateLimit(t, members))
 await t.test('a shared store, a low limitMax and express-slow-down keep their limits', slow, (t) => testOtherUses(t, members))

@@ -95,3 +95,22 @@ t.test("a stalled target uses none of the timeout, and the command's own waits a
   await t.rejects(chunks.next(), { code: 'ERR_SKEIN_PRECONDITION', message: /within its timeout of 1 s/ })
   t.same([signals[0]?.aborted, clock.pending], [true, 0])
 })
+
+t.test("an archive's topmost database marker is reported with its place in the volume", async (t) => {
+  const markers: string[] = []
+  const accented = Buffer.from('dätä/PG_VERSION').toString('latin1')
+  const parts = ['base/1/PG_VERSION', accented, 'base/2/PG_VERSION', 'MANIFEST-1', 'PG_VERSION.old'].flatMap(file)
+  const listener = { onWarning() {}, onMarker: (path: string) => void markers.push(path) }
+  await buffer(storedArchive(Readable.from([...parts, archiveEnd]), [top, { ...top, path: 'pg' }], 0, listener))
+  t.equal(markers.at(-1), 'pg/dätä/PG_VERSION')
+})
+
+t.test('a silent command is stopped before its timeout, and output on stderr keeps it going', async (t) => {
+  const clock = new ManualClock()
+  async function* answers(): AsyncGenerator<TaskAnswer> {
+    for (let count = 0; count < 5; count++, clock.advance(900)) yield output('stderr', `step ${count};`)
+    clock.advance(101)
+    await new Promise(() => {})
+  }
+  await t.rejects(text(commandOutput(clock, 60_000, answers, 1_000)), /printed nothing for 1 s, so it was stopped: .*step 4/)
+})

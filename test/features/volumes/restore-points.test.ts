@@ -3,6 +3,7 @@ import t from 'tap'
 import { planSpace } from '../../../lib/control/orchestrator/volumes/snapshot-space.js'
 import { unsavedData } from '../../../lib/features/backup/leader/status.js'
 import { copyNote } from '../../../lib/features/volumes/transfers/homes-note.js'
+import { finishLocal, lackBeforeCopy } from '../../../lib/features/volumes/transfers/local-snapshots.js'
 import { leavingSpace, makeSpace } from '../../../lib/features/volumes/transfers/snapshot-costs.js'
 import { checksumOf } from '../../../lib/model/data/known-backups.js'
 import type { KnownBackup } from '../../../lib/model/data/off-site.js'
@@ -49,10 +50,14 @@ function site({ level = 7, keep = 24 } = {}) {
     cluster.apply({ op: 'backups.remember', backup: { run, target: 'T', atMs: cluster.nowMs, saved, ...more } })
   }
   /** A leader whose node reports this disk, and deletes dropped snapshots at once. */
-  const worldWith = (usedBytes: number, freeBytes: number) =>
+  const worldWith = (usedBytes: number, freeBytes: number, sizeBytes = 100 * gib) =>
     ({
       clock: { now: () => 0 },
-      engines: { ask: async () => ({ places: [{ usedBytes }], engineDisk: { freeBytes } }) },
+      engines: {
+        ask: async (_node: string, method: string) =>
+          method === 'surveyData' ? { places: [{ usedBytes }], engineDisk: { freeBytes, sizeBytes } } : [],
+        within: (_ms: number, ask: (overdue: AbortSignal) => unknown) => ask(signal),
+      },
       store: {
         view: () => tables,
         submit: async (ops: readonly Op[]) =>
@@ -64,7 +69,7 @@ function site({ level = 7, keep = 24 } = {}) {
     }) as never
   const ids = (name = 'rows') => restorePointsOf(tables, name).map(({ id }) => id)
   const problems = (topic: string) => findAll(factsOf(cluster)).filter(({ id }) => id.startsWith(`${topic}/`))
-  return { cluster, tables, db, third, begin, snapshot, backUp, worldWith, ids, problems }
+  return { cluster, tables, db, home, third, begin, snapshot, backUp, worldWith, ids, problems }
 }
 
 t.test('a volume lists its snapshots and the backups that hold it, newest first', async (t) => {
@@ -173,4 +178,26 @@ t.test('a manual snapshot, and a cluster below feature level 7, delete nothing f
     t.equal(await makeSpace(worldWith(0, gib / 2), transfer, signal), false)
     t.same(await leavingSpace(worldWith(gib, gib / 2), transfer, finish('new'), signal), [finish('new')])
   }
+})
+
+t.test("a snapshot on its data's node leaves a fifth of the disk free, or is skipped", async (t) => {
+  const { cluster, home, begin, snapshot, worldWith, ids, problems } = site()
+  for (const id of ['old', 'newest']) snapshot(id, { to: home })
+  const next = begin('next', { to: home })
+  // The node reports its free space without a reserve of a quarter GiB.
+  const diskWith = (freeGib: number) => worldWith(gib, (freeGib - 0.25) * gib)
+  t.same([await lackBeforeCopy(diskWith(21.1), next, signal), ids()], [undefined, ['newest', 'old']])
+  const reason = (await lackBeforeCopy(diskWith(19.5), next, signal)) ?? ''
+  t.match([reason, ids()], [/skipped, because the disk is full: home needs 1.5 GiB more/, ['newest', 'old']])
+  t.same([await lackBeforeCopy(diskWith(20.5), next, signal), ids()], [undefined, ['newest']])
+
+  t.same(await finishLocal(diskWith(20), next, finish('next'), signal), [finish('next')])
+  t.match(await finishLocal(diskWith(19.5), next, finish('next'), signal), [
+    {},
+    finish('next'),
+    { op: 'spare.drop', id: 'newest' },
+  ])
+  t.match(await finishLocal(diskWith(18), next, finish('next'), signal), /skipped/)
+  cluster.apply({ op: 'transfer.abandon', id: 'next', as: 'failed', reason })
+  t.match(problems('copies'), [{ detail: /a fifth/ }])
 })

@@ -75,6 +75,37 @@ t.test('a bad command makes the backup incomplete, and leaves no process', async
   t.notMatch(await sh('ps -o stat'), 'Z', 'no orphan has passed to the first process')
 })
 
+t.test('an archive that does not fit its mount fails the backup, and only a named backup restores it', async (t) => {
+  await sh('mkdir /one/pg; echo 17 > /one/pg/PG_VERSION')
+  t.match(await backUp({ '/one': printing('tar -cC "$SKEIN_BACKUP_DIR" .', { path: 'pg' }) }), { volumes: ['one'] })
+  await sh('echo 18 > /one/pg/PG_VERSION')
+  await t.rejects(backUp({ '/one': printing('tar -cC /one/pg .') }), {
+    message: /restored as \/one\/PG_VERSION.*set path/,
+    detail: { reason: 'backup-incomplete' },
+  })
+  await restore('one')
+  t.equal(await sh('cat /one/pg/PG_VERSION'), '17')
+  const [{ name: run = '' } = {}] = await listBackups({ url: target.url })
+  const warnings: string[] = []
+  await peer.rebuild.restoreVolume('one', { ...target, run }, { force: true, onWarning: (text) => void warnings.push(text) })
+  t.equal(await sh('cat /one/PG_VERSION; rm /one/PG_VERSION'), '18')
+  t.match(warnings.join(), /keeps its database elsewhere/)
+})
+
+t.test('a renamed service is a second writer only if its volume holds database files', async (t) => {
+  const named = (name: string, seconds: number) => ({
+    name: 'shop',
+    text: `{services: {${name}: {image: busybox, command: sleep ${seconds}, stop_grace_period: 0s, volumes: ['rows:/srv']}}, volumes: {rows: {}}}`,
+  })
+  await peer.stacks.deploy(named('db', 9998))
+  t.match(await peer.stacks.plan(named('pg', 9997)), { create: [{ name: 'shop_pg' }] })
+  await shellIn(peer, 'shop_db', 'mkdir /srv/pgdata; echo 17 > /srv/pgdata/PG_VERSION')
+  await t.rejects(peer.stacks.plan(named('pg', 9997)), /would both write to shop_rows.*--share-volumes/)
+  t.match(await peer.stacks.plan(named('pg', 9997), { shareVolumes: true }), { create: [{ name: 'shop_pg' }] })
+  await peer.stacks.remove('shop')
+  await peer.volumes.remove('shop_rows')
+})
+
 t.test('a reader that stalls at the end gets all output, and a surviving command is killed first', async (t) => {
   const survivor = peer.tasks.exec('app', ['sleep', '888'], { env: { SKEIN_BACKUP: 'abc-earlier' } })
   await eventually('it runs', async () => (await sh('ps')).includes('sleep 888'))

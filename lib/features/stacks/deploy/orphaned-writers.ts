@@ -60,7 +60,7 @@ function repositoryOf({ task }: ServiceSpec): readonly (string | undefined)[] {
 
 /** A command that begins with a flag goes to the image's own program. */
 function isKnownServer(spec: ServiceSpec): boolean {
-  const [first = '-', , script = ''] = spec.task.command ?? []
+  const [first = '-', , script = ''] = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
   if (first.startsWith('-')) return serverImages.test(posix.basename(repositoryOf(spec)[1] ?? ''))
   // A password from a secret is often passed with `sh -c 'exec redis-server --requirepass …'`.
   const words = first.endsWith('sh') ? script.split(/[\s;&]+/) : [first]

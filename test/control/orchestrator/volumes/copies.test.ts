@@ -191,3 +191,20 @@ t.test('an engine that starts once without its disk costs no undo copy, and no r
   cluster.apply(...foundOps(tables, { node: far, before: [], volumes: [data, note] }))
   t.same([tables.spare(undo.id), copiesOf(tables, 'rows')], [{ ...undo, isFound: true }, []])
 })
+
+t.test('the only engine keeps its own scheduled snapshots from level 8, unless a second one is merely away', async (t) => {
+  const firstAttempt = (level: number, other: object) => {
+    const cluster = new BenchCluster({ level })
+    cluster.node('home', { ...engine, supports: level })
+    const id = cluster.node('other', { supports: level, ...other })
+    cluster.service('db', scheduled(1, ['rows'], 3))
+    cluster.settle()
+    cluster.apply({ op: 'node.update', id, availability: 'drain' })
+    cluster.nowMs += 60_000
+    const [op] = [...planCopies(cluster.tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs })].flatMap(({ ops }) => ops)
+    return op?.op === 'transfer.begin' && (op.failure ?? op.to.nodeName)
+  }
+  t.equal(firstAttempt(8, { drivers: ['process'] }), 'home')
+  t.match(firstAttempt(7, { drivers: ['process'] }), /^no other node/)
+  t.match(firstAttempt(8, { drivers: ['docker'] }), /^no other node/)
+})

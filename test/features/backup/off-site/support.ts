@@ -22,8 +22,10 @@ export function memoryTarget(objects = new Map<string, Buffer>()): Target & { re
   }
 }
 
-export function bindingOf(name: string): RunBinding {
-  return { binding: name, name, kind: 'volume', nodeName: 'the-node', services: ['the-service'] }
+/** `team/name` belongs to a namespace. */
+export function bindingOf(binding: string): RunBinding {
+  const [name = '', namespace] = binding.split('/').reverse()
+  return { binding, name, ...(namespace && { namespace }), kind: 'volume', nodeName: 'the-node', services: ['the-service'] }
 }
 
 export function* groupOf(name: string, bytes: Uint8Array): Generator<GroupItem> {
@@ -41,9 +43,10 @@ let wallMs = Date.UTC(2030, 0, 1)
 
 interface Story extends Partial<Pick<RunWorld, 'key' | 'signal' | 'clock' | 'onRetry'>> {
   /** By volume, its bytes or what the manager sends at each attempt. */
-  readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem>)>>
+  readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem> | AsyncIterable<GroupItem>)>>
   /** The volumes of the first plan, if they differ. */
   readonly before?: readonly string[]
+  readonly awaitingCommands?: readonly string[]
   readonly level?: number
   readonly cluster?: string
   readonly origin?: string
@@ -52,10 +55,10 @@ interface Story extends Partial<Pick<RunWorld, 'key' | 'signal' | 'clock' | 'onR
 /** Writes a run without any pause between attempts. */
 export function write(
   target: Target,
-  { volumes = {}, before, level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...world }: Story = {},
+  { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...world }: Story = {},
 ) {
   const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]
-  const rest = { level, withoutData: [], warnings: [], pauses: [], leftOut: [] }
+  const rest = { level, awaitingCommands, withoutData: [], warnings: [], pauses: [], leftOut: [] }
   const caller = {
     call: async (): Promise<RunPlan> => ({
       cluster,

@@ -1,6 +1,8 @@
 import { Test } from '@nestjs/testing'
 import { connect, createPeer, type Peer, SkeinError } from 'skein'
 import { createQueue } from 'skein/queue'
+import { Database, DatabaseModule } from './database.module'
+import { InvoiceWorkerModule } from './invoice-worker.module' // from the manual
 import { PEER, SkeinModule } from './skein.module' // from the manual
 
 const { tour, expected } = require('../tour.cjs')
@@ -19,6 +21,23 @@ it.each(['real', 'fake'])("completes a job in the manual's module, with %s timer
   } finally {
     await app.close()
   }
+})
+
+it.each([
+  ['first', [DatabaseModule, SkeinModule, InvoiceWorkerModule]],
+  ['last', [InvoiceWorkerModule, SkeinModule, DatabaseModule]],
+])('finishes a running job before the database closes, if the app imports that %s', async (_place, imports) => {
+  const app = await (await Test.createTestingModule({ imports }).compile()).init()
+  const [peer, database] = [app.get<Peer>(PEER), app.get(Database)]
+  const closed = new Promise((resolve) => {
+    database.onBill = async () => {
+      resolve(app.close())
+      await peer.kv.put('needs', 'the peer')
+    }
+  })
+  await createQueue<number>(peer, 'invoices').add(7)
+  await closed
+  expect(database.log).toStrictEqual(['billed 7', 'closed'])
 })
 
 it.each([false, true])('finds all files, with thread: %s', async (thread) => {

@@ -1,0 +1,83 @@
+import type { ServerResponse } from 'node:http'
+import express, { type Request, type Response } from 'express'
+import expressSession from 'express-session'
+import type { Test } from 'tap'
+import { deferred } from '../../../../lib/base/async/deferred.js'
+import { sessionStore } from '../../../../lib/frontends/adapters/express-session.js'
+import type { KV } from '../../../../lib/index.js'
+import { visit } from './sessions.js'
+import { type Members, serve } from './support.js'
+
+const setUser = (session: Request['session'], user: string) => Object.assign(session, { user })
+/** Each changes the session, and is followed by a redirect. */
+const changes: Readonly<Record<string, (request: Request, response: Response) => unknown>> = {
+  '/login': ({ session }) => setUser(session, 'ada'),
+  '/unawaited-save': ({ session }) => setUser(session, 'bob').save(),
+  '/unawaited-destroy': ({ session }) => session.destroy(() => undefined),
+  '/unset': (request) => Object.assign(request, { session: null }),
+  '/write-head': ({ session }, response) => response.writeHead(302, { location: `/?${setUser(session, 'eve').user}` }),
+}
+
+export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<void> {
+  let [reached, allowed, current] = [deferred(), deferred(), undefined as ServerResponse | undefined]
+  const gated =
+    (name: 'put' | 'delete') =>
+    async (...given: unknown[]): Promise<unknown> => {
+      reached.resolve()
+      await allowed.promise
+      return await Reflect.apply(kv[name], kv, given)
+    }
+  const store = sessionStore({ kv: { ...kv, put: gated('put'), delete: gated('delete') } as KV }, { prefix: 'held/' })
+  const app = express().use(expressSession({ store, secret: 's', resave: false, saveUninitialized: false, unset: 'destroy' }))
+  app.get('/', ({ session }, response) => void response.send((session as { user?: string }).user ?? 'nobody'))
+  app.get('/stream', ({ session }, response) => {
+    response.write('begun')
+    setUser(session, 'sam')
+    session.save(() => response.end())
+  })
+  for (const [path, change] of Object.entries(changes))
+    app.get(path, (request, response) => {
+      change(request, response)
+      if (response.headersSent) response.end()
+      else response.redirect('/')
+    })
+  const { url, server } = await serve(t, app)
+  server.prependListener('request', (_request, response) => {
+    current = response
+  })
+
+  /** Resolves with the cookie, and with whether the headers overtook the write. */
+  async function redirected(path: string, cookie = '') {
+    ;[reached, allowed] = [deferred(), deferred()]
+    let isEarly = false
+    const response = fetch(url + path, { redirect: 'manual', headers: { cookie } }).finally(() => {
+      isEarly = true
+    })
+    await reached.promise
+    const held = current
+    // Another request passes through the same server and client meanwhile.
+    await visit(`${url}/`)
+    const outcome = { isEarly, isFinished: held?.writableFinished }
+    allowed.resolve()
+    const { headers } = await response
+    return { ...outcome, cookie: headers.get('set-cookie')?.split(';')[0] ?? cookie }
+  }
+
+  const users = {
+    '/login': 'ada',
+    '/unawaited-save': 'bob',
+    '/unawaited-destroy': 'nobody',
+    '/unset': 'nobody',
+    '/write-head': 'eve',
+  }
+  for (const [path, user] of Object.entries(users)) {
+    const { cookie, ...outcome } = await redirected(path, path === '/login' ? '' : (await redirected('/login')).cookie)
+    t.same(outcome, { isEarly: false, isFinished: false }, path)
+    t.equal((await visit(`${url}/`, cookie)).text, user, path)
+  }
+
+  allowed = deferred()
+  const stream = await fetch(`${url}/stream`)
+  allowed.resolve()
+  t.equal(await stream.text(), 'begun', 'a stream that has begun is not held')
+}
