@@ -21,6 +21,7 @@ const coveredInCi = [
   'cluster/second-release', // cluster/mixed-releases and cluster/old-managers
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
   'cluster/apps/blocking-jobs', // features/queues/hand-back and virtual/work-endings
+  'cluster/apps/session-redirects', // cluster/apps/adapters
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
   'virtual/elections', // features/problems/failovers
