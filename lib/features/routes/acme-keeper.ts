@@ -20,6 +20,8 @@ import { OrderBudget } from './order-budget.js'
 
 export interface AcmeWorld extends KeeperWorld {
   readonly acme?: AcmeOptions | undefined
+  /** This manager's id. */
+  readonly node: string
   readonly proxies: Proxies
   readonly random: Random
   seal(id: string, data: Uint8Array): Uint8Array
@@ -216,7 +218,7 @@ export class AcmeKeeper {
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
         const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
-        const verdict = judgeChallenge(answers, round)
+        const verdict = judgeChallenge(answers, this.#world.node, round)
         if (verdict === 'published') return
         if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
       }
