@@ -194,6 +194,7 @@ export type {
   RebuildStatus,
   Rebuilds,
   RestoreVolumesOptions,
+  StackPlacement,
   VolumePlacement,
 } from './protocol/contract/data/rebuild.js'
 export type { PushOptions, StoredImage } from './protocol/contract/data/stored-images.js'
@@ -266,6 +267,7 @@ export type {
   ServiceRunOptions,
   Services,
 } from './protocol/contract/services.js'
+export type { StackMove, StackMoveOptions } from './protocol/contract/stack-moves.js'
 export type {
   DeployOptions,
   DeployResult,

@@ -42,7 +42,10 @@ export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
     'wrong-platform': ['no', 'The image is built for another platform.'],
     'credentials-rejected': ['no', 'The registry rejected the user name or the password.'],
     'data-unavailable': ['no', 'The data is missing, incomplete, or only on nodes that are down.'],
-    'data-would-be-hidden': ['no', "The stack's mode would separate tasks from their data. The message says how to move it."],
+    'data-would-be-hidden': [
+      'no',
+      "The stack's mode or move would separate tasks from their data. The message says how to move it.",
+    ],
     'transfer-refused': ['no', 'The volume cannot be moved, copied or restored as requested.'],
     'transfer-failed': ['no', 'A move, snapshot, export or restore failed or was cancelled.'],
     'backup-incomplete': ['no', 'The backup is missing a volume or other data.'],

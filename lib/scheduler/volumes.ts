@@ -1,8 +1,9 @@
 /** Places the tasks that have volumes or created paths: each goes to the node that has its data. Pure. */
 
 import { keyOf } from '../model/data/volume.js'
+import { modeOfService } from '../model/stacks/stack-mode.js'
 import type { Task } from '../model/tasks/task.js'
-import { rebuildHold } from '../protocol/store/nouns/cluster/rebuild.js'
+import { placementHold } from '../protocol/store/nouns/stack/queries.js'
 import { transferHolding } from '../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, followsData, homeOf, homesOfTask, type VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
@@ -38,10 +39,9 @@ export class VolumePlacer {
   }
 
   *place(given: Group): Generator<PlacementStep, void> {
-    const isDue = (task: Task | undefined): boolean => task === undefined || rebuildHold(this.#view, task) === undefined
-    const all = this.#view.cluster?.rebuild
-      ? { ...given, tasks: given.tasks.filter((each) => isDue(this.#view.task(each))) }
-      : given
+    const isDue = (task: Task | undefined): boolean => task === undefined || placementHold(this.#view, task) === undefined
+    const mayBeHeld = this.#view.cluster?.rebuild !== undefined || modeOfService(given.spec) === 'compose'
+    const all = mayBeHeld ? { ...given, tasks: given.tasks.filter((each) => isDue(this.#view.task(each))) } : given
     if (all.tasks.length === 0) return
     if (!followsData(this.#view, all.service, all.spec)) return yield this.#place(all)
     const isFree = (task: Task | undefined): boolean => task === undefined || transferHolding(this.#view, task) === undefined

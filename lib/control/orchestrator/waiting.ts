@@ -2,7 +2,7 @@
 
 import { dataWords, waitsForData } from '../../model/data/volume.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
-import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { placementHold } from '../../protocol/store/nouns/stack/queries.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
 import { homesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
@@ -14,7 +14,7 @@ import { isServing, nodeIsGone } from './task-facts.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
 export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
-  const hold = task.observed === 'pending' ? rebuildHold(view, task) : undefined
+  const hold = task.observed === 'pending' ? placementHold(view, task) : undefined
   if (hold !== undefined) return hold
   const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
   if (transfer !== undefined)

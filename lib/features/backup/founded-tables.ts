@@ -11,12 +11,14 @@ import { unknownNode } from '../../model/legacy-text/markers.js'
 import { legacyNodeText } from '../../model/legacy-text/nodes.js'
 import type { Access, NodeCertificate } from '../../model/nodes/access.js'
 import type { Node } from '../../model/nodes/node.js'
+import type { StackRef } from '../../model/stacks/stack-node.js'
 import { applyCommand } from '../../protocol/store/apply.js'
 import type { Restoring } from '../../protocol/store/backup-rule.js'
 import type { Op } from '../../protocol/store/command.js'
 import { raisedFenceBase } from '../../protocol/store/fences.js'
 import { brokenInvariants } from '../../protocol/store/invariants.js'
 import { blobKey } from '../../protocol/store/nouns/blob/rows.js'
+import { awaitRebuild } from '../../protocol/store/nouns/stack/ops.js'
 import { kinds, type Row } from '../../protocol/store/rows.js'
 import { refusalOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
@@ -43,6 +45,8 @@ export interface RunFacts {
   readonly volumes: readonly { readonly binding: string; readonly nodeName: string }[]
   /** The bindings that had nothing to lose. */
   readonly withoutData: readonly string[]
+  /** The project files that the run holds. */
+  readonly files?: readonly (StackRef & { readonly path: string })[]
 }
 
 /**
@@ -113,6 +117,7 @@ export class FoundedTables {
     for (const record of this.#locatesPaths ? [] : unlocatedPaths(tables))
       tables.write({ kind: 'volume', key: record.name, record })
     if (run !== undefined) loseData(tables, run)
+    if (run !== undefined) awaitRebuild(tables, run.files ?? [])
     const others = this.#nodes.filter(({ name }) => name !== this.#founder.node.name)
     const nodes = run === undefined ? this.#nodes : this.#nodes.filter((node) => !others.includes(node))
     const ops = foundingOps(this.#old?.settings ?? defaultClusterSettings, nodes, this.#founder)

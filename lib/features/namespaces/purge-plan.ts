@@ -79,6 +79,7 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   release: 'follows',
   releasedSpec: 'follows',
   stackFence: 'follows',
+  stackNode: 'follows',
   accessKey: 'follows',
   event: 'follows',
   notice: 'follows',

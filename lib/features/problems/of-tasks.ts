@@ -16,7 +16,7 @@ import { taskId } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
-import { rebuildHold } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { placementHold } from '../../protocol/store/nouns/stack/queries.js'
 import { activeTransferOf } from '../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask } from '../../protocol/store/nouns/volume/queries.js'
 import { holdProblemIds } from '../volumes/disks/problems.js'
@@ -164,7 +164,7 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   const transfer = activeTransferOf(view, boundVolumesOfTask(view, task))
   const why =
     transfer === undefined || transfer.kind === 'copy'
-      ? (facts.waitsFor(task) ?? rebuildHold(view, task) ?? taskText(task))
+      ? (facts.waitsFor(task) ?? placementHold(view, task) ?? taskText(task))
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
   const notes = (task.observed === 'pending' ? homesNote(view, task, why) : '') + copyNote(view, task, nowMs)
   const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`

@@ -10,6 +10,7 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import type { rebuildVerbs } from '../../protocol/contract/data/rebuild.js'
 import { findService } from '../../protocol/store/index.js'
 import { isRehearsal, lostBindings } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { stacksInRebuild } from '../../protocol/store/nouns/stack/queries.js'
 import { within } from '../../protocol/store/within.js'
 import { type Machine, planRebuild } from './placement.js'
 
@@ -23,7 +24,8 @@ export function rebuildManager(world: FeatureWorld) {
     'rebuild.status': async () => {
       const view = store.view()
       const run = view.cluster?.rebuild?.run
-      return run === undefined ? null : { run, waiting: lostBindings(view).length, isRehearsal: isRehearsal(view) }
+      const waiting = lostBindings(view).length + stacksInRebuild(view).length
+      return run === undefined ? null : { run, waiting, isRehearsal: isRehearsal(view) }
     },
     'rebuild.plan': async ({ archives }) => {
       const machines = await machinesOf(world)

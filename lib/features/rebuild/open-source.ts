@@ -1,6 +1,7 @@
 /** Opens the run that a restore reads. */
 
 import type { Clock } from '../../base/clock.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { restoredArchive } from '../backup/command-archive.js'
@@ -54,5 +55,6 @@ export function warningsOf(run: OpenRun): readonly string[] {
 
 export function factsOf({ name, manifest }: OpenRun, isRehearsal: boolean): RunFacts {
   const volumes = manifest.volumes.map(({ binding, nodeName }) => ({ binding, nodeName }))
-  return { run: name, isRehearsal, volumes, withoutData: manifest.withoutData }
+  const files = (manifest.files ?? []).map(({ stack, namespace, path }) => ({ stack, ...inNamespace(namespace), path }))
+  return { run: name, isRehearsal, volumes, files, withoutData: manifest.withoutData }
 }

@@ -8,9 +8,12 @@ import { isWithin, overlaps } from '../../model/data/transfer.js'
 import { bindCommand, dataWords, isPath, shellName, slotOfPath, sourceOf, unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
+import { type StackNode, stackConstraintOf, stackMoveCommand } from '../../model/stacks/stack-node.js'
 import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
-import type { RebuildPlan, VolumePlacement } from '../../protocol/contract/data/rebuild.js'
+import type { RebuildPlan, StackPlacement, VolumePlacement } from '../../protocol/contract/data/rebuild.js'
 import { lostBindings } from '../../protocol/store/nouns/cluster/rebuild.js'
+import { bindingsOfStack } from '../../protocol/store/nouns/stack/data.js'
+import { stacksInRebuild } from '../../protocol/store/nouns/stack/queries.js'
 import { closureOf, occupantOf, slotsWithData } from '../../protocol/store/nouns/transfer/queries.js'
 import { dataOfTask, homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
@@ -41,6 +44,8 @@ interface Group {
   readonly oldNode: string
   /** The name of the node that has other data of the same tasks. */
   readonly tiedNode: string | undefined
+  /** The stack in Compose mode whose tasks mount it, if that stack has no node yet. */
+  readonly homeless?: string
 }
 
 /** A node, with the data that has returned to it or is planned for it. */
@@ -56,14 +61,18 @@ const reasonsMax = 3
 
 /** @param machines By node id. A node whose engine has not answered gets nothing. */
 export function planRebuild(view: View, archives: readonly Archive[], machines: ReadonlyMap<string, Machine>): RebuildPlan {
-  const sites = [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
+  const newSites = () =>
+    [...view.nodes()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((node) => siteOf(view, node, archives, machines))
+  const [sites, lost] = [newSites(), groupsOf(view, archives)]
+  const stacks = placeStacks(view, lost, newSites())
   const fitting = (group: Group) => sites.filter((site) => obstacleOf(view, group, site) === undefined)
   const [mounted, leftOver] = [mountedData(view), leftOverData(view)]
   // What a removed slot or service has left must not take the path or the room of data that a task waits for.
   const turnOf = (group: Group) => (ownNamesOf(group).length === 0 ? 2 : group.names.some((name) => mounted.has(name)) ? 0 : 1)
   const rankOf = (group: Group) => (turnOf(group) === 1 ? Math.min(...group.names.map((name) => returnRank(view, name))) : 0)
   // Data that has a node of its own name goes first, then the data with the fewest choices, then the largest. Unchanged files come last.
-  const groups = groupsOf(view, archives)
+  const groups = lost
+    .map((group) => withItsStack(view, group, stacks))
     .map((group) => ({ group, rank: rankOf(group), choices: view.nodeByName(group.oldNode) ? 0 : fitting(group).length }))
     .sort(
       (a, b) =>
@@ -74,9 +83,7 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
     const [site] = existing ? [] : fitting(group).sort(byPreference(view, group))
     const reasons = sites.slice(0, reasonsMax).map((each) => obstacleOf(view, group, each))
     const shared = group.names.filter((name) => site?.sources.includes(sourceOf(name)))
-    site?.planned.push(group)
-    site?.sources.push(...group.names.map(sourceOf))
-    site?.oldNodes.add(group.oldNode)
+    if (site !== undefined) reserve(site, group)
     const isLeftOver = existing === undefined && group.names.every((name) => leftOver.has(name))
     const prefix = isLeftOver ? 'its slot was removed, so no task waits for it; ' : ''
     const outcome = site
@@ -95,7 +102,56 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
       ...lacking.map((name) => placementOf(view, name, { why: lackWords(name) })),
     ]
   })
-  return { volumes, unmet: unmetConstraints(view) }
+  return { volumes, ...(stacks.length > 0 && { stacks }), unmet: unmetConstraints(view) }
+}
+
+/** A stack keeps a node of its old name. Otherwise it goes where all its services and data fit. */
+function placeStacks(view: View, lost: readonly Group[], sites: readonly Site[]): readonly StackPlacement[] {
+  const hasNode = ({ node }: StackNode): number => Number(view.nodeByName(node) !== undefined)
+  const stacks = stacksInRebuild(view).toSorted((a, b) => hasNode(b) - hasNode(a))
+  return stacks.map((stack) => {
+    const whole = wholeOf(view, stack, lost)
+    const obstacleAt = (site: Site): string | undefined =>
+      (site.node.state === 'ready' ? undefined : `${site.node.name} is ${site.node.state}`) ??
+      (whole.names.length === 0 ? undefined : obstacleOf(view, whole, site)) ??
+      unsuitabilityOf(view, [], site.node, stack)
+    // A machine that was only renamed may still have the data.
+    const hasData = ({ machine }: Site): number => Number(whole.names.some((name) => machine?.found.includes(sourceOf(name))))
+    const fitting = sites.filter((site) => obstacleAt(site) === undefined).sort(byPreference(view, whole))
+    const site = sites.find(({ node }) => node.name === stack.node) ?? fitting.sort((a, b) => hasData(b) - hasData(a))[0]
+    if (site !== undefined) reserve(site, whole)
+    const reasons = [...new Set(sites.slice(0, reasonsMax).map(obstacleAt))].join('; ')
+    const why = `no node can take it: ${reasons}; fix that, or choose one with \`${stackMoveCommand(stack)}\``
+    const outcome = site === undefined ? { why } : { to: site.node.name }
+    return { name: stack.stack, ...inNamespace(stack.namespace), from: stack.node, files: stack.inBackup ?? [], ...outcome }
+  })
+}
+
+/** All lost data of a stack as one group. */
+function wholeOf(view: View, stack: StackNode, lost: readonly Group[]): Group {
+  const own = bindingsOfStack(view, stack)
+  const groups = lost.filter(({ names }) => names.some((name) => own.includes(name)))
+  const [tiedNode] = own.flatMap((name) => view.node(homeOf(view, name)?.node ?? '')?.name ?? [])
+  return {
+    names: groups.flatMap(({ names }) => names),
+    archives: groups.flatMap(({ archives }) => archives),
+    oldNode: stack.node,
+    tiedNode,
+  }
+}
+
+function withItsStack(view: View, group: Group, stacks: readonly StackPlacement[]): Group {
+  const stack = stacks.find(({ name, namespace }) =>
+    bindingsOfStack(view, { stack: name, ...inNamespace(namespace) }).some((each) => group.names.includes(each)),
+  )
+  if (stack === undefined) return group
+  return stack.to === undefined ? { ...group, homeless: stack.name } : { ...group, tiedNode: group.tiedNode ?? stack.to }
+}
+
+function reserve(site: Site, group: Group): void {
+  site.planned.push(group)
+  site.sources.push(...group.names.map(sourceOf))
+  site.oldNodes.add(group.oldNode)
 }
 
 /** The bindings of the slots that the services will fill. Parked slots return first. */
@@ -157,6 +213,7 @@ function existingData(view: View, { names }: Group, sites: readonly Site[]): str
 
 function obstacleOf(view: View, group: Group, { node, machine, planned, sources }: Site): string | undefined {
   const { names, tiedNode = node.name } = group
+  if (group.homeless !== undefined) return `stack ${group.homeless} has no node`
   if (tiedNode !== node.name) return `the tasks have other data on ${tiedNode}`
   const absence = absenceOf(node) ?? (machine === undefined ? `the engine of ${node.name} does not respond` : undefined)
   if (absence !== undefined) return absence
@@ -209,6 +266,7 @@ function unmetConstraints(view: View): RebuildPlan['unmet'] {
   const nodes = [...view.nodes()]
   return [...view.services()].flatMap(({ spec, namespace }) =>
     (spec.placement?.constraints ?? [])
+      .filter((constraint) => constraint !== stackConstraintOf(spec))
       .filter((constraint) => !nodes.some((node) => meetsConstraints(node, [constraint])))
       .map((constraint) => ({ service: spec.name, ...inNamespace(namespace), constraint })),
   )

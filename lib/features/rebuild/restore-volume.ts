@@ -1,40 +1,77 @@
 /** Imports one volume of a run. Loaded on first use. */
 
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { isCalled, namedSourceOf, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
-import { labelOf, type Manifest, type RunVolume } from '../backup/off-site/manifest.js'
+import { labelOf, type Manifest, type RunVolume, type SavedFiles } from '../backup/off-site/manifest.js'
+import type { OpenRun } from '../backup/off-site/read-run.js'
 import { openNewestWith } from './newest-with-volume.js'
 import { archiveOf, importedAs, openSource, passedOverWords } from './open-source.js'
+import { restoreFiles } from './restore-files.js'
 
 export async function restoreVolume(
-  { cluster, call, clock, namespace: named }: ClientWorld & { readonly namespace?: string | undefined },
+  world: ClientWorld & { readonly namespace?: string | undefined },
   name: string,
   source: RunSource,
   o: ImportCall = {},
 ): Promise<VolumeTransfer> {
+  const { cluster, call, clock, namespace: named } = world
   const signal = o.signal ?? source.signal
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
+  const filesIn = ({ files = [] }: Manifest) => files.filter((each) => namespaceOf(each) === namespace)
   const wanted = {
     cluster: (await call('status', {}, { signal })).cluster,
-    holdsVolume: ({ volumes }: Manifest) => volumes.some((each) => namespaceOf(each) === namespace && isNamed(each, name)),
+    holdsVolume: (manifest: Manifest) =>
+      manifest.volumes.some((each) => namespaceOf(each) === namespace && isNamed(each, name)) ||
+      filesIn(manifest).some(({ path }) => path === name),
   }
   const run = await openSource('rebuild.restoreVolume', { ...source, signal }, clock, (target, opener) =>
     openNewestWith(target, opener, wanted),
   )
+  const files = filesIn(run.manifest).find(({ path }) => path === name)
+  if (files !== undefined) return await restorePath(world, run, files, { ...o, signal })
   const { volumes, misplaced = [] } = run.manifest
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
   for (const text of [...passedOverWords(run), ...holder.omissions]) o.onWarning?.(text)
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) o.onWarning?.(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
+  for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
+    await restoreAwaited(world, run, each, { ...o, signal })
   const archive = archiveOf(run, holder, signal, o.onWarning)
   // The tasks made these links themselves.
   return await cluster.volumes.import(importedAs(volume), archive, { ...o, signal, outsideLinks: true })
+}
+
+/** The project files that the volume's stack waits for. They never keep the volume from being restored. */
+async function restoreAwaited(world: ClientWorld, run: OpenRun, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
+  try {
+    await restoreFiles(world, run, files, { to, isNamed: false, signal })
+  } catch (error) {
+    // The volume may go into a cluster that lacks the stack, or that has no verbs for project files.
+    const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
+    const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
+    if (!isAbsent && !isOlder && !isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
+      onWarning?.(`the project path ${files.path} is not restored: ${messageOf(error)}`)
+  }
+}
+
+/** No transfer is recorded for project files, so the result only describes what was done. */
+async function restorePath(world: ClientWorld, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
+  const [{ path, archive }, startedAt] = [files, new Date(world.clock.wallMs())]
+  for (const text of passedOverWords(run)) o.onWarning?.(text)
+  const { node, isWritten } = await restoreFiles(world, run, files, { to: o.to, isNamed: true, signal: o.signal })
+  if (!isWritten) {
+    const words = `${node} already has ${path}; project files are restored only where missing, so remove or rename it there first`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'volume', name: path })
+  }
+  const sizes = { copiedBytes: archive.sizeBytes, totalBytes: archive.sizeBytes }
+  const ends = { ...inNamespace(files.namespace), from: node, to: node }
+  return { id: run.name, kind: 'restore', volumes: [path], ...ends, phase: 'done', ...sizes, reason: '', startedAt }
 }
 
 /** The named entry, and the entry whose archive holds its data. Pure. */

@@ -7,9 +7,15 @@ import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
-import type { RebuildEvent, RestoreVolumesOptions, VolumePlacement } from '../../protocol/contract/data/rebuild.js'
+import type {
+  RebuildEvent,
+  RestoreVolumesOptions,
+  StackPlacement,
+  VolumePlacement,
+} from '../../protocol/contract/data/rebuild.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
 import { archiveOf, importedAs, openSource } from './open-source.js'
+import { restoreFiles } from './restore-files.js'
 
 /** Each plan starts a container on every node, so the pause grows while nothing changes. A new node waits this long at most. */
 const pauseMs = { first: 500, most: 10_000 }
@@ -22,6 +28,12 @@ const importsAtOnce = 2
 interface Failure {
   readonly error: Error
   readonly retryAtMs: number
+}
+
+interface Step {
+  readonly volume: VolumePlacement
+  /** Resolves with whether data has returned. */
+  restore(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<boolean>
 }
 
 export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
@@ -43,27 +55,40 @@ export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOption
   )
   await awaitNodes(flow, run === undefined ? 0 : nodes)
   const [restored, failures] = [[] as VolumePlacement[], new Map<string, Failure>()]
-  for (let [shown, idle] = ['', 0]; ; idle++) {
+  for (let [shown, idle, followsStacks] = ['', 0, false]; ; idle++) {
     const plan = await flow.calls.call('rebuild.plan', { archives }, { deadlineMs: planWithinMs, signal })
-    const left = plan.volumes.filter(({ to }) => to === undefined)
-    const due = plan.volumes.filter((each) => each.to && (failures.get(keyOf(each))?.retryAtMs ?? 0) <= flow.clock.now())
-    if (JSON.stringify([left, plan.unmet]) !== shown || due.length > 0) flow.emit({ type: 'plan', ...plan })
+    const { stacks = [] } = plan
+    const isDue = (each: VolumePlacement) => each.to && (failures.get(keyOf(each))?.retryAtMs ?? 0) <= flow.clock.now()
+    const left = [...stacks, ...plan.volumes].filter(({ to }) => to === undefined)
+    const steps = stacks.flatMap(stepsOf)
+    // A volume's directory may lie inside a project directory, which would then no longer be missing.
+    const first = steps.filter(({ volume }) => isDue(volume))
+    const due = first.length > 0 ? first : plan.volumes.filter(isDue).map((volume) => ({ volume, restore: importVolume }))
+    // A stack's steps change the plan at once, so it is shown before the first of them only.
+    if (JSON.stringify([left, plan.unmet]) !== shown || (due.length > 0 && !followsStacks)) flow.emit({ type: 'plan', ...plan })
     shown = JSON.stringify([left, plan.unmet])
-    const awaited = plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)
+    followsStacks = first.length > 0
+    const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
     if (run === undefined || awaited.length === 0) return restored
     if (due.length === 0 && !wait) throw incomplete(awaited, failures)
     if (due.length === 0) await pause(flow.clock, Math.min(pauseMs.most, pauseMs.first * 2 ** idle), signal)
     else idle = 0
     const work = async (): Promise<void> => {
-      for (let volume = due.shift(); volume !== undefined && !signal?.aborted; volume = due.shift()) {
-        const error = await importVolume(flow, run, volume)
-        const isFinal = !wait || isSkeinError(error, 'ERR_SKEIN_CORRUPT')
-        if (error === undefined) restored.push(volume)
-        else failures.set(keyOf(volume), { error, retryAtMs: flow.clock.now() + (isFinal ? Number.POSITIVE_INFINITY : retryMs) })
-        if (!signal?.aborted) flow.emit(error === undefined ? { type: 'restored', volume } : { type: 'failed', volume, error })
+      for (let step = due.shift(); step !== undefined && !signal?.aborted; step = due.shift()) {
+        const { volume } = step
+        try {
+          if (!(await step.restore(flow, run, volume))) continue
+          restored.push(volume)
+          if (!signal?.aborted) flow.emit({ type: 'restored', volume })
+        } catch (cause) {
+          const [error, isFinal] = [cause as Error, !wait || isSkeinError(cause, 'ERR_SKEIN_CORRUPT')]
+          failures.set(keyOf(volume), { error, retryAtMs: flow.clock.now() + (isFinal ? Number.POSITIVE_INFINITY : retryMs) })
+          if (!signal?.aborted) flow.emit({ type: 'failed', volume, error })
+        }
       }
     }
-    await Promise.all(Array.from({ length: importsAtOnce }, work))
+    // Two stacks may share a project path.
+    await Promise.all(Array.from({ length: first.length > 0 ? 1 : importsAtOnce }, work))
     flow.throwIfAborted()
   }
 }
@@ -76,23 +101,41 @@ async function awaitNodes(flow: Workflow, least: number): Promise<void> {
   }
 }
 
-/** Resolves with the error, if there is one. */
-async function importVolume(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<Error | undefined> {
+/** A stack gets its node first, and then its project files. */
+function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
+  const { name, from, to = '' } = stack
+  if (to !== from) {
+    const place: Step['restore'] = async ({ cluster, call }) => {
+      await cluster.namespace(namespaceOf(stack)).stacks.move(name, to, { signal: call.signal, wait: false })
+      return false
+    }
+    return [{ volume: { ...stack, name: `stack ${name}` }, restore: place }]
+  }
+  const restore: Step['restore'] = async (flow, run, { name: path }) => {
+    const saved = run.manifest.files?.find(
+      (each) => each.namespace === stack.namespace && each.stack === name && each.path === path,
+    )
+    if (saved === undefined) throw lacking(path)
+    return (await restoreFiles(flow.calls, run, saved, { isNamed: false, signal: flow.call.signal })).isWritten
+  }
+  return files.map((path) => ({ volume: { ...stack, name: path }, restore }))
+}
+
+async function importVolume(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<boolean> {
   const { name, to, isShared } = volume
   const { signal } = flow.call
   const { volumes } = flow.cluster.namespace(namespaceOf(volume))
   const entry = run.manifest.volumes.find((each) => each.namespace === volume.namespace && importedAs(each) === name)
-  try {
-    if (entry === undefined)
-      throw new SkeinError('ERR_SKEIN_NOT_FOUND', `the backup lacks ${name}`, { kind: 'volume', ref: name })
-    const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
-    if (isShared) await volumes.remove(name, { force: true, signal })
-    // Without `force`, data that has returned meanwhile is refused.
-    else await volumes.import(name, archiveOf(run, entry, signal), { to, signal, onBytes, wait: false, outsideLinks: true })
-    return undefined
-  } catch (error) {
-    return error as Error
-  }
+  if (entry === undefined) throw lacking(name)
+  const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
+  if (isShared) await volumes.remove(name, { force: true, signal })
+  // Without `force`, data that has returned meanwhile is refused.
+  else await volumes.import(name, archiveOf(run, entry, signal), { to, signal, onBytes, wait: false, outsideLinks: true })
+  return true
+}
+
+function lacking(name: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', `the backup lacks ${name}`, { kind: 'volume', ref: name })
 }
 
 function keyOf(volume: Pick<VolumePlacement, 'name' | 'namespace'>): string {

@@ -4,6 +4,7 @@ import type { ClientWorld } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { getStack, listStacks } from './deploy/read.js'
 import { removeStacks } from './deploy/remove.js'
+import { moveStack } from './move.js'
 import { releasesOver } from './releases.js'
 
 let deploys: Promise<typeof import('./deploy/index.js')> | undefined
@@ -23,6 +24,7 @@ export function stacksClient(world: ClientWorld): Pick<Cluster, 'stacks'> {
       history: releasesOver(world).history,
       rollback: async (name, o) => await (await loadDeploys()).rollBackStack(world, name, o),
       planRollback: async (name, o) => await (await loadDeploys()).planRollback(world, name, o),
+      move: (name, node, o) => moveStack(world, name, node, o),
       list: (o) => listStacks(world.cluster, o),
       get: (name, o) => getStack(world.cluster, name, o),
       remove: (name, o) => removeStacks(world, name, o),

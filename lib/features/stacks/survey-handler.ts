@@ -5,9 +5,10 @@ import type { ControlWorld } from '../../control/manager/api/world.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { isPath } from '../../model/data/volume.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
-import { defaultNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
 import type { HostSurvey, surveyVerbs } from '../../protocol/contract/stack-survey.js'
+import { membersOf, stackNodeOf, stacksMayMove } from '../../protocol/store/nouns/stack/queries.js'
 import { mayHaveImageData } from '../../protocol/store/nouns/volume/image-data.js'
 import { lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../protocol/store/view.js'
@@ -24,7 +25,10 @@ export function surveyHandlers({ store, engines }: ControlWorld): Handlers<keyof
         engines.askAll(sources.length === 0 ? [] : engines.nodes(), 'inspectData', { sources }, lookUpMs),
       ])
       const runs = lastRunsOf(store.view(), namespace, asked.stack)
-      const items = Array.from(store.view().nodes(), ({ id }): HostSurvey => {
+      const of = { stack: asked.stack, ...inNamespace(namespace) }
+      const home =
+        stacksMayMove(store.view()) && membersOf(store.view(), of).length > 0 ? stackNodeOf(store.view(), of) : undefined
+      const items = Array.from(store.view().nodes(), ({ id, name }): HostSurvey => {
         const host = hosts.find(({ node }) => node.id === id)?.answer
         const found = findings.find(({ node }) => node.id === id)?.answer
         return {
@@ -32,6 +36,7 @@ export function surveyHandlers({ store, engines }: ControlWorld): Handlers<keyof
           ...(host && { isCaller: host.machines.includes(asked.machine) }),
           networks: networks.filter((name) => host?.networks.includes(name)),
           present: sources.filter((_, at) => found?.[at]?.state === 'present'),
+          ...(home?.node === name && { awaited: home.awaited }),
           ran: runs.flatMap(({ nodes, ...run }) => (nodes.has(id) ? run : [])),
         }
       })

@@ -9,6 +9,8 @@ import { bindingsFor, volumeHandlers } from './handlers.js'
 import { volumeProblems } from './problems.js'
 import { refuseHiddenDatabase } from './slots/hidden-database.js'
 import { SlotVolumeKeeper } from './slots/keeper.js'
+import { projectFilesKeeper } from './stacks/files-keeper.js'
+import { stackMoveHandlers } from './stacks/handlers.js'
 import { adoptVolumes, plannedIn } from './transfers/adopt.js'
 import { FinishedTransfers } from './transfers/finished.js'
 import { transferHandlers } from './transfers/handlers.js'
@@ -23,12 +25,17 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
   return managerFeature({
     start: () => finished.start(),
     stop: () => finished.stop(),
-    handlers: { ...volumeHandlers(world, writer), ...transferHandlers(world, writer, finished) },
+    handlers: {
+      ...volumeHandlers(world, writer),
+      ...transferHandlers(world, writer, finished),
+      ...stackMoveHandlers(world, writer),
+    },
     keepers: [
       () => volumeKeeper(world),
       () => new SlotVolumeKeeper(world).loop,
       () => new DiskKeeper(world).loop,
       () => new TransferKeeper(world).loop,
+      () => projectFilesKeeper(world),
     ],
     problems: volumeProblems,
     offers: {

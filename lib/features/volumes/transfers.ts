@@ -86,7 +86,7 @@ export async function evacuate(calls: Calls, node: string, o: Pick<TransferCall,
 }
 
 /** A transfer outlives the leader, and so does this wait. */
-async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
+export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: TransferCall): Promise<VolumeTransfer> {
   const { clock } = calls
   const endMs = clock.now() + (o.deadlineMs ?? Number.POSITIVE_INFINITY)
   for (let [transfer, shown] = [first, '']; ; ) {

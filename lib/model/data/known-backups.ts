@@ -1,5 +1,7 @@
 /** The cluster's record of which off-site backups hold which volumes. Pure. */
+
 import { crc32 } from 'node:zlib'
+import type { StackRef } from '../stacks/stack-node.js'
 import type { BackupHistory, KnownBackup } from './off-site.js'
 
 /** Twice what the default retention keeps. Each entry has a number for every volume. */
@@ -10,14 +12,32 @@ export function checksumOf({ binding }: { readonly binding: string }): number {
   return crc32(binding)
 }
 
+/** Stands for a project path in the same record. */
+export function checksumOfFiles({ namespace = '', stack, path }: StackRef & { readonly path: string }): number {
+  return crc32(`${namespace}/${stack}:${path}`)
+}
+
+/** For each checksum, the newest backup that holds its data. @param known Newest first. */
+export function newestHolders(known: readonly KnownBackup[], checksums: readonly number[]): readonly KnownBackup[] {
+  return checksums.flatMap((checksum) => known.find(({ saved }) => saved.includes(checksum)) ?? [])
+}
+
 /** Newest first. Below feature level 7, only the last complete backup is recorded. */
 export function knownBackups({ known, good, saved = [] }: BackupHistory): readonly KnownBackup[] {
   return known ?? (good?.run ? [{ run: good.run, target: good.target, atMs: good.atMs, saved }] : [])
 }
 
-/** Incomplete backups never push out the newest complete one, which may be the only backup of a volume. */
-export function withBackup(known: readonly KnownBackup[], added: KnownBackup): readonly KnownBackup[] {
+/**
+ * Incomplete backups never push out the newest complete one, which may be the only backup of a volume.
+ * @param files The checksums of the project files in use. A complete backup may lack them, so their newest holders stay too.
+ */
+export function withBackup(
+  known: readonly KnownBackup[],
+  added: KnownBackup,
+  files: readonly number[] = [],
+): readonly KnownBackup[] {
   const all = [added, ...known.filter(({ run }) => run !== added.run)].sort((a, b) => b.atMs - a.atMs)
   const complete = all.find(({ isIncomplete }) => !isIncomplete)
-  return all.filter((each, at) => at < knownMax || each === complete)
+  const holders = newestHolders(all, files)
+  return all.filter((each, at) => at < knownMax || each === complete || holders.includes(each))
 }

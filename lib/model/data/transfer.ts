@@ -71,6 +71,8 @@ export interface TransferPlan {
   readonly safeguards?: Safeguards
   /** For a restore: what its operator should know before a task stops. */
   readonly warnings?: readonly string[]
+  /** For a move, from level 8: the stack that changes its node with the data, and those of its project files that `to` has. */
+  readonly stack?: InNamespace & { readonly stack: string; readonly has: readonly string[] }
 }
 
 /** What it took to make a snapshot. From level 7. */

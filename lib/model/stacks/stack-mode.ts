@@ -9,10 +9,12 @@ export const composeModeLevel = 7
 
 export const modeLabels = {
   mode: 'skein.stack.mode',
-  /** The name of the stack's node. Unlike an id, it survives a rebuild of the host. */
+  /** The name of the stack's node at the time of the deploy. Unlike an id, it survives a rebuild of the host. */
   node: 'skein.stack.node',
   /** The project directory on that node. Absent if the stack was only deployed from other machines. */
   dir: 'skein.stack.dir',
+  /** Marks a service whose file names the stack's node in a constraint. It stays there when the stack moves. */
+  pinned: 'skein.stack.pinned',
 } as const
 
 /** One way in which a stack behaves differently than under Docker Compose. */

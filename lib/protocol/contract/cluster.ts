@@ -40,6 +40,7 @@ import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
 import { type Services, serviceVerbs } from './services.js'
+import { stackMoveVerbs } from './stack-moves.js'
 import { surveyVerbs } from './stack-survey.js'
 import type { Stacks } from './stacks.js'
 import { type Status, statusVerbs } from './status.js'
@@ -222,6 +223,7 @@ export const verbs = {
   ...routeVerbs,
   ...certificateVerbs,
   ...serviceVerbs,
+  ...stackMoveVerbs,
   ...statusVerbs,
   ...storedImageVerbs,
   ...taskVerbs,

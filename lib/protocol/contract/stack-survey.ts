@@ -14,6 +14,8 @@ export interface HostSurvey {
   readonly networks: readonly string[]
   /** Those of the requested volumes and paths that exist. */
   readonly present: readonly string[]
+  /** Set for the node of a stack in Compose mode, from level 8: the project files that it has lacked since it got the stack. */
+  readonly awaited?: readonly string[]
   /** The stack's services that last ran here. `hasImageData`: in a VOLUME of the image, which no binding records. */
   readonly ran: readonly { readonly service: string; readonly hasImageData: boolean }[]
 }

@@ -11,6 +11,7 @@ import type { Network } from './networks.js'
 import type { List } from './objects.js'
 import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
+import type { StackMove, StackMoveOptions } from './stack-moves.js'
 import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
 
 /** `cluster.stacks`: deploys, rolls back and removes the services of Compose files. */
@@ -67,6 +68,15 @@ export interface Stacks {
   rollback(name: string, o?: StackRollbackOptions): Promise<DeployResult>
   /** Works out what `rollback` would do, and changes nothing. */
   planRollback(name: string, o?: RollbackPlanOptions): Promise<StackPlan>
+  /**
+   * Moves a stack in Compose mode to another node, with its volumes and project files, and waits until its services run there.
+   * The data is copied while they run. A repeated call finds the move under way. It needs feature level 8.
+   * @example
+   * const { from, files, warnings } = await cluster.stacks.move('shop', 'h2')
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the node has such a volume), ERR_SKEIN_PRECONDITION (the node does not
+   * fit, a host path would stay behind, or the move has failed), ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_TIMEOUT
+   */
+  move(name: string, node: string, o?: StackMoveOptions): Promise<StackMove>
   /**
    * The stacks that have services, by name.
    * @example

@@ -1,6 +1,8 @@
 /** Writes the changes of a first pass as a tar archive. Sparse files use GNU's format 1.0, which GNU tar and bsdtar read. */
+
 import { createHash } from 'node:crypto'
-import { type Change, type Entry, type Extent, Refusal, zeroBlock } from './mirror/changes.js'
+import { type Change, type Entry, type Extent, zeroBlock } from './mirror/changes.js'
+import { rootName } from './sent-archive.js'
 import { archiveEnd, headerOf, paddingOf } from './tar.js'
 import { checksumBlockOf, checksumComment, newChecksum } from './tar-checksum.js'
 
@@ -74,8 +76,8 @@ async function* partsOf(
 function headOf(entry: Entry, extents: readonly Extent[] | undefined, comment: string | undefined): Buffer {
   const { type, modifiedUs, sizeBytes } = entry
   const isTop = !entry.path.includes('/')
-  if (isTop && type !== 'directory') throw new Refusal('the path is a single file, which needs no archive; copy it')
-  const relative = (path: string): string => path.replace(/^\d+/, '.')
+  // An archive cannot have a file as its top, so a single file gets the name that it has in an export of uploaded files.
+  const relative = (path: string): string => path.replace(/^\d+/, isTop && type !== 'directory' ? `./${rootName}` : '.')
   const path = relative(entry.path) + (type === 'directory' ? '/' : '')
   const link = type === 'hard-link' ? relative(entry.link) : entry.link
   const time = modifiedUs % 1e6 === 0 && modifiedUs >= 0 ? {} : { mtime: (modifiedUs / 1e6).toFixed(6) }

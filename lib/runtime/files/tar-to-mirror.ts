@@ -54,7 +54,7 @@ export async function* changesOfTar(
     if (read.mask !== undefined && attributed++ < namedMax) withAttributes.push(path)
     hasFiles ||= isAtOrBelow(path, seenPath) && (path !== seenPath || type === 'file')
     yield* parents(parentOf(path), entry)
-    if (type !== 'directory' && (path === '0' || directories.has(path)))
+    if (type !== 'directory' && ((path === '0' && !destination.mayBeFile) || directories.has(path)))
       throw new Refusal(`${shownPath(path)} is both a directory and a ${type}`)
     // Some archivers store a file that they meet twice as a link to itself.
     if (type === 'hard-link' && link === path) continue
@@ -68,7 +68,7 @@ export async function* changesOfTar(
   }
   // A rebuild also imports the exports of empty volumes.
   const wouldEmpty = !hasFiles && (destination.top?.holds ?? 'nothing') !== 'nothing'
-  if (directories.size === 0 || wouldEmpty) throw new Refusal('the archive is empty')
+  if ((directories.size === 0 && !hasFiles) || wouldEmpty) throw new Refusal('the archive is empty')
   const [outside] = allowsOutsideLinks ? [] : [...links].filter(([path]) => leadsOutside(path, links, seenPath))
   if (outside !== undefined) {
     const [path, link] = [shownPath(outside[0]), shownPath(outside[1])]

@@ -2,7 +2,9 @@
 
 import { dataWords } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
+import { stackMoveCommand } from '../../../model/stacks/stack-node.js'
 import type { Unplaced } from '../../../model/tasks/service-plan.js'
+import { followedStackOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
 import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../../../protocol/store/view.js'
 import { obstacleFor, type PlacementReason, type PlacementReport, roomFor, summaryOf } from '../../../scheduler/index.js'
@@ -45,6 +47,9 @@ function remedyFor(
   reasons: readonly PlacementReason[],
   count: number,
 ): string | undefined {
+  const stack = followedStackOf(view, spec)
+  const isAway = stack !== undefined && view.nodeByName(stack.node)?.availability !== 'active'
+  if (isAway && stacksMayMove(view)) return `move the stack with its data (${stackMoveCommand(stack)})`
   const volume = reasons.find((reason) => reason.kind === 'volume')
   if (volume !== undefined)
     return `let the task run on ${volume.home.nodeName}, which has the ${dataWords(volume.home.volume)}, or move the data (skein volume move)`

@@ -11,6 +11,7 @@ import { isPlannedWait, type TransferReason } from '../../../model/reasons/trans
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
+import { leftBehindWithStack } from '../../../protocol/store/nouns/stack/data.js'
 import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
@@ -68,12 +69,12 @@ function failureOf(view: View, transfer: Transfer): string | undefined {
   if (kind === 'copy') return absentEndOf(view, transfer)
   // Stopped tasks do not wait for the copy's node if their earlier data can be put back.
   if (canRevert(transfer) && view.node(to.node)?.state !== 'down') return absentEndOf(view, transfer)
-  const left = kind === 'move' ? leftBehindBy(view, transfer) : undefined
+  const left = kind === 'move' ? (leftBehindBy(view, transfer) ?? leftBehindWithStack(view, transfer)) : undefined
   if (left !== undefined) return `the tasks have come to use the ${dataWords(left)} too; repeat the command`
   const target = view.node(to.node)
   // A rollout may take room for a moment, so the room counts only when the tasks are about to leave.
   const isDue = kind === 'move' && (phase === 'stopping' || isCaughtUp || target?.availability !== 'active')
-  return isDue && target !== undefined ? unsuitabilityOf(view, names, target) : undefined
+  return isDue && target !== undefined ? unsuitabilityOf(view, names, target, transfer.stack) : undefined
 }
 
 /** A job must not run twice, so it is waited for. */

@@ -7,7 +7,17 @@ import { driverObstacle, engineDriverOf } from '../../../model/nodes/driver-stat
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { addResources, fits, noResources } from '../../../model/spec/resources.js'
+import {
+  onStackNode,
+  type StackNode,
+  type StackRef,
+  stackConstraintOf,
+  stackMoveCommand,
+  stackNodesLevel,
+} from '../../../model/stacks/stack-node.js'
 import type { Task } from '../../../model/tasks/task.js'
+import { followedStackOf, hasLostItsNode, membersOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
+import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
 import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { SlotRef } from '../../../protocol/store/nouns/volume/queries.js'
 import { recordsSlotVolumes } from '../../../protocol/store/nouns/volume/slot-queries.js'
@@ -33,8 +43,11 @@ export function absenceOf(node: Node): string | undefined {
   return nodeLevelOf(node) < marksLevel ? `${node.name} runs a release that cannot copy data; upgrade it` : undefined
 }
 
-/** Why the tasks with this data could not run on the node. Its state does not count. */
-export function unsuitabilityOf(view: View, names: readonly string[], node: Node): string | undefined {
+/**
+ * Why the tasks with this data could not run on the node. Its state does not count. A stack that has lost its node comes along.
+ * @param moving A stack that leaves its node with the data.
+ */
+export function unsuitabilityOf(view: View, names: readonly string[], node: Node, moving?: StackRef): string | undefined {
   if (node.availability !== 'active') return `${node.name} is set to ${node.availability}; activate it`
   const anonymous = names.find((name) => view.volume(name)?.automatic?.kind === 'compose-anonymous')
   if (anonymous !== undefined && !recordsSlotVolumes(view, node))
@@ -42,10 +55,12 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
   const ready: Node = { ...node, state: 'ready' }
   const there = tasksWithData(view, names).filter((task) => task.node === node.id)
   let need = noResources
-  for (const slot of followersOf(view, names)) {
-    const [service, spec] = [view.service(slot.service), view.spec(slot.service, slot.specVersion)]
-    if (service === undefined || spec === undefined) continue
+  for (const { slot, spec } of arrivalsOn(view, names, node, moving)) {
+    const service = view.service(slot.service)
+    if (service === undefined) continue
     const unmet = spec.placement.constraints.find((each) => !meetsConstraints(node, [each]))
+    const stack = unmet === stackConstraintOf(spec) ? followedStackOf(view, spec) : undefined
+    if (stack !== undefined) return staysWords(view, stack, node)
     if (unmet !== undefined) return `${node.name} does not meet the constraint ${unmet} of ${spec.name}; change it first`
     if (spec.task.localImage?.ids[node.name] === '')
       return `${node.name} lacks the image ${spec.task.image} of ${spec.name}; push it, and deploy again`
@@ -66,6 +81,39 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     : `${node.name} has no capacity for all the tasks with this data`
 }
 
+/** The slots that would come to the node, each with its spec as placement would then read it. */
+function arrivalsOn(view: View, names: readonly string[], node: Node, moving: StackRef | undefined) {
+  const withSpec = (slot: SlotRef) => {
+    const spec = view.spec(slot.service, slot.specVersion)
+    return spec === undefined ? [] : { slot, spec }
+  }
+  const followers = followersOf(view, names).flatMap(withSpec)
+  const homeless = followers
+    .flatMap(({ spec }) => followedStackOf(view, spec) ?? [])
+    .filter((stack) => stacksMayMove(view) && hasLostItsNode(view, stack))
+  const stacks = new Map([...homeless, ...(moving ? [moving] : [])].map((stack) => [stackKey(stack), stack]))
+  const coming = [...stacks.values()].flatMap((stack) => slotsOfStack(view, stack))
+  const others = followers.filter(({ slot }) => !coming.some(({ service }) => service === slot.service))
+  return [...others, ...coming.flatMap(withSpec).map(({ slot, spec }) => ({ slot, spec: onStackNode(spec, node.name) }))]
+}
+
+/** The slots that run on the stack's node, or will. A service that is scaled to 0 counts with one. */
+export function slotsOfStack(view: View, stack: StackRef): readonly SlotRef[] {
+  return membersOf(view, stack).flatMap(({ id: service, specVersion, spec }) => {
+    const mode = view.spec(service, specVersion)?.mode
+    if (stackConstraintOf(spec) === undefined || (mode?.job !== undefined && mode.schedule === undefined)) return []
+    return Array.from({ length: Math.max(1, mode?.replicas ?? 0) }, (_, index) => ({ service, specVersion, slot: index + 1 }))
+  })
+}
+
+function staysWords(view: View, stack: StackNode, to: Node): string {
+  const stays = `stack ${stack.stack} runs in Compose mode on ${stack.node}`
+  if (!stacksMayMove(view)) return `${stays}, and changing that needs feature level ${stackNodesLevel}`
+  return view.nodeByName(stack.node)?.state === 'down'
+    ? `${stays}, which is down; bring it back, or give it up with \`skein node rm ${stack.node}\``
+    : `${stays}; move it with \`${stackMoveCommand(stack, to.name)}\``
+}
+
 /** The verdict of a service that cannot do without its tasks with this data now. */
 export function stopObstacleOf(view: View, names: readonly string[], nowMs: number): StopVerdict | undefined {
   const stopping = tasksWithData(view, names).filter(isServing)
@@ -83,13 +131,14 @@ export function targetsFor(
   names: readonly string[],
   besides: string | undefined,
   planned: readonly Pick<TransferPlan, 'to'>[] = [],
+  moving?: StackRef,
 ): readonly Node[] {
   const load = ({ id }: Node): number =>
     [...view.tasksOfNode(id)].filter(isMeantToRun).length + planned.filter(({ to }) => to.node === id).length
   const able = [...view.nodes()].filter((node) => node.id !== besides && absenceOf(node) === undefined)
   const loads = new Map(able.map((node) => [node, load(node)]))
   return able
-    .filter((node) => unsuitabilityOf(view, names, node) === undefined)
+    .filter((node) => unsuitabilityOf(view, names, node, moving) === undefined)
     .sort((a, b) => (loads.get(a) ?? 0) - (loads.get(b) ?? 0))
 }
 
@@ -100,5 +149,6 @@ export function slotsComingTo(view: View, node: string): readonly SlotRef[] {
       each.to.node === node && (each.kind === 'move' ? each.phase === 'preparing' : each.kind === 'restore' && isActive(each)),
   )
   const uploads = [...view.spares()].filter((each) => each.isInPlace && each.node === node)
-  return [...moves, ...uploads].flatMap(({ names }) => followersOf(view, names))
+  const stacks = moves.flatMap(({ stack }) => (stack === undefined ? [] : slotsOfStack(view, stack)))
+  return [...[...moves, ...uploads].flatMap(({ names }) => followersOf(view, names)), ...stacks]
 }

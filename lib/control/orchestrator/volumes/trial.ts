@@ -6,7 +6,7 @@ import { legacyTransferText } from '../../../model/legacy-text/transfer.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { endedWithNode, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
-import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
+import { placementHold } from '../../../protocol/store/nouns/stack/queries.js'
 import { tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -32,7 +32,7 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
     const tasks = [...view.tasksOfSlot(service, slot)].filter((task) => task.desired !== 'remove' && usesData(view, task, names))
     const last = tasks.findLast(isServing) ?? tasks.at(-1)
-    if (last?.observed === 'pending' && rebuildHold(view, last) !== undefined) return []
+    if (last?.observed === 'pending' && placementHold(view, last) !== undefined) return []
     return last === undefined || isJobTask(view, last) || (last.observed === 'complete' && isMeantToRun(last)) ? [] : [last]
   })
   if (wanted.length === 0) return { state: ran.some(({ observed }) => observed === 'complete') ? 'healthy' : 'idle' }

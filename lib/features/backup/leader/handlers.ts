@@ -7,6 +7,7 @@ import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
 import type { offSiteVerbs, RunPlan } from '../../../protocol/contract/data/off-site.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
 import { blobUses, wordsOfUses } from '../../../protocol/store/nouns/blob/queries.js'
@@ -21,12 +22,16 @@ import { hasImagePaths } from './image-paths.js'
 import { rememberOps } from './known-ops.js'
 import { omissionsOf } from './left-out.js'
 import { describeBindings, modeWarnings, pausedTasks, savedBindings, skippedData } from './plan.js'
+import { archiveFiles, plannedFiles } from './project-files.js'
 import type { RunData } from './run-data.js'
 import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
 import { askInTime, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
 
-export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<keyof typeof offSiteVerbs> {
+export function offSiteHandlers(
+  world: FeatureWorld & { readonly bulk: Bulk },
+  data: RunData,
+): Handlers<keyof typeof offSiteVerbs> {
   const [{ store, clock }, { submit, once }] = [world, world.writer]
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
     levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
@@ -35,6 +40,10 @@ export function offSiteHandlers(world: FeatureWorld, data: RunData): Handlers<ke
     async *'backups.data'({ name, mustCopy }, { signal }) {
       await atLevel({ ...(signal && { signal }) })
       yield* data.read(name, mustCopy, signal)
+    },
+    async *'backups.files'(files, { signal }) {
+      if (!world.leading()) throw world.notLeader()
+      yield* archiveFiles(world, files, AbortSignal.any([world.term(), signal ?? []].flat()))
     },
     'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>
       once(context, async () => {
@@ -75,6 +84,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
   }
   const names = savedBindings(view)
   const skipped = skippedData(view)
+  const { files, leftOut: ofFiles } = plannedFiles(view)
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
   return {
     cluster,
@@ -95,6 +105,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     ],
     ...(skipped.length > 0 && { skipped }),
     pauses: pausedTasks(view, names),
-    leftOut: omissionsOf(view, imagePaths).map(({ isWritten: _, ...omission }) => omission),
+    leftOut: [...omissionsOf(view, imagePaths).map(({ isWritten: _, ...omission }) => omission), ...ofFiles],
+    ...(files.length > 0 && { files }),
   }
 }

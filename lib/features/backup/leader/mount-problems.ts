@@ -1,4 +1,5 @@
 /** Finds the mounts that off-site backups miss, and the volumes whose tasks they pause for long. Pure. */
+
 import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
@@ -13,6 +14,7 @@ import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf, recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
 import { omissionsOf } from './left-out.js'
+import { unsavedFiles } from './project-files.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
 const inUseMs = 8 * 86_400_000
@@ -21,9 +23,9 @@ const notInUse = closed('the cluster no longer takes off-site backups')
 export function* findMissedMounts(facts: Facts): Generator<Found> {
   if (!takesBackups(facts)) return
   const missed = new Map<Service, readonly LeftOut[]>()
-  for (const each of omissionsOf(facts.view)) {
+  for (const each of [...omissionsOf(facts.view).filter(({ isWritten }) => isWritten), ...unsavedFiles(facts.view)]) {
     const service = facts.view.serviceByName(each.service, namespaceOf(each))
-    if (service === undefined || isOneOff(service.spec) || !each.isWritten) continue
+    if (service === undefined || isOneOff(service.spec)) continue
     missed.set(service, [...(missed.get(service) ?? []), each])
   }
   for (const [service, mounts] of missed)

@@ -1,10 +1,12 @@
 /** Runs the schedule on the leader. Between runs it looks at the target, verifies, and removes old runs. */
+
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
-import { knownBackups } from '../../../model/data/known-backups.js'
+import { knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
+import { projectChecksums } from '../../../protocol/store/nouns/stack/queries.js'
 import { contentsOf } from '../off-site/contents.js'
 import type { ListedRun } from '../off-site/layout.js'
 import { completeRun } from '../off-site/manifest.js'
@@ -127,7 +129,9 @@ class Turn {
     // The rules may have changed during the run. If they change during the removals, the next run removes the rest.
     const rules = store.view().backupSchedule()
     if (rules === undefined || rules.prune === false) return
-    const expired = expiredRuns(runs, { ...rules, cluster, wallMs: clock.wallMs() })
+    const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
+    const needed = newestHolders(here, projectChecksums(store.view())).map(({ run }) => run)
+    const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })
     let failure = ''
     try {
       for (const { name, state } of expired) {

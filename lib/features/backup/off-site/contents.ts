@@ -1,11 +1,11 @@
-import { checksumOf } from '../../../model/data/known-backups.js'
+import { checksumOf, checksumOfFiles } from '../../../model/data/known-backups.js'
 import { restorePointsLevel } from '../../../model/data/restore-point.js'
 import type { Manifest } from './manifest.js'
 
 /** What the cluster records of a backup's volumes. Managers below feature level 7 accept only `saved`. Pure. */
-export function contentsOf({ level, volumes, missing }: Manifest) {
+export function contentsOf({ level, volumes, files = [], missing }: Manifest) {
   return {
-    saved: volumes.map(checksumOf),
+    saved: [...volumes.map(checksumOf), ...files.map(checksumOfFiles)],
     ...(level >= restorePointsLevel && {
       pausesMs: volumes.map(({ pausedMs = 0 }) => pausedMs),
       isIncomplete: missing.length > 0,

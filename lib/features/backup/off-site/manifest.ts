@@ -34,6 +34,7 @@ const volume = object({
   isUnchanged: optional(boolean),
   pausedMs: optional(natural),
 })
+const files = object({ namespace: optional(string), stack: string, path: string, services: array(string), archive: stream })
 export const readManifest = object({
   run: string,
   cluster: string,
@@ -45,6 +46,7 @@ export const readManifest = object({
   volumes: array(volume),
   /** Archives that do not fit their mounts. Their bindings are `missing`, and only a restore that names this backup reads them. */
   misplaced: optional(array(volume)),
+  files: optional(array(files)),
   withoutData: array(string),
   missing: array(object({ ...named, binding: string, why: string })),
   leftOut: array(object({ namespace: optional(string), service: string, mount: string, why: string, cure: string })),
@@ -55,6 +57,7 @@ export const readManifest = object({
 export type RunHead = Read<typeof readHead>
 export type Stream = Read<typeof stream>
 export type RunVolume = Read<typeof volume>
+export type SavedFiles = Read<typeof files>
 export type Manifest = Read<typeof readManifest>
 
 export function headLine(head: RunHead): string {
@@ -87,12 +90,17 @@ export function objectSizesOf(stream: Stream): readonly (readonly [name: string,
   return objectsOf(stream).map((name, at) => [name, sealBytes + Math.min(objectBytes, storedBytes - at * objectBytes)])
 }
 
-export function streamsOf({ state, volumes, misplaced = [] }: Manifest): readonly Stream[] {
-  return [state, ...[...volumes, ...misplaced].flatMap(({ archive }) => archive ?? [])]
+export function streamsOf({ state, volumes, misplaced = [], files = [] }: Manifest): readonly Stream[] {
+  return [state, ...[...volumes, ...misplaced, ...files].flatMap(({ archive }) => archive ?? [])]
 }
 
 export function labelOf(data: InNamespace & { readonly name: string }): string {
   return qualifiedName(data, data.name)
+}
+
+/** The member of a plan or a run that lists its project files. */
+export function shownFiles(files: readonly (InNamespace & { readonly path: string })[] = []): Pick<BackupRun, 'projectFiles'> {
+  return files.length === 0 ? {} : { projectFiles: files.map((each) => qualifiedName(each, each.path)) }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the run lacks a volume */
@@ -106,6 +114,7 @@ export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
       startedAt: new Date(startedAtMs),
       sizeBytes,
       volumes: volumes.map(labelOf),
+      ...shownFiles(manifest.files),
       leftOut,
       ...(skipped && { skipped }),
       warnings,

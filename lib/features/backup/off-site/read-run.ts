@@ -16,6 +16,7 @@ import {
   objectsOf,
   type RunVolume,
   readManifest,
+  type SavedFiles,
   type Stream,
   sealBytes,
   streamsOf,
@@ -35,6 +36,8 @@ export interface OpenRun {
   state(signal?: AbortSignal): AsyncIterable<Uint8Array>
   /** A tar archive. */
   volume(volume: RunVolume, signal?: AbortSignal): AsyncIterable<Uint8Array>
+  /** A tar archive. */
+  files(files: SavedFiles, signal?: AbortSignal): AsyncIterable<Uint8Array>
 }
 
 /** The leader has a key in place of the passphrase. */
@@ -72,10 +75,11 @@ export async function verifyRun(target: Target, o: Opener): Promise<BackupRun> {
   const { run, keyed } = await choose(target, runs, o)
   const mark = keyOf(run.name, damagedName)
   try {
-    const { manifest, passedOver, state, volume } = await open(target, runs, run, keyed, o)
+    const { manifest, passedOver, state, volume, files } = await open(target, runs, run, keyed, o)
     for await (const _ of state(o.signal));
     for (const each of [...manifest.volumes, ...(manifest.misplaced ?? [])])
       if (each.archive) for await (const _ of volume(each, o.signal));
+    for (const each of manifest.files ?? []) for await (const _ of files(each, o.signal));
     if (run.objects.has(damagedName)) await target.delete(mark, o.signal)
     const newer = passedOver.map((each) => `the newer backup ${each.name} is ${each.state}`)
     return completeRun({ ...manifest, warnings: [...manifest.warnings, ...newer] }, run.sizeBytes)
@@ -172,7 +176,8 @@ async function open(
   const manifest = readManifest(JSON.parse(Buffer.from(await read(run.manifest ?? '', '', o.signal)).toString()), 'manifest')
   const partOf = (stream: Stream): string => {
     const volume = [...manifest.volumes, ...(manifest.misplaced ?? [])].find(({ archive }) => archive === stream)
-    return `(a part of ${volume ? labelOf(volume) : "the cluster's state"}) `
+    const files = manifest.files?.find(({ archive }) => archive === stream)
+    return `(a part of ${volume ? labelOf(volume) : (files?.path ?? "the cluster's state")}) `
   }
   // The listing shows most losses before a restore has begun.
   for (const stream of streamsOf(manifest)) {
@@ -196,6 +201,7 @@ async function open(
     key: keyed.key,
     passedOver: newer.filter((each) => each.state !== 'complete' && !isUnrelated(each)).map(shownRun),
     state: (signal) => bytesOf(manifest.state, signal),
+    files: ({ archive }, signal) => bytesOf(archive, signal),
     volume({ archive, heldBy, name }, signal) {
       assert(archive !== undefined, `${name} is read from the archive of ${heldBy}`)
       return bytesOf(archive, signal)

@@ -10,6 +10,8 @@ export interface Policy {
   readonly keep: Retention
   readonly timezone: string
   readonly wallMs: number
+  /** The names of runs that stay whatever their age, because they hold data that newer runs lack. */
+  readonly needed?: readonly string[]
 }
 
 /** A writer puts its head again this often, also while it waits for a copy. */
@@ -42,7 +44,7 @@ export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly
     ...keptOf(sinceComplete, policy),
     ...having('unfinished').filter((run) => nowMs - writtenAtMs(run) < abandonedMs),
   ])
-  return own.filter((run) => !kept.has(run))
+  return own.filter((run) => !kept.has(run) && !policy.needed?.includes(run.name))
 }
 
 /** The manifest goes first, so that a run that is half removed never looks complete. */

@@ -9,7 +9,7 @@ import { releaseVersion } from '../../../base/version.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
-import type { BackupEvent, BackupPlan, RunBinding, RunPlan } from '../../../protocol/contract/data/off-site.js'
+import type { BackupEvent, BackupPlan, LeftOut, RunBinding, RunFiles, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import { type PassphraseKey, seal } from '../../../protocol/security/index.js'
 import { isLastPiece } from '../pieces.js'
 import { lanesAtOnce, lanesOf } from './lanes.js'
@@ -21,7 +21,9 @@ import {
   type Manifest,
   objectSizesOf,
   type RunVolume,
+  type SavedFiles,
   type Stream,
+  shownFiles,
   streamsOf,
 } from './manifest.js'
 import { ObjectWriter } from './object-writer.js'
@@ -103,8 +105,18 @@ export function planOf({ caller, signal }: Pick<RunWorld, 'caller' | 'signal'>):
   return caller.call('backups.plan', {}, headOf('backups.run', { signal, deadlineMs: 60_000 }))
 }
 
-export function shownPlan({ bindings, pauses, leftOut, skipped }: RunPlan): BackupPlan {
-  return { volumes: bindings.map(labelOf), pauses, leftOut, ...(skipped && { skipped }) }
+export function shownPlan(plan: RunPlan): BackupPlan {
+  const { bindings, files, pauses, skipped } = plan
+  return { volumes: bindings.map(labelOf), ...shownFiles(files), pauses, leftOut: leftOutBy(plan), ...(skipped && { skipped }) }
+}
+
+/** For clients of earlier releases, the leader also lists the project files as left out. */
+function leftOutBy({ leftOut, files = [] }: RunPlan): readonly LeftOut[] {
+  const isSaved = ({ namespace, service, mount }: LeftOut): boolean =>
+    files.some(
+      (each) => each.namespace === namespace && each.mounts.some((own) => own.service === service && own.mount === mount),
+    )
+  return leftOut.filter((each) => !isSaved(each))
 }
 
 function repeated<T>({ clock, signal }: RunWorld, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
@@ -131,7 +143,7 @@ async function saveState({ caller, key, signal }: RunWorld, writer: ObjectWriter
 async function saveVolumes(outer: RunWorld, writer: ObjectWriter, first: RunPlan) {
   // The state was read between the two plans, so together they name its bindings.
   const second = await repeated(outer, writer, () => planOf(outer))
-  const { leftOut, skipped } = second
+  const { skipped } = second
   const [saved, missing] = [new Map<string, RunVolume>(), new Map<string, Manifest['missing'][number]>()]
   const misplaced: RunVolume[] = []
   const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
@@ -172,14 +184,16 @@ async function saveVolumes(outer: RunWorld, writer: ObjectWriter, first: RunPlan
   // All lanes end before the caller deletes the objects of a failed backup.
   await Promise.all(writers.map((own) => work(own).catch((error: unknown) => failed.abort(error))))
   if (failed.signal.aborted) throw failed.signal.reason
+  const { files, unsaved, omissions } = await saveProjectFiles(outer, writer, second.files ?? [])
   return {
     volumes: [...saved.values()].sort((a, b) => a.group - b.group),
     ...(misplaced.length > 0 && { misplaced }),
+    ...(files.length > 0 && { files }),
     withoutData: [...withoutData].filter((binding) => !saved.has(binding) && !missing.has(binding)),
     missing: [...missing.values()].filter(({ binding }) => !saved.has(binding)),
-    leftOut,
+    leftOut: [...leftOutBy(second), ...unsaved],
     ...(skipped && { skipped }),
-    warnings,
+    warnings: [...warnings, ...omissions],
   }
 }
 
@@ -188,6 +202,34 @@ interface Found {
   /** The group's bindings, which all share a failure. */
   members: readonly RunBinding[]
   misplaced: Omit<RunVolume, 'group'>[]
+}
+
+/** A path that cannot be read is left out, and does not make the run incomplete. */
+async function saveProjectFiles(world: RunWorld, writer: ObjectWriter, planned: readonly RunFiles[]) {
+  const [files, unsaved, omissions] = [[] as SavedFiles[], [] as LeftOut[], [] as string[]]
+  for (const { mounts, services, ...path } of planned) {
+    const read = async () => {
+      for await (const item of world.caller.stream('backups.files', path, world.signal)) {
+        if (item.type !== 'data') return item
+        await writer.write(item.bytes)
+      }
+      throw cutOff()
+    }
+    const outcome = await repeated(world, writer, read).catch((error: unknown) => {
+      throwIfAborted(world.signal)
+      if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
+      return { type: 'unsaved', why: messageOf(error), cure: 'back up again' } as const
+    })
+    if (outcome.type === 'unsaved') {
+      unsaved.push(...mounts.map((each) => ({ ...inNamespace(path.namespace), ...each, why: outcome.why, cure: outcome.cure })))
+      continue
+    }
+    const archive = await writer.end()
+    files.push({ ...path, services, archive })
+    omissions.push(...outcome.omissions)
+    world.emit?.({ type: 'saved', volume: labelOf({ ...path, name: path.path }), sizeBytes: archive.sizeBytes })
+  }
+  return { files, unsaved, omissions }
 }
 
 async function saveGroup(

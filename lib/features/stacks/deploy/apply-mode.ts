@@ -1,7 +1,9 @@
 /** Gives a stack its mode and its mounts. `../mode` decides; this file asks the cluster, and tells the user. */
 
+import { existsSync } from 'node:fs'
 import { dirname, isAbsolute } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
+import { localPath } from '../../../base/paths.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -21,7 +23,7 @@ import type { Remark } from '../../../protocol/contract/waiting.js'
 import { originOf } from '../compose/load-from.js'
 import { refuseStaleFolders, refuseSwitchedData } from '../mode/hidden-data.js'
 import { chooseHome, chooseMode, refuseHiddenData } from '../mode/home.js'
-import { durableRedirects, isTemporary, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
+import { durableRedirects, isTemporary, lostWithNode, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
 import { bindsOf, isBound, isMounted, type Site } from '../mode/site.js'
 import { withDataInVolumes } from './admit.js'
@@ -63,9 +65,9 @@ export async function applyMode(
     running.some((spec) => modeOfService(spec) !== mode) ||
     given.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
   const site = needsSite ? await readSite(flow, given, running) : { hosts: [], running, volumes: [] }
-  const { stack, kept, isOnNode } = translates
+  const { stack, kept, sent, isOnNode } = translates
     ? translated(given, site)
-    : { stack: given, kept: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
+    : { stack: given, kept: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }
   const files = await planFiles(flow, stack, all)
   const isHostFolder = (path: string): boolean =>
     isBound(path, site) ||
@@ -81,6 +83,7 @@ export async function applyMode(
   const remarks = [
     ...modeRemarks(given.name, services, running, differences),
     ...notesOn(kept, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
+    ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
     ...services.flatMap(firewallWarnings),
   ]
@@ -99,12 +102,17 @@ function translated(given: Stack, site: Site) {
   const home = chooseHome(given, site, isText ? undefined : (originOf(given)?.dir ?? dirname(file)))
   const isOnNode = home.host.isCaller && !isText
   if (isText) refuseTextOverFolders(given, site)
-  const kept = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(given, site, home.dir)
-  const others = paths.filter(({ path, target }) => target === undefined || !kept.some((each) => each.path === path))
+  const onNode = isOnNode || isText || home.dir === undefined ? [] : projectRedirects(given, site, home.dir)
+  const declined = paths.filter(({ send }) => send === false).map(({ path }) => path)
+  const sent = lostWithNode(onNode, site, home).filter(({ path }) => !declined.includes(path) && existsSync(localPath(path)))
+  const kept = onNode.filter((each) => !sent.includes(each))
+  const others = paths
+    .filter(({ path, target }) => target === undefined || !kept.some((each) => each.path === path))
+    .map((each) => (sent.some(({ path }) => path === each.path) ? { ...each, send: true } : each))
   const composed = inComposeMode({ ...given, services: redirected(given.services, kept) }, site, home)
-  const stack = kept.length === 0 ? composed : { ...composed, paths: others }
+  const stack = onNode.length === 0 ? composed : { ...composed, paths: others }
   if (isOnNode) refuseStaleFolders(stack, site)
-  return { stack, kept, isOnNode }
+  return { stack, kept, sent, isOnNode }
 }
 
 /** A text cannot reach the project directory on the node, unless its caller names that directory. */

@@ -5,6 +5,7 @@ import { hostname } from 'node:os'
 import { isSkeinError } from '../../../base/errors.js'
 import { machineId } from '../../../base/machine-id.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { projectFilesOf } from '../../../model/data/project-files.js'
 import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import { findLevel } from '../../../model/level.js'
@@ -16,18 +17,21 @@ import type { Host, Site } from '../mode/site.js'
 export async function readSite(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<Site> {
   const hasMounts = [...stack.services, ...running].some(({ task }) => task.mounts !== undefined)
   const [hosts, volumes] = await Promise.all([
-    readHosts(flow, stack),
+    readHosts(flow, stack, running),
     hasMounts ? flow.cluster.volumes.list(flow.call).catch(noneIfOlder) : { items: [] },
   ])
   return { hosts, running, volumes: volumes.items.filter(({ name }) => !isSlotVolumeShown(name)) }
 }
 
 /** Without an answer from a node's engine, its host name decides whether the caller runs there. */
-export async function readHosts(flow: Workflow, { name, services, networks: own, paths }: Stack): Promise<readonly Host[]> {
+export async function readHosts(
+  flow: Workflow,
+  { name, services, networks: own, paths }: Stack,
+  running: readonly ServiceSpec[] = [],
+): Promise<readonly Host[]> {
   const mounts = services.flatMap(({ task }) => task.mounts ?? [])
-  const sources = [
-    ...new Set(mounts.flatMap((mount) => ((mount.type === 'bind' || mount.type === 'volume') && mount.source) || [])),
-  ]
+  const named = mounts.flatMap((mount) => ((mount.type === 'bind' || mount.type === 'volume') && mount.source) || [])
+  const sources = [...new Set([...named, ...running.flatMap(projectFilesOf).map(({ source }) => source)])]
   const networks = [...new Set(services.flatMap(({ task }) => task.networks ?? []))].filter(
     (each) => !own.some((network) => network.name === each),
   )

@@ -57,7 +57,9 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
     .filter((host) => followers.every((spec) => hostsFor(spec, { ...site, hosts: [host] }).length > 0))
     .map((host) => ({ host, merits: merits(host) }))
     .sort((a, b) => b.merits.map((merit, at) => merit - (a.merits[at] ?? 0)).find(Boolean) ?? 0)
-  const host = site.hosts.find(({ name }) => name === labels?.[modeLabels.node]) ?? best?.host
+  // The labels name the node of the last deploy, which the stack may have left since.
+  const recorded = site.hosts.find(({ awaited }) => awaited !== undefined)
+  const host = recorded ?? site.hosts.find(({ name }) => name === labels?.[modeLabels.node]) ?? best?.host
   if (host === undefined) {
     const words = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'mode', reason: 'node-unavailable' })
@@ -67,7 +69,8 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
     `Compose mode would run ${stack.name} on ${host.name}, away from its data`,
     away.map((each) => `${each.what} is on ${each.hosts.map(({ name }) => name).join(', ')}; ${each.remedy(host.name)}`),
   )
-  return { host, dir: (host.isCaller ? dir : undefined) ?? labels?.[modeLabels.dir] }
+  const isNew = labels !== undefined && host !== recorded && host.name !== labels[modeLabels.node]
+  return { host, isNew, dir: (host.isCaller ? dir : undefined) ?? labels?.[modeLabels.dir] }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION unless `lines` is empty */

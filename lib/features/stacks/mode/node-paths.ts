@@ -1,9 +1,11 @@
 /** The node's paths for a deploy from another machine, whose own paths mean nothing there. */
 
 import { posix } from 'node:path'
+import { projectFilesOf } from '../../../model/data/project-files.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { durablePathOf } from '../../../model/stacks/folder-copies.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
+import type { Home } from './rules.js'
 import { bindsOf, isBound, isMounted, mapBinds, type Site } from './site.js'
 
 export interface Redirect extends Pick<StackPath, 'path' | 'name'> {
@@ -27,6 +29,20 @@ export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string)
     const before = site.running.filter((spec) => spec.name === service).flatMap(bindsOf)
     const kept = before.find((mount) => mount.target === target && mount.source.endsWith(`/${name}`))
     return kept === undefined ? [] : { path, name, to: kept.source }
+  })
+}
+
+/**
+ * Those of the redirects that lead to read-only project files which the stack has lost with a change of its node. A path that
+ * vanishes on the same node is not among them, because its disk may only be unmounted.
+ */
+export function lostWithNode(redirects: readonly Redirect[], site: Site, { host, isNew }: Home): readonly Redirect[] {
+  const read = site.running.flatMap(projectFilesOf).map(({ source }) => source)
+  const written = site.running.flatMap(bindsOf).filter(({ readOnly }) => !readOnly)
+  return redirects.filter(({ to }) => {
+    const isProjectFile = read.some((path) => isWithin(to, path)) && !written.some(({ source }) => isWithin(to, source))
+    const isAwaited = isNew || host.awaited?.some((path) => isWithin(to, path))
+    return isProjectFile && isAwaited && !host.present.includes(to)
   })
 }
 

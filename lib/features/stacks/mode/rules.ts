@@ -10,6 +10,7 @@ import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import { type ComposeDifference, modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
+import { nodeConstraint } from '../../../model/stacks/stack-node.js'
 import { chosenReplicas } from '../../../model/traffic/handover.js'
 import type { Port } from '../../../model/traffic/port.js'
 import { parsePorts } from '../../../model/traffic/short-ports.js'
@@ -17,7 +18,9 @@ import { bindsOf, followsStack, type Host, hostsFor, isBound, mapBinds, type Sit
 
 /** Where a stack in Compose mode runs. */
 export interface Home {
-  readonly host: Pick<Host, 'name' | 'isCaller' | 'present'>
+  readonly host: Pick<Host, 'name' | 'isCaller' | 'present' | 'awaited'>
+  /** The stack has lost its node, and this deploy gives it another. */
+  readonly isNew?: boolean
   /** The project directory on that host. */
   readonly dir?: string | undefined
 }
@@ -72,7 +75,7 @@ const rules: readonly Rule[] = [
     topic: 'node',
     appliesToProcesses: true,
     translate: ({ spec }, { host }) =>
-      followsStack(spec) ? { spec: { ...spec, placement: { constraints: [`node.name == ${host.name}`] } } } : {},
+      followsStack(spec) ? { spec: { ...spec, placement: { constraints: [nodeConstraint(host.name)] } } } : {},
     subjects: ({ spec }, { stack, site }) => (hostsFor(spec, site).length > 1 ? [keyOf(spec, stack)] : []),
     difference: 'containers may run on any node',
   },
@@ -128,9 +131,11 @@ export function inComposeMode(stack: Stack, site: Site, home: Home): Stack {
       .filter((rule) => rule.appliesToProcesses || runsInEngine(given.spec))
       .reduce((member, rule) => applied(rule, member, { ...home, stack, site }), given),
   )
+  const pinned = stack.services.filter(({ placement }) => placement?.constraints?.includes(nodeConstraint(host.name)))
+  const markOf = ({ name }: ServiceSpec) => pinned.some((each) => each.name === name) && { [modeLabels.pinned]: 'true' }
   return {
     ...stack,
-    services: members.map(({ spec }) => ({ ...spec, labels: { ...spec.labels, ...labels } })),
+    services: members.map(({ spec }) => ({ ...spec, labels: { ...spec.labels, ...labels, ...markOf(spec) } })),
     paths: members.flatMap(({ paths }) => paths),
   }
 }

@@ -9,7 +9,10 @@ import type { Volume } from '../../../protocol/contract/data/volumes.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { HostSurvey } from '../../../protocol/contract/stack-survey.js'
 
-export type Host = NodeAttributes & Pick<Node, 'state' | 'availability' | 'tasks'> & Required<Omit<HostSurvey, 'node'>>
+export type Host = NodeAttributes &
+  Pick<Node, 'state' | 'availability' | 'tasks'> &
+  Required<Omit<HostSurvey, 'node' | 'awaited'>> &
+  Pick<HostSurvey, 'awaited'>
 
 export interface Site {
   readonly hosts: readonly Host[]

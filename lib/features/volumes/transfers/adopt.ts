@@ -10,6 +10,7 @@ import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/spec/servi
 import type { Op } from '../../../protocol/store/command.js'
 import { refuseTooManyVolumes } from '../../../protocol/store/nouns/namespace/admit.js'
 import { scopedIn } from '../../../protocol/store/nouns/namespace/queries.js'
+import { placedWithStack } from '../../../protocol/store/nouns/stack/queries.js'
 import { hasMarks } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { severalCopies } from './verdict.js'
@@ -23,7 +24,7 @@ export interface Planned {
 /** The spec's secrets, configs and networks need not exist yet. */
 export function plannedIn(view: View, namespace: string, service: string, given: ServiceSpec): Planned {
   const { resolved } = resolveServiceSpec(given)
-  return { service, spec: { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } } }
+  return { service, spec: placedWithStack(view, { ...resolved, task: { ...resolved.task, ...scopedIn(view, namespace) } }) }
 }
 
 export type AdoptOp = Extract<Op, { op: 'volume.adopt' }>

@@ -69,6 +69,7 @@ export async function movePlan(
   names: readonly string[],
   to: Node | undefined,
   planned: readonly TransferPlan[] = [],
+  stack?: TransferPlan['stack'],
 ): Promise<TransferPlan> {
   const view = world.store.view()
   const [name = ''] = names
@@ -89,7 +90,7 @@ export async function movePlan(
   const others = [...view.nodes()].filter((node) => node.id !== from.id)
   const able = targetsFor(view, names, from.id, planned)
   return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
-    const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target) }
+    const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target), ...(stack && { stack }) }
     const looks = await checkTarget(world, plan, target)
     const shared = looks.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
     if (shared >= 0)
@@ -139,7 +140,7 @@ export async function checkTarget({ store, engines }: World, plan: TransferPlan,
   const view = store.view()
   const { names, parts, kind, spare } = plan
   const [name = ''] = names
-  const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target)
+  const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target, plan.stack)
   if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot go to ${target.name}: ${obstacle}`)
   for (const { source } of parts) {
     const kept = occupantOf(view, target.id, source)

@@ -45,6 +45,7 @@ import { presentSpares } from '../disks/present-spares.js'
 import { bindingNamed } from '../handlers.js'
 import { surveyNode } from '../slots/keeper.js'
 import { mayBeFilled, takenOf } from '../slots/names.js'
+import { evacuateStacks } from '../stacks/move.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
@@ -141,7 +142,7 @@ export function transferHandlers(
         // A volume from before level 8 may have no record yet.
         if (from.state === 'ready')
           await surveyNode(world, from, (ops) => world.store.submit(ops, { by: 'leader' })).catch(noneIfOrdinary)
-        const plans: TransferPlan[] = []
+        const plans = await evacuateStacks(world, from, (name) => idFrom(context.requestId + name), context.signal ?? never)
         for (const name of leavingData(view(), from, world.store.time.now())) {
           if (plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move') continue
           await awaitDeletions(name, context)

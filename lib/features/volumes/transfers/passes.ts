@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
-import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
+import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
 import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import { isMidway } from '../../../model/data/restore.js'
@@ -40,7 +40,7 @@ export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal
 
 /** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
 export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
-  const { id, kind, names, to } = transfer
+  const { id, kind, names, to, stack } = transfer
   const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(world, transfer, signal) : undefined
   if (lack !== undefined) throw new PermanentError(lack)
   const view = world.store.view()
@@ -52,7 +52,7 @@ export async function prepare(world: PassWorld, transfer: Transfer, signal: Abor
     throw new PermanentError(
       `${damage}; nothing has changed, so choose another with --copy, or export this one and import what is left`,
     )
-  const slots = kind === 'move' ? followersOf(view, names) : []
+  const slots = kind === 'move' ? [...followersOf(view, names), ...(stack ? slotsOfStack(view, stack) : [])] : []
   for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
     const spec = view.spec(slot.service, slot.specVersion)?.task
     if (spec?.image === undefined) continue

@@ -6,7 +6,7 @@ import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { isWithin } from '../../../model/data/transfer.js'
-import { dataOf, imagePathsOf, mountAround, sourceOf } from '../../../model/data/volume.js'
+import { dataOf, imagePathsOf, isPath, mountAround, sourceOf } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { scopedOf } from '../../../model/tenants/scope.js'
@@ -180,5 +180,6 @@ export async function destinationOf({ store, engines }: World, name: string): Pr
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]
   // The data may be imported elsewhere because its engine is broken.
   const [look] = await engines.askAll(home === undefined ? [] : [home], 'lookAtData', { places }, lookWithinMs)
-  return { isSent, top: look?.answer[0]?.top }
+  const top = look?.answer[0]?.top
+  return { isSent, top, ...(isPath(sourceOf(name)) && top?.holds !== 'files' && { mayBeFile: true }) }
 }

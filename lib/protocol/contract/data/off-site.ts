@@ -65,7 +65,9 @@ export interface BackupPlan {
   readonly volumes: readonly string[]
   /** The tasks that pause for the last pass of their copy, such as `db.1`. */
   readonly pauses: readonly string[]
-  /** The writable mounts that it does not save. */
+  /** The read-only project files and directories of stacks in Compose mode that it saves. Absent if there are none. */
+  readonly projectFiles?: readonly string[]
+  /** The mounts that it does not save. */
   readonly leftOut: readonly LeftOut[]
   /** The volumes and mounts with the backup mode `skip`. Absent if there are none. */
   readonly skipped?: readonly string[]
@@ -179,8 +181,26 @@ export interface RunBinding {
   readonly isUnchanged?: boolean
 }
 
+/** A read-only project file or directory of a stack in Compose mode. @internal */
+export interface RunFiles {
+  readonly stack: string
+  readonly namespace?: string
+  readonly path: string
+  /** All services of the stack. */
+  readonly services: readonly string[]
+  readonly mounts: readonly Pick<LeftOut, 'service' | 'mount'>[]
+}
+
+/** The pieces of one archive, and then the outcome. @internal */
+export type FilesItem =
+  | { readonly type: 'data'; readonly bytes: Uint8Array }
+  | { readonly type: 'archived'; readonly omissions: readonly string[] }
+  | ({ readonly type: 'unsaved' } & Pick<LeftOut, 'why' | 'cure'>)
+
 /** @internal */
-export interface RunPlan extends Omit<BackupPlan, 'volumes'> {
+export interface RunPlan extends Omit<BackupPlan, 'volumes' | 'projectFiles'> {
+  /** From level 8. */
+  readonly files?: readonly RunFiles[]
   readonly cluster: string
   /** The id of the first cluster in the line of restores. */
   readonly origin: string
@@ -223,6 +243,16 @@ export const offSiteVerbs = {
     ...ofAdmin,
     params: v.strictObject({ name: url, mustCopy: v.boolean() }),
     result: returns<GroupItem>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    isBulk: true,
+    audit: 'always',
+  }),
+  'backups.files': verb({
+    ...ofAdmin,
+    level: 8,
+    params: v.strictObject({ stack: url, namespace: v.exactOptional(shortText), path: url }),
+    result: returns<FilesItem>(),
     effect: 'stream',
     servedBy: 'leader',
     isBulk: true,

@@ -11,7 +11,7 @@ import type { ImportCall, VolumeTransfer } from './transfers.js'
 export interface RebuildStatus {
   /** The name of the run. */
   readonly run: string
-  /** The number of volumes and bound paths whose data has not returned yet. */
+  /** The number of volumes and bound paths whose data has not returned yet, and of stacks that lack their node or files. */
   readonly waiting: number
   /** True while services, schedules, ACME and the webhook are paused. */
   readonly isRehearsal: boolean
@@ -35,10 +35,20 @@ export interface VolumePlacement {
   readonly why?: string
 }
 
+/** Where a stack in Compose mode goes. Its volumes and project files follow it. */
+export interface StackPlacement extends Omit<VolumePlacement, 'name' | 'isShared' | 'isLeftOver'> {
+  /** The stack's name. */
+  readonly name: string
+  /** Its project files and directories that have not returned yet. */
+  readonly files: readonly string[]
+}
+
 /** The places of the data that has not returned yet. */
 export interface RebuildPlan {
   /** Data that lies inside another directory of the list is not named. */
   readonly volumes: readonly VolumePlacement[]
+  /** The stacks that wait for a node or for their project files. Absent if there are none. */
+  readonly stacks?: readonly StackPlacement[]
   /** The constraints that no node meets. */
   readonly unmet: readonly { readonly service: string; readonly namespace?: string; readonly constraint: string }[]
 }
@@ -74,7 +84,8 @@ export interface Rebuilds {
    */
   restoreVolumes(o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]>
   /**
-   * Imports one volume or bound path of a run into any cluster. The replaced data is kept as an `undo` copy.
+   * Imports one volume or bound path of a run into any cluster. The replaced data is kept as an `undo` copy. A stack in Compose
+   * mode that has lost its node follows, with its project files. The path of a project file restores it if it is missing.
    * @throws ERR_SKEIN_NOT_FOUND (the run lacks it), ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED, and the errors of `volumes.import`
    */
   restoreVolume(name: string, source: RunSource, o?: Omit<ImportCall, 'outsideLinks'>): Promise<VolumeTransfer>

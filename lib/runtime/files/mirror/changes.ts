@@ -34,6 +34,8 @@ export interface Top extends Pick<Entry, 'mode' | 'uid' | 'gid'> {
 export interface Destination {
   /** The volume holds sent files, of which tasks see one folder. */
   readonly isSent: boolean
+  /** It is a path of the host, at which no directory has files. */
+  readonly mayBeFile?: boolean
   /** Absent if the data is missing, or its node does not say. */
   readonly top?: Top | undefined
 }

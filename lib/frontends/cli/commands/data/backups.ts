@@ -176,6 +176,7 @@ function leftOutLine(each: LeftOut): string {
   return `left out: ${each.mount} of ${qualifiedName(each, each.service)}, because ${each.why}; ${each.cure}`
 }
 
-function runText({ name, volumes, sizeBytes }: BackupRun): string {
-  return `backup ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}, ${memory(sizeBytes)}`
+function runText({ name, volumes, projectFiles: { length: paths } = [], sizeBytes }: BackupRun): string {
+  const files = paths === 0 ? '' : `, with ${paths} project path${paths === 1 ? '' : 's'}`
+  return `backup ${name}: the state and ${volumes.length} volume${volumes.length === 1 ? '' : 's'}${files}, ${memory(sizeBytes)}`
 }

@@ -64,7 +64,8 @@ export function rebuildPrinter({ clock }: CliWorld, say: (line: string) => void)
       say(`  restore it from another backup with ${withNamespaceFlag(command, event.volume.namespace)}`)
     }
     if (event.type !== 'plan') return
-    for (const each of event.volumes)
+    const stacks = (event.stacks ?? []).map((each) => ({ ...each, name: `stack ${each.name}` }))
+    for (const each of [...stacks, ...event.volumes])
       say(`${nameOf(each)}: ${each.from} → ${each.to ?? `waits: ${withNamespaceFlag(each.why ?? '', each.namespace)}`}`)
     for (const each of event.unmet) {
       // The tasks cannot start yet, so a command that waited for them would fail.

@@ -14,6 +14,7 @@ import { type DeployFlags, deploy } from './stack-deploy.js'
 import { printExport } from './stack-export.js'
 import { addFileOptions, printConfig } from './stack-files.js'
 import { followStack, history, rollBackStack } from './stack-history.js'
+import { moveStack } from './stack-move.js'
 import { planStack } from './stack-plan.js'
 import { shownStackCall } from './stack-progress.js'
 import { servicesOf } from './stack-services.js'
@@ -66,6 +67,11 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
     .option(...yes)
     .action(act(rollBackStack))
+  add('move <stack>', 'move a stack in Compose mode to another node, with its volumes and project files')
+    .requiredOption('--to <node>', 'destination node')
+    .option('-f, --force', 'move the stack even if a host path or a project file stays behind')
+    .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
+    .action(act(moveStack))
   add('ls', 'list stacks').addOption(allNamespacesOption()).action(act(list))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))

@@ -6,6 +6,7 @@ import { knownBackups, withBackup } from '../../../../model/data/known-backups.j
 import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
+import { projectChecksums } from '../stack/queries.js'
 import { historyFields, knownBackup, scheduleFields } from './rows.js'
 
 export const backupOps = {
@@ -36,7 +37,11 @@ export const backupOps = {
   ),
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
     const was = draft.tables.backupHistory()
-    draft.write({ kind: 'backupHistory', key, record: { ...was, known: withBackup(knownBackups(was), backup) } })
+    draft.write({
+      kind: 'backupHistory',
+      key,
+      record: { ...was, known: withBackup(knownBackups(was), backup, projectChecksums(draft.tables)) },
+    })
   }),
   'backups.forget': operation({ level: 7, isAnonymous: true, fields: { runs: array(string) } }, (draft, { runs }) => {
     const was = draft.tables.backupHistory()

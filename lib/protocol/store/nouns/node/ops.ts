@@ -34,6 +34,7 @@ import { labelChange, mergeLabels } from '../../labels.js'
 import { type Operation, operation } from '../../operation.js'
 import { idBeginningMin } from '../../queries.js'
 import type { Tables } from '../../tables.js'
+import { loseProjectFiles } from '../stack/ops.js'
 
 const availability = oneOf('active', 'pause', 'drain')
 const description = refine(anything, checkNodeDescription)
@@ -337,13 +338,14 @@ function keepOut(draft: Draft, gone: readonly Node[]): void {
 }
 
 /** Deletes the node's record and marks its unfinished tasks as orphaned. */
-function dropNode(draft: Draft, { id }: Node, message: string): void {
+function dropNode(draft: Draft, { id, name }: Node, message: string): void {
   for (const task of [...draft.tables.tasksOfNode(id)]) {
     if (isTerminal(task.observed)) continue
     const record = withStatus(task, { message }, { observed: 'orphaned', observedAtMs: draft.atMs, version: draft.version })
     draft.write({ kind: 'task', key: task.handle, record })
   }
   draft.write({ kind: 'node', key: id, record: undefined })
+  loseProjectFiles(draft, name)
 }
 
 /** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */

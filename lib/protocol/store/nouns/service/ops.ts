@@ -32,6 +32,7 @@ import type { View } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
 import { admitService, behindWall } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
+import { joinStack, leaveStack } from '../stack/ops.js'
 import { leftSlots, noteLeftSlots } from '../volume/left-slots.js'
 import { countAfterWrite, withCount, withReplicas } from './autoscale.js'
 import { forgetSpecIfUnused } from './forget-spec.js'
@@ -130,7 +131,7 @@ export const serviceOps = {
     (draft, op) => {
       const { id, spec, resolved: packed, was: version, isNewSpec, rollback, handover } = op
       const count = countAfterWrite(draft.tables, draft.tables.service(id), spec, { isNewVersion: isNewSpec, atMs: draft.atMs })
-      const wanted = withReplicas(unpackSpec(packed, spec), count?.replicas)
+      const wanted = joinStack(draft, withReplicas(unpackSpec(packed, spec), count?.replicas))
       admitService(draft.tables, { id, spec, resolved: wanted, isRescue: rollback?.failure !== undefined, atMs: draft.atMs })
       const resolved = claimPorts(draft.tables, id, wanted, handover ? 'handover' : rollback && 'rollback')
       refuseMissing(draft, resolved)
@@ -256,6 +257,7 @@ function retireService(draft: Draft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
   noteLeftSlots(draft, was)
   draft.write({ kind: 'service', key: id, record: undefined })
+  leaveStack(draft, was)
   forgetSpecsOf(draft, was)
   forgetSlotsIfUnused(draft, id)
   if ((was.spec.routes ?? was.spec.ports ?? was.served) !== undefined) settleServed(draft)

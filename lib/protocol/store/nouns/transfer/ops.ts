@@ -15,6 +15,7 @@ import {
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../../model/data/volume.js'
+import { stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
 import type { View } from '../../view.js'
@@ -51,9 +52,10 @@ export const transferOps = {
         failure: optional(string),
         safeguards: optional(object({ isStaged: boolean, saved: array(string) })),
         warnings: optional(array(string)),
+        stack: optional(object({ stack: string, namespace: optional(string), has: array(string) })),
       },
     },
-    (draft, { id, kind, names, parts, from, to, spare, task, keep, scheduledAtMs, failure, safeguards, warnings }) => {
+    (draft, { id, kind, names, parts, from, to, spare, task, keep, scheduledAtMs, failure, safeguards, warnings, stack }) => {
       const { tables, atMs } = draft
       const more = {
         ...(spare && { spare }),
@@ -62,6 +64,7 @@ export const transferOps = {
         ...(scheduledAtMs && { scheduledAtMs }),
         ...(safeguards && { safeguards, leg: firstLegOf(safeguards) }),
         ...(warnings && { warnings }),
+        ...(stack && { stack }),
       }
       const plan = { id, kind, names, parts, from, to, ...more }
       if (failure === undefined) checkPlan(tables, plan)
@@ -92,7 +95,8 @@ export const transferOps = {
         reason: failure ?? '',
       })
     },
-    ({ safeguards, warnings, parts }) => {
+    ({ safeguards, warnings, parts, stack }) => {
+      if (stack !== undefined) return { what: 'the move of a stack', level: stackNodesLevel }
       if (parts.some(({ origin }) => origin !== undefined))
         return { what: 'a restore of a retired volume', level: slotVolumesLevel }
       const hasSafeguards = safeguards || warnings || parts.some(({ index }) => index !== undefined)

@@ -7,6 +7,8 @@ import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { recordsRestorePoints } from '../backup/restore-points.js'
 import { knowsDisks } from '../disk/queries.js'
+import { leftBehindWithStack } from '../stack/data.js'
+import { followTransfer } from '../stack/ops.js'
 import { writeBinding } from '../volume/ops.js'
 import { homeOf } from '../volume/queries.js'
 import { releaseRetired } from '../volume/slot-ops.js'
@@ -53,6 +55,7 @@ export function switchBindings(draft: Draft, transfer: Transfer, marks: Readonly
     if (isCopied && (kind !== 'move' || was?.awaits !== 'creation')) writeBinding(draft, { name, ...to, hasData: true, mark })
     else if (was !== undefined) writeBinding(draft, { ...was, ...to })
   }
+  followTransfer(draft, transfer)
   enterPhase(draft, transfer, 'starting')
 }
 
@@ -62,7 +65,10 @@ function obstacleTo({ tables }: Draft, transfer: Transfer): string | undefined {
   if (awaitedTasks(tables, transfer).length > 0) return 'a task still uses the data'
   if (kind === 'return' && (tables.spare(spare)?.isDropped ?? tables.spare(spare) === undefined)) return 'the source is gone'
   if (kind !== 'move') return undefined
-  const stray = leftBehindBy(tables, transfer) ?? names.find((name) => (homeOf(tables, name)?.node ?? from.node) !== from.node)
+  const stray =
+    leftBehindBy(tables, transfer) ??
+    leftBehindWithStack(tables, transfer) ??
+    names.find((name) => (homeOf(tables, name)?.node ?? from.node) !== from.node)
   return stray && `the ${dataWords(stray)} has changed`
 }
 

@@ -1,0 +1,101 @@
+/** The project files of stacks in backups: which are saved, and how the leader reads them. They never fail a backup. */
+
+import { messageOf, SkeinError } from '../../../base/errors.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { checksumOfFiles, knownBackups } from '../../../model/data/known-backups.js'
+import { type StackRef, stackNodesLevel } from '../../../model/stacks/stack-node.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { FilesItem, LeftOut, RunFiles } from '../../../protocol/contract/data/off-site.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import {
+  composeStacks,
+  membersOf,
+  type ProjectPath,
+  projectPathsOf,
+  stackNodeOf,
+  stacksMayMove,
+} from '../../../protocol/store/nouns/stack/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { Refusal } from '../../../runtime/files/mirror/changes.js'
+import { tarOf } from '../../../runtime/files/mirror-to-tar.js'
+import { readFiles } from '../../volumes/stacks/read-files.js'
+import { throwIfAborted } from '../off-site/target.js'
+
+const whyCharsMax = 300
+
+/**
+ * The files that a run saves. Their mounts are also listed as left out, because a client of an earlier release ignores `files`.
+ * A client that saves them removes those entries. Pure.
+ */
+export function plannedFiles(view: View): { readonly files: readonly RunFiles[]; readonly leftOut: readonly LeftOut[] } {
+  const all = composeStacks(view).flatMap((stack) =>
+    projectPathsOf(view, stack).flatMap((project) => (project.isSkipped ? [] : { stack, project })),
+  )
+  const cure = stacksMayMove(view) ? 'back up with a newer skein command' : `upgrade to feature level ${stackNodesLevel}`
+  const files = all.map(({ stack, project }) => ({
+    stack: stack.stack,
+    ...inNamespace(stack.namespace),
+    path: project.path,
+    services: membersOf(view, stack).map(({ spec }) => spec.name),
+    mounts: project.mounts.map(({ service, target }) => ({ service: service.spec.name, mount: target })),
+  }))
+  return {
+    files: stacksMayMove(view) ? files : [],
+    leftOut: all.flatMap(({ project }) => leftOutOf(project, `${project.path} is a read-only project path`, cure)),
+  }
+}
+
+/** The mounts of the project files that the last backup could not read. Pure. */
+export function unsavedFiles(view: View): readonly LeftOut[] {
+  return [...view.stackNodes()].flatMap((stack) =>
+    (stack.unsaved.length === 0 ? [] : projectPathsOf(view, stack)).flatMap((project) => {
+      const { why } = stack.unsaved.find(({ path }) => path === project.path) ?? {}
+      return why === undefined || project.isSkipped ? [] : leftOutOf(project, why, cureOf(view, stack, project.path))
+    }),
+  )
+}
+
+/** One tar archive, and then the outcome. The stack's record keeps a failure, which makes it a listed problem. */
+export async function* archiveFiles(
+  world: FeatureWorld & { readonly bulk: Bulk },
+  { path, ...of }: StackRef & { readonly path: string },
+  signal: AbortSignal,
+): AsyncGenerator<FilesItem> {
+  const { store } = world
+  const [stack, project] = [stackNodeOf(store.view(), of), projectPathsOf(store.view(), of).find((each) => each.path === path)]
+  if (stack === undefined || project === undefined)
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${path} is no longer mounted`, { kind: 'volume', ref: path })
+  const omissions: string[] = []
+  let why: string | undefined
+  try {
+    const node = store.view().nodeByName(stack.node)
+    if (node === undefined) throw new Refusal(`${stack.node} is gone`)
+    // An empty directory in its place must not push out the backups that have the files.
+    if (stack.awaited.includes(path)) throw new Refusal(`${node.name} lacks it`)
+    for await (const change of tarOf(readFiles(world, node, project, signal), new Uint8Array())) {
+      if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
+      if (change.type === 'warning') omissions.push(`${path}: ${change.text}`)
+    }
+  } catch (error) {
+    throwIfAborted(signal)
+    why = `the project path ${path} cannot be read: ${messageOf(error).slice(0, whyCharsMax).toWellFormed()}`
+  }
+  if (why !== stackNodeOf(store.view(), of)?.unsaved.find((each) => each.path === path)?.why)
+    await store.submit([{ op: 'stackNode.filesRead', ...of, path, ...(why && { why }) }], { by: 'leader', signal })
+  yield why === undefined ? { type: 'archived', omissions } : { type: 'unsaved', why, cure: cureOf(store.view(), of, path) }
+}
+
+function cureOf(view: View, of: StackRef, path: string): string {
+  const holder = knownBackups(view.backupHistory()).find(({ saved }) => saved.includes(checksumOfFiles({ ...of, path })))
+  return `fix that, or back it up on its host${holder === undefined ? '' : `; the backup ${holder.run} has an earlier version`}`
+}
+
+function leftOutOf({ mounts }: ProjectPath, why: string, cure: string): readonly LeftOut[] {
+  return mounts.map(({ service: { namespace, spec }, target }) => ({
+    ...inNamespace(namespace),
+    service: spec.name,
+    mount: target,
+    why,
+    cure,
+  }))
+}

@@ -1,0 +1,47 @@
+/** Restores one project file or directory of a run, if its stack's node lacks it. */
+
+import { type Calls, callsOver } from '../../control/client/calls.js'
+import { callerIn } from '../../control/client/namespaces.js'
+import { namespaceOf } from '../../model/tenants/namespace.js'
+import { feedBytesMax } from '../../protocol/contract/data/transfers.js'
+import { framesOf } from '../../runtime/files/mirror/changes.js'
+import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
+import { changesOfTar } from '../../runtime/files/tar-to-mirror.js'
+import type { SavedFiles } from '../backup/off-site/manifest.js'
+import type { OpenRun } from '../backup/off-site/read-run.js'
+
+/** The last piece waits for the node's disk. */
+const stepMs = 600_000
+
+interface FilesRestore {
+  /** The node for a stack that has lost its own. */
+  readonly to?: string | undefined
+  /** The operator has named the path, so it is restored even if no task waits for it. */
+  readonly isNamed: boolean
+  readonly signal: AbortSignal | undefined
+}
+
+/** Resolves with the name of the stack's node, and with whether anything was written there. */
+export async function restoreFiles(
+  calls: Calls,
+  run: OpenRun,
+  files: SavedFiles,
+  { to, isNamed, signal }: FilesRestore,
+): Promise<{ readonly node: string; readonly isWritten: boolean }> {
+  const { stack, path } = files
+  const { call } = callsOver(callerIn(namespaceOf(files), calls.caller), calls.clock, calls.warnings)
+  const step = { deadlineMs: stepMs, signal }
+  const { node, offset: first } = await call('stacks.openFiles', { stack, path, isNamed, ...(to && { to }) }, step)
+  if (first === undefined) return { node, isWritten: false }
+  // The node had these links itself. With an empty index, nothing on the node is removed.
+  const rules = { allowsOutsideLinks: true, destination: { isSent: false, mayBeFile: true } }
+  const changes = changesOfTar(run.files(files, signal), new RemoteIndex(), rules)
+  let offset = first
+  for await (const frames of framesOf(changes, feedBytesMax * 0.8)) {
+    for (let at = 0; at < frames.length; at += feedBytesMax)
+      await call('stacks.feedFiles', { stack, path, offset: offset + at, data: frames.subarray(at, at + feedBytesMax) }, step)
+    offset += frames.length
+  }
+  await call('stacks.feedFiles', { stack, path, offset, data: new Uint8Array() }, step)
+  return { node, isWritten: true }
+}

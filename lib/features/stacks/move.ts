@@ -1,0 +1,50 @@
+/** `stacks.move`. The leader does the work; this waits for it. */
+
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import { refuseNonFlags } from '../../control/client/workflow.js'
+import { isTerminal } from '../../model/tasks/task.js'
+import { headOf, signalOf } from '../../protocol/contract/call-options.js'
+import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/stack-moves.js'
+import { awaitTransfer } from '../volumes/transfers.js'
+
+/** The project files are copied before the call returns. */
+const beginWithinMs = 600_000
+const pollMs = 200
+
+export async function moveStack(world: ClientWorld, stack: string, node: string, o: StackMoveOptions = {}): Promise<StackMove> {
+  const { call, clock, cluster } = world
+  const { requestId } = headOf('stacks.move', o, ['force', 'wait', 'onProgress', 'onWarning'])
+  const { force = false, wait = true, deadlineMs } = o
+  refuseNonFlags('stacks.move', { force, wait })
+  const endMs = clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
+  const rest = () => ({
+    ...signalOf(o),
+    ...(deadlineMs !== undefined && { deadlineMs: Math.max(1, Math.ceil(endMs - clock.now())) }),
+  })
+  const begun = await call('stacks.move', { stack, node, force }, { requestId, deadlineMs: beginWithinMs, ...rest() })
+  const { services, transfer: id, ...move } = begun
+  for (const text of move.warnings) o.onWarning?.(text)
+  const first = id === undefined ? undefined : await call('volumes.transfer', { id }, signalOf(o))
+  if (!wait) return { ...move, ...(first && { transfer: first }) }
+  const transfer = first && (await awaitTransfer(world, first, { ...rest(), onProgress: o.onProgress }))
+  while (await hasTasksElsewhere(world, begun, o)) {
+    const words = `stack ${stack} is still leaving ${move.from}, and continues in the background`
+    if (clock.now() >= endMs) throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'move', timeoutMs: deadlineMs ?? 0 })
+    await pause(clock, pollMs, o.signal)
+  }
+  const goals = services.map(({ id, name }) => ({ name, goal: { type: 'converged', service: id, acceptsPause: true } as const }))
+  await cluster.waitFor(goals, rest())
+  return { ...move, ...(transfer && { transfer }) }
+}
+
+/** Until the leader has noticed the change, a task on the old node would make its service look converged. */
+async function hasTasksElsewhere({ cluster }: ClientWorld, { services, to }: BegunStackMove, o: StackMoveOptions) {
+  if (services.length === 0) return false
+  const { id: node } = await cluster.nodes.get(to, signalOf(o))
+  const lists = await Promise.all(services.map(({ id }) => cluster.tasks.list({ service: id }, signalOf(o))))
+  return lists.some(({ items }) =>
+    items.some((task) => (task.node ?? node) !== node && task.desired === 'running' && !isTerminal(task.observed)),
+  )
+}

@@ -1,0 +1,142 @@
+/** The verbs that move a stack in Compose mode, and that restore its project files. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
+import { idFrom } from '../../../control/manager/api/object-id.js'
+import type { Writer } from '../../../control/manager/api/writer.js'
+import { isMeantToRun } from '../../../control/orchestrator/task-facts.js'
+import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { isActive } from '../../../model/data/transfer.js'
+import { dataWords, shellName } from '../../../model/data/volume.js'
+import { type StackNode, stackConstraintOf, stackNodesLevel } from '../../../model/stacks/stack-node.js'
+import { isTerminal } from '../../../model/tasks/task.js'
+import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
+import { isAllowed } from '../../../model/tenants/tenant.js'
+import type { BegunStackMove, stackMoveVerbs } from '../../../protocol/contract/stack-moves.js'
+import { findNode } from '../../../protocol/store/index.js'
+import { bindingsOfStack } from '../../../protocol/store/nouns/stack/data.js'
+import {
+  hasLostItsNode,
+  membersOf,
+  projectPathsOf,
+  stackNodeOf,
+  stacksMayMove,
+} from '../../../protocol/store/nouns/stack/queries.js'
+import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
+import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { refusal } from '../transfers/begin.js'
+import { nodeForStack, placeOp, prepareMove } from './move.js'
+import { type FilesWorld, stateOfFiles } from './read-files.js'
+import { FilesWriter } from './write-files.js'
+
+const never = new AbortController().signal
+
+export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): Handlers<keyof typeof stackMoveVerbs> {
+  const view = () => world.store.view()
+  const arrived = ({ stack, namespace, node }: StackNode, path: string) =>
+    world.store.submit([{ op: 'stackNode.filesArrived', stack, ...inNamespace(namespace), node, paths: [path] }], {
+      by: 'leader',
+    })
+  return {
+    'stacks.move': async ({ stack: name, node, force }, context) => {
+      const [stack, to] = [stackNamed(view(), context, name), findNode(view(), node)]
+      const moves = [...view().transfers()].filter((each) => each.stack && stackKey(each.stack) === stackKey(stack))
+      const known = moves.find((each) => each.to.node === to.id && (isActive(each) || each.phase === 'starting'))
+      const result = { from: stack.node, to: to.name, files: [], warnings: [], services: runningServicesOf(view(), stack) }
+      if (known !== undefined) return { ...result, from: known.from.nodeName, transfer: known.id }
+      if (stack.node === to.name) return result
+      const from = view().nodeByName(stack.node)
+      if (from === undefined) {
+        await once(context, () => submit([placeOp(view(), stack, to)], context))
+        const warnings = lostWords(view(), stack)
+        return { ...result, warnings, ...(warnings.length > 0 && { services: [] }) }
+      }
+      if (membersOf(view(), stack).every(({ spec }) => stackConstraintOf(spec) === undefined))
+        throw refusal(`every service of stack ${name} has its own placement; change \`deploy.placement\` in the file`)
+      if (projectPathsOf(view(), stack).length > 0) refuseWithoutHostPaths(view(), context)
+      const id = idFrom(context.requestId)
+      const { op, files, warnings } = await prepareMove(world, stack, from, { id, to, force, signal: context.signal ?? never })
+      await once(context, () => submit([op], context))
+      const has = op.op === 'transfer.begin' ? op.stack?.has : op.op === 'stackNode.place' ? op.has : undefined
+      const isWhole = has?.length === projectPathsOf(view(), stack).length
+      return { ...result, files, warnings, ...(view().transfer(id) && { transfer: id }), ...(!isWhole && { services: [] }) }
+    },
+    'stacks.openFiles': async ({ stack: name, path, to, isNamed }, context) => {
+      const before = stackNamed(view(), context, name)
+      const isMounted = projectPathsOf(view(), before).some((each) => each.path === path)
+      if (!isMounted && !isNamed) return { node: before.node }
+      if (hasLostItsNode(view(), before)) {
+        const node = to === undefined ? nodeForStack(view(), before) : findNode(view(), to)
+        await once(context, () => submit([placeOp(view(), before, node)], context))
+      }
+      const stack = stackNamed(view(), context, name)
+      if (!isNamed && !stack.awaited.includes(path)) return { node: stack.node }
+      const node = writableNodeOf(view(), context, stack, path)
+      if ((await stateOfFiles(world, node.id, path)) !== 'data')
+        return { node: node.name, offset: await new FilesWriter(world, node.id, path, context.signal ?? never).begin() }
+      await arrived(stack, path)
+      return { node: node.name }
+    },
+    'stacks.feedFiles': async ({ stack: name, path, offset, data }, context) => {
+      const stack = stackNamed(view(), context, name)
+      const writer = new FilesWriter(world, writableNodeOf(view(), context, stack, path).id, path, context.signal ?? never)
+      if (data.length > 0) await writer.feed(offset, data)
+      else await writer.finish(offset).then(() => arrived(stack, path))
+      return null
+    },
+  }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
+function stackNamed(view: View, { namespace }: CallContext, name: string): StackNode {
+  if (!stacksMayMove(view)) {
+    const words = `moving a stack or restoring its project files needs feature level ${stackNodesLevel}; upgrade the managers (skein level show)`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  }
+  const of = { stack: name, ...inNamespace(namespace) }
+  const stack = membersOf(view, of).length === 0 ? undefined : stackNodeOf(view, of)
+  if (stack !== undefined) return stack
+  const words = `no stack "${name}" runs in Compose mode; the data of other stacks moves with \`skein volume move\``
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: name })
+}
+
+/** Only a service's mount gives the right to a path of the host. @throws {SkeinError} */
+function writableNodeOf(view: View, context: CallContext, stack: StackNode, path: string) {
+  refuseWithoutHostPaths(view, context)
+  if (!projectPathsOf(view, stack).some((each) => each.path === path))
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `stack ${stack.stack} mounts no project files at ${path}`, {
+      kind: 'volume',
+      ref: path,
+    })
+  const node = view.nodeByName(stack.node)
+  const absence = node === undefined ? `${stack.node} is gone` : absenceOf(node)
+  if (node === undefined || absence !== undefined) throw refusal(`${path} cannot be restored: ${absence}`)
+  return node
+}
+
+/** A namespace's services may outlast the permission with which they were deployed. */
+function refuseWithoutHostPaths(view: View, { namespace }: CallContext): void {
+  if (namespace === defaultNamespace || isAllowed('host-paths', view.namespace(namespace)?.allow)) return
+  throw refusal(
+    `namespace ${namespace} needs the permission host-paths to write project files to a node; ask the cluster's admin`,
+  )
+}
+
+function runningServicesOf(view: View, stack: StackNode): BegunStackMove['services'] {
+  const runs = (id: string) => [...view.tasksOfService(id)].some((task) => isMeantToRun(task) && !isTerminal(task.observed))
+  return membersOf(view, stack).flatMap(({ id, spec }) =>
+    stackConstraintOf(spec) !== undefined && spec.mode?.job === undefined && runs(id) ? { id, name: spec.name } : [],
+  )
+}
+
+/** What a stack has lost with its node. */
+function lostWords(view: View, stack: StackNode): readonly string[] {
+  const waits = (what: string, name: string) =>
+    `${what} was on ${stack.node}, so its tasks wait; restore it with \`skein volume restore ${shellName(name)} --from URL\``
+  const lost = bindingsOfStack(view, stack).filter((name) => view.node(homeOf(view, name)?.node ?? '') === undefined)
+  return [
+    ...lost.map((name) => waits(`the ${dataWords(name)}`, name)),
+    ...projectPathsOf(view, stack).map(({ path }) => waits(`the project path ${path}`, path)),
+  ]
+}

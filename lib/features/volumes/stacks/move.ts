@@ -1,0 +1,144 @@
+/** Prepares the move of a stack in Compose mode: checks the new node, copies the project files, and plans the move of the data. */
+
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { absenceOf, slotsOfStack, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
+import type { TransferPlan } from '../../../model/data/transfer.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { type StackNode, stackMoveCommand } from '../../../model/stacks/stack-node.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { movingWith } from '../../../protocol/store/nouns/stack/data.js'
+import { composeStacks, type ProjectPath, projectPathsOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
+import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
+import { activeTransferOf } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { movePlan, refusal } from '../transfers/begin.js'
+import { hostPathsOf } from './host-paths.js'
+import { askWithinMs, digestOfFiles, type FilesWorld, readFiles, stateOfFiles } from './read-files.js'
+import { FilesWriter } from './write-files.js'
+
+export interface MoveRequest {
+  /** The id of the transfer. */
+  readonly id: string
+  readonly to: Node
+  readonly force: boolean
+  readonly signal: AbortSignal
+}
+
+export interface PreparedMove {
+  /** Begins the transfer, or changes the node of a stack that has no bound data. */
+  readonly op: Op
+  readonly files: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+/** @param planned The moves that will begin with this one. @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node fits */
+export function nodeForStack(view: View, stack: StackNode, planned: readonly TransferPlan[] = []): Node {
+  const [from, names] = [view.nodeByName(stack.node), movingWith(view, stack)]
+  const [best] = targetsFor(view, names, from?.id, planned, stack)
+  if (best !== undefined) return best
+  const [why = 'there is no other node'] = [...view.nodes()].flatMap((node) =>
+    node.id === from?.id ? [] : (absenceOf(node) ?? unsuitabilityOf(view, names, node, stack) ?? []),
+  )
+  throw refusal(`no node can take stack ${stack.stack}: ${why}`)
+}
+
+/** The operation for a stack without bound data on its node. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function placeOp(view: View, stack: StackNode, to: Node, has: readonly string[] = []): Op {
+  refuseUnfit(view, stack, to)
+  return { op: 'stackNode.place', stack: stack.stack, ...inNamespace(stack.namespace), from: stack.node, to: to.name, has }
+}
+
+/** Changes no record. The stack's node must be in the cluster. @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS */
+export async function prepareMove(world: FilesWorld, stack: StackNode, from: Node, request: MoveRequest): Promise<PreparedMove> {
+  const [view, { id, to }] = [world.store.view(), request]
+  if (from.state !== 'ready')
+    throw refusal(
+      `stack ${stack.stack} cannot be moved: ${from.name} is ${from.state}; bring it back, or give it up with \`skein node rm ${from.name}\` and restore the stack`,
+    )
+  refuseUnfit(view, stack, to)
+  const warnings = [...(await hostPathsLeft(world, stack, from, to))]
+  refuseLeaving(stack, request, warnings)
+  const paths = projectPathsOf(view, stack)
+  // The plan's look at a bound directory creates the parents of that directory, so this look comes first.
+  const states = await Promise.all(paths.map(({ path }) => stateOfFiles(world, to.id, path)))
+  const [names, of] = [movingWith(view, stack), { stack: stack.stack, ...inNamespace(stack.namespace) }]
+  const plan = names.length === 0 ? undefined : await movePlan(world, id, names, to, [], { ...of, has: [] })
+  const [files, has] = [[] as string[], [] as string[]]
+  for (const [index, project] of paths.entries()) {
+    const isThere = states[index] === 'data'
+    const left = isThere ? undefined : await copyFiles(world, project, from, request)
+    if (left !== undefined) {
+      refuseLeaving(stack, request, [left])
+      warnings.push(`${left}; tasks that mount it wait until ${to.name} has it`)
+      continue
+    }
+    has.push(project.path)
+    if (!isThere) files.push(project.path)
+    else if (await differs(world, project, from, request))
+      warnings.push(`${to.name} already has ${project.path}, which differs from that on ${from.name}; the stack uses it as it is`)
+  }
+  const op: Op = plan ? { op: 'transfer.begin', ...plan, stack: { ...of, has } } : placeOp(view, stack, to, has)
+  return { op, files, warnings }
+}
+
+/** The moves of the stacks that have bound data on a node that is drained. @throws as `prepareMove` */
+export async function evacuateStacks(world: FilesWorld, from: Node, idOf: (name: string) => string, signal: AbortSignal) {
+  const [view, plans] = [world.store.view(), [] as TransferPlan[]]
+  for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
+    const names = stack.node === from.name ? movingWith(view, stack) : []
+    if (names.length === 0 || activeTransferOf(view, names)?.kind === 'move') continue
+    const request = { id: idOf(stackKey(stack)), to: nodeForStack(view, stack, plans), force: false, signal }
+    const { op, warnings } = await prepareMove(world, stack, from, request)
+    // A drain has no way to show a warning before the tasks stop.
+    if (warnings.length > 0)
+      throw refusal(`${warnings.join('; ')}; to accept that, run \`${stackMoveCommand(stack, request.to.name)}\``)
+    if (op.op === 'transfer.begin') plans.push(op)
+  }
+  return plans
+}
+
+function refuseUnfit(view: View, stack: StackNode, to: Node): void {
+  const needsEngine = slotsOfStack(view, stack).some(({ service }) => view.service(service)?.spec.task.image !== undefined)
+  const absence = needsEngine || to.state !== 'ready' ? absenceOf(to) : undefined
+  const obstacle = absence ?? unsuitabilityOf(view, movingWith(view, stack), to, stack)
+  if (obstacle !== undefined) throw refusal(`stack ${stack.stack} cannot go to ${to.name}: ${obstacle}`)
+}
+
+/** A path that tasks only read matters if the new node lacks it. */
+async function hostPathsLeft({ store, engines }: FilesWorld, stack: StackNode, from: Node, to: Node): Promise<readonly string[]> {
+  const paths = hostPathsOf(store.view(), stack)
+  const sources = paths.map(({ source }) => source)
+  const findings = sources.length === 0 ? [] : await engines.ask(to.id, 'inspectData', { sources }, askWithinMs)
+  return paths.flatMap(({ service, source, isWritten }, index) => {
+    if (isWritten) return `${service} writes to the host path ${source}, which stays on ${from.name}`
+    return findings[index]?.state === 'missing' ? `${service} reads the host path ${source}, which ${to.name} lacks` : []
+  })
+}
+
+function refuseLeaving(stack: StackNode, { to, force }: MoveRequest, lines: readonly string[]): void {
+  if (force || lines.length === 0) return
+  const remedy = `copy that to ${to.name} yourself, then run \`${stackMoveCommand(stack, to.name)} --force\``
+  const words = [`moving stack ${stack.stack} would leave data behind, so it stays on ${stack.node}`, ...lines, remedy].join(
+    '\n  ',
+  )
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'data-would-be-hidden' })
+}
+
+/** Resolves with the reason if the files stay behind. */
+async function copyFiles(world: FilesWorld, project: ProjectPath, from: Node, { to, signal }: MoveRequest) {
+  try {
+    await new FilesWriter(world, to.id, project.path, signal).writeAll(readFiles(world, from, project, signal))
+    return undefined
+  } catch (error) {
+    if (signal.aborted || isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+    return `the project path ${project.path} cannot be copied: ${messageOf(error)}`
+  }
+}
+
+/** Files that cannot be compared may differ. */
+async function differs(world: FilesWorld, project: ProjectPath, from: Node, { to, signal }: MoveRequest): Promise<boolean> {
+  const digestOn = (node: Node) => digestOfFiles(readFiles(world, node, project, signal)).catch(() => node.id)
+  const [here, there] = await Promise.all([digestOn(from), digestOn(to)])
+  return here !== there
+}

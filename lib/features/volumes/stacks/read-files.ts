@@ -1,0 +1,91 @@
+/** Looks at the project files of a stack on a node, and reads them while its tasks run. */
+
+import { createHash, randomUUID } from 'node:crypto'
+import { memory } from '../../../base/text/size-text.js'
+import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
+import { filesLimits } from '../../../model/data/files.js'
+import { isWithin } from '../../../model/data/transfer.js'
+import type { Node } from '../../../model/nodes/node.js'
+import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
+import type { ProjectPath } from '../../../protocol/store/nouns/stack/queries.js'
+import { type Change, changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
+import type { RootLook } from '../../../runtime/files/mirror/commands.js'
+import { lookWithinMs, type World } from '../transfers/begin.js'
+
+export type FilesWorld = World & { readonly bulk: Bulk }
+
+export const askWithinMs = 30_000
+
+/** This file lies beside a path while skein writes it, so that an interrupted copy never passes for the whole. */
+export function markerOf(path: string): string {
+  return `${path}.skein-incomplete`
+}
+
+/** What was copied only in part counts as `missing`. */
+export async function stateOfFiles({ engines }: World, node: string, path: string): Promise<RootLook['state']> {
+  const sources = [path, markerOf(path)]
+  const [own, marker] = await engines.ask(node, 'inspectData', { sources }, askWithinMs)
+  if (own?.state === 'missing' || marker?.state === 'present') return 'missing'
+  if (own?.state === 'present') return own.isEmpty ? 'empty' : 'data'
+  // Only a container sees what the peer's user cannot.
+  const looks = await engines.ask(node, 'lookAtData', { places: sources.map((source) => ({ source })) }, lookWithinMs)
+  return looks[1]?.state === 'missing' ? (looks[0]?.state ?? 'missing') : 'missing'
+}
+
+/**
+ * The entries and the data of a project path, without the bound directories inside it, and then an `end`.
+ * @throws {Refusal} if the files are missing, cannot be read or are too large
+ */
+export async function* readFiles(
+  world: FilesWorld,
+  node: Node,
+  { path, inner }: ProjectPath,
+  signal: AbortSignal,
+): AsyncGenerator<Change> {
+  const absence = absenceOf(node)
+  if (absence !== undefined) throw new Refusal(absence)
+  if ((await stateOfFiles(world, node.id, path)) === 'missing') throw new Refusal(`${node.name} lacks it`)
+  const [id, places] = [randomUUID(), [{ source: path }]]
+  // The node refuses a path that holds the peer's own directory, which has the cluster's keys.
+  await world.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal)
+  const isInner = (entry: string): boolean =>
+    inner.some((each) => isWithin(path + Buffer.from(entry.slice(1), 'latin1').toString(), each))
+  try {
+    const offer = await world.engines.ask(node.id, 'offerPass', { id, places, pass: 0, stillness: 'running' }, askWithinMs)
+    let isLeftOut = false
+    for await (const change of withinLimit(changesIn(world.bulk.read(offer, { pass: 0 }, signal)))) {
+      if (change.type === 'entry') isLeftOut = isInner(change.entry.path)
+      if (change.type === 'entry' && !isLeftOut && change.entry.type === 'hard-link' && isInner(change.entry.link))
+        throw new Refusal('it has a hard link into a directory that tasks write')
+      if (!isLeftOut || (change.type !== 'entry' && change.type !== 'data')) yield change
+    }
+  } finally {
+    await world.engines.ask(node.id, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
+  }
+}
+
+/** The limit is that of an upload. */
+async function* withinLimit(changes: AsyncIterable<Change>): AsyncGenerator<Change> {
+  const { bytesMax, entriesMax } = filesLimits.mount
+  let [sizeBytes, entries] = [0, 0]
+  for await (const change of changes) {
+    if (change.type === 'entry') sizeBytes += change.entry.sizeBytes
+    if (change.type === 'entry') entries++
+    const announcedBytes = change.type === 'progress' ? change.totalBytes : 0
+    if (Math.max(sizeBytes, announcedBytes) > bytesMax) throw new Refusal(`it holds more than ${memory(bytesMax)}, the limit`)
+    if (entries > entriesMax) throw new Refusal(`it holds more than ${entriesMax} files, the limit`)
+    yield change
+  }
+}
+
+/** Equal for the same names and contents. Times and owners do not count, because every checkout has its own. */
+export async function digestOfFiles(changes: AsyncIterable<Change>): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const change of changes) {
+    if (change.type === 'data') hash.update(`${change.at}\0`).update(change.bytes)
+    if (change.type !== 'entry') continue
+    const { path, type, link, sizeBytes } = change.entry
+    hash.update(JSON.stringify([path, type, link, sizeBytes]))
+  }
+  return hash.digest('hex')
+}

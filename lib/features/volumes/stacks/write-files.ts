@@ -1,0 +1,85 @@
+/** Writes project files to a node that lacks them. The node keeps the state of a write, so each piece may be a call of its own. */
+
+import { createHash } from 'node:crypto'
+import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
+import { type Change, frameOf, framesOf } from '../../../runtime/files/mirror/changes.js'
+import { refusal } from '../transfers/begin.js'
+import { askWithinMs, type FilesWorld, markerOf } from './read-files.js'
+
+/** The second place of a write. */
+const marker = {
+  path: '1',
+  type: 'file',
+  mode: 0o644,
+  uid: 0,
+  gid: 0,
+  modifiedUs: 0,
+  sizeBytes: 0,
+  link: '',
+  isSparse: false,
+} as const
+
+export class FilesWriter {
+  readonly #world: FilesWorld
+  readonly #node: string
+  readonly #work: { readonly id: string; readonly places: readonly { readonly source: string }[] }
+  readonly #signal: AbortSignal
+
+  constructor(world: FilesWorld, node: string, path: string, signal: AbortSignal) {
+    const id = `files-${createHash('sha256').update(path).digest('hex').slice(0, 16)}`
+    this.#world = world
+    this.#node = node
+    this.#work = { id, places: [{ source: path }, { source: markerOf(path) }] }
+    this.#signal = signal
+  }
+
+  /** Resolves with the offset of the first piece. */
+  async begin(): Promise<number> {
+    await this.#endSession()
+    const frame = frameOf({ type: 'entry', entry: marker })
+    await this.feed(0, frame)
+    return frame.length
+  }
+
+  async feed(offset: number, data: Uint8Array): Promise<unknown> {
+    const offer = await this.#world.engines.ask(this.#node, 'offerUpload', this.#work, askWithinMs)
+    return await this.#world.bulk.write(offer, offset, [data], this.#signal)
+  }
+
+  /** The marker goes in a second session, after the files are on the disk. */
+  async finish(offset: number): Promise<void> {
+    await this.#complete(offset)
+    const changes: Change[] = [
+      { type: 'remove', path: marker.path },
+      { type: 'end', totalBytes: 0, changedBytes: 0 },
+    ]
+    const frames = Buffer.concat(changes.map(frameOf))
+    await this.feed(0, frames)
+    await this.#complete(frames.length)
+  }
+
+  /** Writes nothing if the first change cannot be read. */
+  async writeAll(changes: AsyncIterable<Change>): Promise<void> {
+    let offset: number | undefined
+    try {
+      for await (const frames of framesOf(changes, feedBytesMax)) {
+        offset ??= await this.begin()
+        await this.feed(offset, frames)
+        offset += frames.length
+      }
+      await this.finish(offset ?? 0)
+    } finally {
+      await this.#endSession().catch(() => undefined) // the node ends an idle session by itself
+    }
+  }
+
+  async #complete(offset: number): Promise<void> {
+    const sizeBytes = await this.feed(offset, new Uint8Array())
+    if (typeof sizeBytes !== 'number') throw refusal('the project files have not arrived completely; repeat the command')
+    await this.#endSession()
+  }
+
+  #endSession(): Promise<null> {
+    return this.#world.engines.ask(this.#node, 'endData', { id: this.#work.id }, askWithinMs)
+  }
+}

@@ -1,0 +1,29 @@
+/** Finds the bound data that belongs with a stack in Compose mode. Pure. */
+
+import type { Transfer } from '../../../../model/data/transfer.js'
+import { type StackNode, type StackRef, stackConstraintOf } from '../../../../model/stacks/stack-node.js'
+import type { View } from '../../view.js'
+import { groupOf, slotsWithData } from '../transfer/queries.js'
+import { boundVolumesOfTask, homeOf } from '../volume/queries.js'
+import { membersOf, stackNodeOf } from './queries.js'
+
+/** The bindings of the services that run on the stack's node, wherever their data is. */
+export function bindingsOfStack(view: View, of: StackRef): readonly string[] {
+  const ids = new Set(membersOf(view, of).flatMap(({ id, spec }) => (stackConstraintOf(spec) === undefined ? [] : id)))
+  const names = slotsWithData(view).flatMap((slot) => (ids.has(slot.service) ? boundVolumesOfTask(view, slot) : []))
+  return [...new Set(names)].filter((name) => homeOf(view, name) !== undefined).sort()
+}
+
+/** The bindings that have to leave the stack's node with the stack. */
+export function movingWith(view: View, stack: StackNode): readonly string[] {
+  const node = view.nodeByName(stack.node)?.id
+  if (node === undefined) return []
+  const here = bindingsOfStack(view, stack).filter((name) => homeOf(view, name)?.node === node)
+  return groupOf(view, here, node)
+}
+
+/** A binding that the stack has got since its move began. */
+export function leftBehindWithStack(view: View, { stack, names }: Transfer): string | undefined {
+  const record = stack && stackNodeOf(view, stack)
+  return record && movingWith(view, record).find((name) => !names.includes(name))
+}

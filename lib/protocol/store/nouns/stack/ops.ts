@@ -1,0 +1,139 @@
+/** Changes the node of a stack, and records what is known of its project files. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, optional, string } from '../../../../base/wire/decode.js'
+import type { Transfer } from '../../../../model/data/transfer.js'
+import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { onStackNode, type StackNode, type StackRef, stackNodesLevel } from '../../../../model/stacks/stack-node.js'
+import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import type { Tables } from '../../tables.js'
+import { specKey } from '../service/keys.js'
+import { bindingsOfStack, movingWith } from './data.js'
+import {
+  composeStacks,
+  hasLostItsNode,
+  membersOf,
+  nodeAfterWrite,
+  projectPathsOf,
+  stackNodeOf,
+  stackOfSpec,
+  stacksMayMove,
+} from './queries.js'
+import { stackKey } from './rows.js'
+
+const ofStack = { stack: string, namespace: optional(string) }
+
+export const stackOps = {
+  /** Gives another node to a stack that has no bound data on its present one. `has` are the project files that `to` has. */
+  'stackNode.place': operation(
+    { level: stackNodesLevel, fields: { ...ofStack, from: string, to: string, has: array(string) } },
+    (draft, op) => {
+      const { tables } = draft
+      const was = stackNodeOf(tables, op)
+      if (was?.node === op.from && tables.nodeByName(op.to) !== undefined && movingWith(tables, was).length === 0)
+        return relocate(draft, was, op.to, op.has)
+      const words = `stack ${op.stack} has changed meanwhile; try again`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stack', reason: 'changed' })
+    },
+  ),
+  /** The node has these project files. Skipped if the stack has left that node. */
+  'stackNode.filesArrived': operation(
+    { level: stackNodesLevel, fields: { ...ofStack, node: string, paths: array(string) } },
+    (draft, op) => {
+      const was = draft.tables.stackNode(op)
+      if (was?.node === op.node)
+        writeAwaited(
+          draft,
+          was,
+          was.awaited.filter((path) => !op.paths.includes(path)),
+        )
+    },
+  ),
+  /** A backup has read a project file, or with `why` could not. */
+  'stackNode.filesRead': operation(
+    { level: stackNodesLevel, isAnonymous: true, fields: { ...ofStack, path: string, why: optional(string) } },
+    (draft, { path, why, ...of }) => {
+      const was = stackNodeOf(draft.tables, of)
+      if (was === undefined) return
+      const mounted = projectPathsOf(draft.tables, was).map((each) => each.path)
+      const others = was.unsaved.filter((each) => each.path !== path && mounted.includes(each.path))
+      writeStack(draft, { ...was, unsaved: why === undefined ? others : [...others, { path, why }] })
+    },
+  ),
+}
+
+/** Called before a service is written. Returns the spec to store. */
+export function joinStack(draft: Draft, spec: ResolvedServiceSpec): ResolvedServiceSpec {
+  const { tables } = draft
+  const [of, node] = [stackOfSpec(spec), nodeAfterWrite(tables, spec)]
+  if (of === undefined || node === undefined) return spec
+  const was = stackNodeOf(tables, of) ?? { ...of, node, awaited: [], unsaved: [] }
+  if (was.node !== node) relocate(draft, was, node)
+  else if (tables.stackNode(of) === undefined) writeStack(draft, was)
+  return onStackNode(spec, node)
+}
+
+/** Called after a service was removed. The record outlasts a change of mode, because a rollback may return to Compose mode. */
+export function leaveStack(draft: Draft, { spec, namespace }: Service): void {
+  const of = { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace) }
+  if (draft.tables.stackNode(of) === undefined) return
+  const isLast = ![...draft.tables.servicesIn(namespaceOf(of))].some((each) => each.spec.labels?.[stackLabel] === of.stack)
+  if (isLast) draft.write({ kind: 'stackNode', key: stackKey(of), record: undefined })
+}
+
+/** Called when a node leaves the cluster. A later node of the same name may be another machine. */
+export function loseProjectFiles(draft: Draft, node: string): void {
+  if (!stacksMayMove(draft.tables)) return
+  for (const stack of composeStacks(draft.tables)) if (stack.node === node) relocate(draft, stack, node)
+}
+
+/** Makes all stacks of a rebuilt cluster wait for a node and for their project files. @param saved Those in the backup. */
+export function awaitRebuild(tables: Tables, saved: readonly (StackRef & { readonly path: string })[]): void {
+  for (const stack of composeStacks(tables)) {
+    const awaited = projectPathsOf(tables, stack).map(({ path }) => path)
+    const inBackup = awaited.filter((path) => saved.some((each) => stackKey(each) === stackKey(stack) && each.path === path))
+    writeStack(tables, { ...stack, awaited, inBackup, unsaved: [] })
+  }
+}
+
+/** Called after a transfer has switched its bindings. The stacks that follow the data change their node in the same command. */
+export function followTransfer(draft: Draft, { kind, names, to, stack: moved }: Transfer): void {
+  const { tables } = draft
+  for (const stack of stacksMayMove(tables) ? composeStacks(tables) : []) {
+    if (stack.node === to.nodeName) continue
+    if (moved !== undefined && stackKey(moved) === stackKey(stack)) relocate(draft, stack, to.nodeName, moved.has)
+    else if (!bindingsOfStack(tables, stack).some((name) => names.includes(name))) continue
+    else if (hasLostItsNode(tables, stack) || kind === 'return') relocate(draft, stack, to.nodeName)
+  }
+}
+
+function relocate(draft: Draft, was: StackNode, node: string, has: readonly string[] = []): void {
+  const awaited = projectPathsOf(draft.tables, was).flatMap(({ path }) => (has.includes(path) ? [] : path))
+  writeAwaited(draft, { ...was, node }, awaited)
+  rewriteSpecs(draft, was, node)
+}
+
+function writeAwaited(draft: Draft, { inBackup: before = [], ...stack }: StackNode, awaited: readonly string[]): void {
+  const inBackup = before.filter((path) => awaited.includes(path))
+  writeStack(draft, { ...stack, awaited, ...(inBackup.length > 0 && { inBackup }) })
+}
+
+/** Placement reads the resolved specs of all versions that are in use. The users' specs and their versions stay as they are. */
+function rewriteSpecs(draft: Draft, stack: StackNode, node: string): void {
+  const { tables } = draft
+  for (const { id, specVersion, kept = [] } of membersOf(tables, stack)) {
+    const versions = [specVersion, ...kept.map((each) => each.specVersion), ...tables.taskCounts(id).cohorts.keys()]
+    for (const version of new Set(versions)) {
+      const was = tables.spec(id, version)
+      const record = was && onStackNode(was, node)
+      if (record !== was) draft.write({ kind: 'spec', key: specKey(id, version), record })
+    }
+  }
+}
+
+function writeStack(writer: Draft | Tables, record: StackNode): void {
+  writer.write({ kind: 'stackNode', key: stackKey(record), record })
+}
