@@ -1,20 +1,15 @@
 /** The files of a project directory that a service in Compose mode only reads. Pure. */
 
 import { posix } from 'node:path'
-import { modeLabels, modeOfService } from '../stacks/stack-mode.js'
+import type { ResolvedServiceSpec } from '../spec/service.js'
 import { hasTemplate } from '../tasks/task-templates.js'
-import type { Mount } from './mount.js'
-import { isWithin } from './transfer.js'
+import { placesOf } from './places.js'
 
-export function projectFilesOf(spec: {
-  readonly labels?: Readonly<Record<string, string>>
-  readonly task: { readonly mounts?: readonly Mount[] }
-}): readonly { readonly source: string; readonly target: string }[] {
-  const dir = modeOfService(spec) === 'compose' ? spec.labels?.[modeLabels.dir] : undefined
-  if (dir === undefined) return []
-  return (spec.task.mounts ?? []).flatMap((mount) => {
-    if (mount.type !== 'bind' || !mount.readOnly || mount.shared || hasTemplate(mount.source)) return []
-    const source = posix.resolve(mount.source)
-    return isWithin(source, dir) && !source.endsWith('.sock') ? { source, target: mount.target } : []
-  })
+/** A path that depends on the task cannot be read ahead of it. */
+export function projectFilesOf(spec: ResolvedServiceSpec): readonly { readonly source: string; readonly target: string }[] {
+  return placesOf(spec).flatMap(({ kind, mount, target }) =>
+    kind === 'project' && mount?.type === 'bind' && !hasTemplate(mount.source)
+      ? { source: posix.resolve(mount.source), target }
+      : [],
+  )
 }

@@ -5,14 +5,13 @@ import { hostname } from 'node:os'
 import { isSkeinError } from '../../../base/errors.js'
 import { machineId } from '../../../base/machine-id.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { projectFilesOf } from '../../../model/data/project-files.js'
 import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import { findLevel } from '../../../model/level.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { composeModeLevel } from '../../../model/stacks/stack-mode.js'
-import type { Host, Site } from '../mode/site.js'
+import { type Host, projectSourcesOf, type Site } from '../mode/site.js'
 
 export async function readSite(flow: Workflow, stack: Stack, running: readonly ServiceSpec[]): Promise<Site> {
   const hasMounts = [...stack.services, ...running].some(({ task }) => task.mounts !== undefined)
@@ -31,7 +30,7 @@ export async function readHosts(
 ): Promise<readonly Host[]> {
   const mounts = services.flatMap(({ task }) => task.mounts ?? [])
   const named = mounts.flatMap((mount) => ((mount.type === 'bind' || mount.type === 'volume') && mount.source) || [])
-  const sources = [...new Set([...named, ...running.flatMap(projectFilesOf).map(({ source }) => source)])]
+  const sources = [...new Set([...named, ...projectSourcesOf(running)])]
   const networks = [...new Set(services.flatMap(({ task }) => task.networks ?? []))].filter(
     (each) => !own.some((network) => network.name === each),
   )

@@ -1,12 +1,11 @@
 /** The node's paths for a deploy from another machine, whose own paths mean nothing there. */
 
 import { posix } from 'node:path'
-import { projectFilesOf } from '../../../model/data/project-files.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { durablePathOf } from '../../../model/stacks/folder-copies.js'
 import type { Stack, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Home } from './rules.js'
-import { bindsOf, isBound, isMounted, mapBinds, type Site } from './site.js'
+import { bindsOf, isBound, isMounted, mapBinds, projectSourcesOf, type Site } from './site.js'
 
 export interface Redirect extends Pick<StackPath, 'path' | 'name'> {
   readonly to: string
@@ -37,7 +36,7 @@ export function projectRedirects({ paths = [] }: Stack, site: Site, dir: string)
  * vanishes on the same node is not among them, because its disk may only be unmounted.
  */
 export function lostWithNode(redirects: readonly Redirect[], site: Site, { host, isNew }: Home): readonly Redirect[] {
-  const read = site.running.flatMap(projectFilesOf).map(({ source }) => source)
+  const read = projectSourcesOf(site.running)
   const written = site.running.flatMap(bindsOf).filter(({ readOnly }) => !readOnly)
   return redirects.filter(({ to }) => {
     const isProjectFile = read.some((path) => isWithin(to, path)) && !written.some(({ source }) => isWithin(to, source))

@@ -1,5 +1,8 @@
 /** What the decisions about a stack's mode know of the cluster. Everything in this folder is pure. */
 
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import { projectFilesOf } from '../../../model/data/project-files.js'
 import type { BindMount } from '../../../model/data/mount.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
 import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
@@ -23,6 +26,12 @@ export interface Site {
 
 export function bindsOf({ task }: ServiceSpec): readonly BindMount[] {
   return task.mounts?.filter((mount) => mount.type === 'bind') ?? []
+}
+
+/** The node's paths of the project files that the services only read. */
+export function projectSourcesOf(specs: readonly ServiceSpec[]): readonly string[] {
+  const inMode = specs.filter((spec) => modeOfService(spec) === 'compose')
+  return inMode.flatMap((spec) => projectFilesOf(resolveServiceSpec(spec).resolved).map(({ source }) => source))
 }
 
 export function mapBinds(spec: ServiceSpec, change: (mount: BindMount) => BindMount): ServiceSpec {
