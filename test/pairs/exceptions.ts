@@ -187,6 +187,15 @@ export const exceptions: readonly Rule[] = [
       reason === 'PRECONDITION/image-unavailable' && outages.of([ledger.homes.get(about) ?? ''], sinceMs).length > 0,
   },
   {
+    name: "a stack's move fails while one of its two hosts is unavailable",
+    why: 'The data can be neither read nor written there. Repeating the move must succeed.',
+    kinds: ['failure'],
+    covers: ({ reason = '', about = '', sinceMs }, { ledger: { homes, destinations }, outages }) =>
+      withoutData.includes(reason) &&
+      destinations.has(about) &&
+      outages.of([homes.get(about) ?? '', destinations.get(about) ?? ''], sinceMs).length > 0,
+  },
+  {
     name: 'a snapshot finds no other host',
     why: 'Both other hosts are down or drained, and a snapshot beside its volume would not survive that disk.',
     kinds: ['failure'],

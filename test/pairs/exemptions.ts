@@ -79,6 +79,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'volumes.discard',
   ],
   "They change the cluster's members, which is the drill's subject.": ['nodes.role', 'nodes.leave', 'nodes.remove'],
+  'They write project files, which the pretended engines do not have.': ['stacks.openFiles', 'stacks.feedFiles'],
   'It acts only in a rehearsal, which no shape is.': ['rebuild.start'],
   'It acts through constraints, which no shape has.': ['nodes.label'],
   'They act in parts of the proxy that are not pretended.': ['routes.hold', 'certificates.renew'],

@@ -1,11 +1,14 @@
-/** A stack in Compose mode, with a host port and a folder, is updated from another checkout and rolled back. */
+/** A stack in Compose mode, with a host port and a folder, is updated from another checkout and rolled back, or moved. */
 import { loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { modeLabels } from '../../../lib/model/stacks/stack-mode.js'
+import { isRunning } from '../../drill/simulated/engine.js'
+import { type HostName, hostAfter } from '../../drill/steps.js'
 import type { World } from '../world/world.js'
 import type { Meanwhile, Operation } from './operation.js'
 
 export const composeMode = {
   'compose-mode': { verbs: ['releases.submit'], shape: 'start-first', play },
+  'stack-move': { verbs: ['stacks.move'], shape: 'start-first', play: playMove },
 } satisfies Record<string, Operation>
 
 async function filesOf(stack: string, port: number, edition: number) {
@@ -44,5 +47,28 @@ async function play(world: World, meanwhile: Meanwhile): Promise<void> {
   await give('follow', () => cluster.stacks.follow(stack))
   await Promise.all([give('deploy', async () => await cluster.stacks.deploy(await filesOf(stack, port, 2))), meanwhile()])
   await give('rollback', () => cluster.stacks.rollback(stack))
+  await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
+}
+
+async function playMove(world: World, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge, ledger } = world
+  const serial = world.serial()
+  const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
+  const [files, path] = [await filesOf(stack, port, 1), `/checkout-1/${stack}/data`]
+  await operator.insist(() => cluster.stacks.deploy(files, { mode: 'compose', wait: false }), stack)
+  const from = (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels?.[modeLabels.node] as HostName
+  const to = hostAfter(from)
+  ledger.homes.set(stack, from)
+  await operator.insist(() => cluster.stacks.follow(stack), stack)
+  world.tell(`$ stack move ${stack} from ${from} to ${to}`)
+  ledger.destinations.set(stack, to)
+  await Promise.all([operator.insist(() => cluster.stacks.move(stack, to), stack), world.sleep(200).then(meanwhile)])
+  ledger.homes.set(stack, to)
+  // The old spec still names the old host.
+  await operator.insist(() => cluster.services.restart(`${stack}_db`, { wait: true }), stack)
+  const runsOn = (name: HostName) =>
+    [...world.host(name).engine.containers].some((each) => each.source === path && isRunning(each))
+  if (runsOn(from) || !world.host(to).engine.data.has(path))
+    judge.finds({ promise: 'data', text: `${stack} has not moved from ${from} to ${to} with its data` })
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }

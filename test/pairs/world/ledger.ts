@@ -19,6 +19,8 @@ export class Ledger {
   readonly removedSlots = new Set<number>()
   /** The host of each stack in Compose mode. */
   readonly homes = new Map<string, string>()
+  /** The host to which each of those stacks is being moved. */
+  readonly destinations = new Map<string, string>()
   /** The host that is between its shutdown and the return of its tasks. */
   rebooting: string | undefined
   /** A command has replaced the task of a lone replica, or has scaled a rollout to one. Rest or growth ends that. */

@@ -138,6 +138,7 @@ skein stack deploy --compose-file compose.yaml shop
 skein stack history shop
 skein stack follow shop --release 12
 skein stack rollback shop --to 3
+skein stack move shop --to h2
 skein stack config --compose-file compose.yaml
 skein stack plan shop --exit-code
 skein stack export shop --kubernetes > shop.yaml

@@ -1,0 +1,163 @@
+/** Pretended engines whose hosts have real files, each below a directory of its own. They copy with the mover's own code. */
+// Virtual time would run on while these modules are read from the disk.
+import '../../lib/features/rebuild/restore-volume.js'
+import '../../lib/features/rebuild/restore-volumes.js'
+import '../../lib/features/volumes/volume-archives.js'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { machineId } from '../../lib/base/machine-id.js'
+import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
+import { isPath } from '../../lib/model/data/volume.js'
+import type { DataHost, DataPlace, PassReport } from '../../lib/runtime/drivers/engine-data.js'
+import type { EngineStore, EngineStoreHost } from '../../lib/runtime/drivers/engine-store.js'
+import { type Change, changesIn, frameOf, framesOf, Refusal } from '../../lib/runtime/files/mirror/changes.js'
+import { Receiver } from '../../lib/runtime/files/mirror/receiver.js'
+import { RemoteIndex } from '../../lib/runtime/files/mirror/remote-index.js'
+import { send } from '../../lib/runtime/files/mirror/send.js'
+import { tarOf } from '../../lib/runtime/files/mirror-to-tar.js'
+import { freshDir, pass, type Teardown } from './support.js'
+
+type DataCalls = Awaited<ReturnType<NonNullable<EngineStore['data']>>>
+
+const volume = { driver: 'local', labels: {}, isOnNodeDisk: true, isOurs: true }
+
+export class FileHost {
+  /** The deploying process runs on this host. */
+  isCaller = false
+  /** Every upload fails at its end. */
+  isFailing = false
+  /** The services whose containers have been created, in order. */
+  readonly started: string[] = []
+  readonly #root: string
+  #host: EngineStoreHost | undefined
+
+  constructor(t: Teardown) {
+    this.#root = freshDir(t)
+  }
+
+  /** @param source A path of the host, or a volume's name followed by a path in it. */
+  at(source: string): string {
+    return join(this.#root, isPath(source) ? 'host' : 'volumes', source)
+  }
+
+  read(source: string): string | undefined {
+    return existsSync(this.at(source)) ? readFileSync(this.at(source), 'utf8') : undefined
+  }
+
+  write(source: string, text: string): void {
+    mkdirSync(dirname(this.at(source)), { recursive: true })
+    writeFileSync(this.at(source), text)
+  }
+
+  /** Its command `serve` runs until it is stopped. */
+  driver(): RuntimeDriver {
+    const inline = inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } })
+    const data = this.#dataCalls()
+    const connect = (host: EngineStoreHost): void => {
+      this.#host = host
+    }
+    return {
+      ...inline,
+      name: 'docker',
+      abilities: ['images', 'mounts', 'networks'],
+      store: { calls: this.#calls(), data: async () => data, connect },
+      prepare: async (task, signal) => {
+        while ((await this.#host?.admit(task.id, [], signal))?.type !== 'go') await pass(250)
+        for (const mount of task.spec.mounts ?? []) {
+          if ((mount.type !== 'bind' && mount.type !== 'volume') || existsSync(this.at(mount.source ?? ''))) continue
+          if (mount.type === 'bind' && !mount.createSource) throw new Error(`bind source path does not exist: ${mount.source}`)
+          mkdirSync(this.at(mount.source ?? ''), { recursive: true })
+        }
+        this.started.push(task.serviceName ?? '')
+        return await inline.prepare(task, signal)
+      },
+    }
+  }
+
+  #stateOf(path: string) {
+    const stats = statSync(path, { throwIfNoEntry: false })
+    return stats === undefined ? 'missing' : stats.isDirectory() && readdirSync(path).length === 0 ? 'empty' : 'data'
+  }
+
+  #calls(): EngineStore['calls'] {
+    const calls: Partial<EngineStore['calls']> = {
+      surveyHost: async () => ({ machines: this.isCaller ? [machineId()] : [], networks: [] }),
+      listVolumes: async () =>
+        (existsSync(this.at('')) ? readdirSync(this.at('')) : []).map((name) => ({ ...volume, name, mountpoint: this.at(name) })),
+      listSlotVolumes: async () => [],
+      inspectData: async ({ sources }) =>
+        sources.map((source) => {
+          const state = this.#stateOf(this.at(source))
+          const [isEmpty, mark] = [isPath(source) && state !== 'data', state === 'missing' ? '' : 'id:1']
+          return { state: state === 'missing' ? state : 'present', mark, isEmpty, isOurs: true, writers: [] }
+        }),
+    }
+    return calls as EngineStore['calls']
+  }
+
+  #dataCalls(): DataCalls {
+    const bulk = () => this.#host?.data as DataHost
+    const offer = (served: Partial<Parameters<DataHost['offer']>[0]>) => {
+      const { node, address, ticket } = bulk().offer(served as Parameters<DataHost['offer']>[0])
+      return { node, address, ticket }
+    }
+    const rootOf = ({ source, part }: DataPlace) => join(this.at(source), String(part ?? ''))
+    const receive = async (places: readonly DataPlace[], frames: Iterable<Uint8Array> | AsyncIterable<Uint8Array>) => {
+      for (const place of places) mkdirSync(dirname(rootOf(place)), { recursive: true })
+      for await (const _ of new Receiver(places.map(rootOf)).receive(changesIn(frames)));
+    }
+    const [passes, uploads] = [new Map<string, Promise<PassReport>>(), new Map<string, Buffer[]>()]
+    return {
+      fetchImage: async () => [],
+      checkCopy: async () => null,
+      lookAtData: async ({ places }) => places.map((place) => ({ state: this.#stateOf(rootOf(place)), identity: '' })),
+      surveyData: async ({ places }) => {
+        const disk = { sizeBytes: 1e10, freeBytes: 1e9 }
+        return { places: places.map(() => ({ usedBytes: 1e3, disk })), engineDisk: disk }
+      },
+      offerPass: async ({ places }) =>
+        offer({ read: (params) => framesFrom(places.map(rootOf), params as { have?: Uint8Array }) }),
+      startPass: async ({ id, places, from, pass: number }) => {
+        const frames = bulk().read(from, { pass: number }, new AbortController().signal)
+        passes.set(
+          id,
+          receive(places, frames).then(() => ({ doneBytes: 1, totalBytes: 1, changedBytes: 0 })),
+        )
+        return null
+      },
+      readPass: ({ id }) => passes.get(id) as Promise<PassReport>,
+      offerUpload: async ({ id, places }) =>
+        offer({
+          read: () => framesOf([{ type: 'end', totalBytes: 0, changedBytes: 0 }]),
+          write: async (_offset, chunks) => {
+            const [piece, held] = [await buffer(chunks), uploads.get(id) ?? []]
+            uploads.set(id, [...held, piece])
+            if (piece.length > 0) return null
+            await receive(places, held)
+            if (this.isFailing) throw new Error('the host has crashed')
+            return 1
+          },
+        }),
+      endData: async ({ id }) => {
+        uploads.delete(id)
+        return null
+      },
+      discardData: async ({ places }) => {
+        for (const { source } of places) rmSync(this.at(source), { recursive: true, force: true })
+        return null
+      },
+    }
+  }
+}
+
+async function* framesFrom(roots: readonly string[], { have }: { readonly have?: Uint8Array }): AsyncGenerator<Uint8Array> {
+  try {
+    const changes: Iterable<Change> = send(roots, new RemoteIndex(), { withExtents: have !== undefined })
+    yield* framesOf(have === undefined ? changes : tarOf(changes, have))
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error
+    yield frameOf({ type: 'refusal', why: error.message })
+  }
+}

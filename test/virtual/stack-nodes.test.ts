@@ -1,0 +1,264 @@
+/** A stack in Compose mode changes its node by a move, a restore or a rebuild, and its project files come along. */
+import { mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import t, { type Test } from 'tap'
+import { type Cluster, listBackups, makeFoundingToken, type Peer, restoreRun, verifyBackup } from '../../lib/index.js'
+import { holdLabel } from '../../lib/model/level.js'
+import { FileHost } from './file-hosts.js'
+import { eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
+
+t.setTimeout(240_000)
+
+const base = {
+  image: `registry.test/app@sha256:${'0'.repeat(64)}`,
+  command: 'serve',
+  deploy: { update_config: { monitor: '1s' } },
+}
+const services = {
+  db: { ...base, volumes: ['db:/db', './settings.ini:/settings.ini'] },
+  cache: { ...base, volumes: ['./cache:/cache'] },
+  web: { ...base, volumes: ['./html:/html:ro', './web.conf:/web.conf:ro'] },
+}
+const refused = (message: RegExp) => ({ code: 'ERR_SKEIN_PRECONDITION', message })
+
+function projectIn(dir: string, members: object, name = 'shop') {
+  const file = join(dir, 'compose.yaml')
+  writeFileSync(file, JSON.stringify({ 'x-skein-mode': 'compose', services: members, volumes: { db: {} } }))
+  return { name, file }
+}
+
+/** The stack is deployed on h1, from its project directory there. */
+async function setUp(t: Test, members: object = services, namespace?: string) {
+  const { client: admin } = await startCluster(t, { managers: 1 })
+  const [h1, h2, dir] = [new FileHost(t), new FileHost(t), freshDir(t)]
+  const enter = async (name: string, host: FileHost) => {
+    const peer = await startPeer(t, { name, dir: freshDir(t), join: await admin.invite('worker'), drivers: [host.driver()] })
+    await eventually(`${name} is ready`, async () => (await admin.nodes.get(name)).state === 'ready')
+    return peer
+  }
+  const first = await enter('h1', h1)
+  await enter('h2', h2)
+  if (namespace !== undefined) await admin.namespaces.create({ name: namespace, allow: ['host-paths'] })
+  const client = namespace === undefined ? admin : admin.namespace(namespace)
+  const files = { [`${dir}/html/index.html`]: 'hello', [`${dir}/web.conf`]: 'listen', [`${dir}/settings.ini`]: 'fast' }
+  for (const [path, text] of Object.entries(files)) h1.write(path, text)
+  h1.isCaller = true
+  await client.stacks.deploy(projectIn(dir, members))
+  const data = { ...files, 'shop_db/rows': 'order', [`${dir}/cache/keys`]: 'key' }
+  if (members === services) for (const [path, text] of Object.entries(data)) h1.write(path, text)
+  const target = { url: pathToFileURL(freshDir(t)).href, passphrase: 'correct horse' }
+  const lose = async () => {
+    await first.stop()
+    await admin.nodes.remove('h1', { force: true })
+  }
+  const contentsOf = (host: FileHost) => Object.fromEntries(Object.keys(data).map((path) => [path, host.read(path)]))
+  return { admin, client, h1, h2, first, dir, data, target, enter, lose, contentsOf }
+}
+
+async function nodesOf(cluster: Cluster): Promise<readonly string[]> {
+  const [{ items: tasks }, { items: nodes }] = await Promise.all([cluster.tasks.list(), cluster.nodes.list()])
+  const running = tasks.filter(({ observed, desired }) => observed === 'running' && desired === 'running')
+  return running.map(({ node }) => nodes.find(({ id }) => id === node)?.name ?? '')
+}
+
+const runsOn = (cluster: Cluster, node: string, count = 3) =>
+  eventually(`${count} tasks run on ${node}`, async () => (await nodesOf(cluster)).join() === Array(count).fill(node).join())
+
+async function whyOf(cluster: Cluster, service: string): Promise<string> {
+  await pass(2_000)
+  return JSON.stringify(await cluster.tasks.why(`${service}.1`))
+}
+
+t.test('a move takes all data and files along, and neither a deploy nor a rollback returns', async (t) => {
+  const { client, h1, h2, dir, data, contentsOf, lose } = await setUp(t)
+  await client.stacks.deploy(projectIn(dir, { ...services, web: { ...services.web, environment: ['EDITION=2'] } }))
+  const remedies = (await client.nodes.planDrain('h1')).map(({ unplaced }) => unplaced?.remedy)
+  t.strictSame(remedies, Array(3).fill('move the stack with its data (skein stack move shop --to NODE)'))
+  await t.rejects(client.volumes.move('shop_db', 'h2'), refused(/move it with `skein stack move shop --to h2`/))
+  const before = (await client.services.list()).items.map(({ spec }) => spec)
+  const move = await client.stacks.move('shop', 'h2')
+  t.match(move, { from: 'h1', to: 'h2', files: [`${dir}/html`, `${dir}/web.conf`], transfer: { phase: 'done' } })
+  t.strictSame([await nodesOf(client), contentsOf(h2), move.warnings], [['h2', 'h2', 'h2'], data, []])
+  t.strictSame(
+    (await client.services.list()).items.map(({ spec }) => spec),
+    before,
+  )
+  t.match(await client.stacks.move('shop', 'h2'), { from: 'h2', files: { length: 0 } })
+  await client.stacks.deploy(projectIn(dir, services))
+  t.strictSame(await nodesOf(client), ['h2', 'h2', 'h2'], 'a deploy on the old node')
+  h1.isCaller = false
+  await lose()
+  t.match(await client.stacks.rollback('shop', { to: 2 }), { converged: true })
+  t.strictSame([await nodesOf(client), contentsOf(h2)], [['h2', 'h2', 'h2'], data])
+})
+
+t.test('a move is refused while data would stay behind, and overwrites no project file', async (t) => {
+  const { client, h1, h2, dir } = await setUp(t, { web: services.web })
+  for (const path of ['/srv/uploads/a', '/etc/tls/key']) h1.write(path, 'x')
+  await client.stacks.deploy(
+    projectIn(dir, { web: { ...base, volumes: [...services.web.volumes, '/srv/uploads:/uploads', '/etc/tls:/tls:ro'] } }),
+  )
+  await t.rejects(
+    client.stacks.move('shop', 'h2'),
+    refused(/writes to the host path \/srv\/uploads, which stays on h1\n.*reads the host path \/etc\/tls, which h2 lacks/),
+  )
+  t.strictSame([await nodesOf(client), h2.read(`${dir}/web.conf`)], [['h1'], undefined])
+  for (const path of ['/srv/uploads/a', '/etc/tls/key', `${dir}/web.conf`]) h2.write(path, 'own')
+  const { files, warnings } = await client.stacks.move('shop', 'h2', { force: true })
+  t.match(warnings, [/\/srv\/uploads, which stays on h1/, /h2 already has .*web.conf, which differs from that on h1/])
+  t.strictSame([await nodesOf(client), files, h2.read(`${dir}/web.conf`)], [['h2'], [`${dir}/html`], 'own'])
+  await t.rejects(client.stacks.move('other', 'h2'), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test('an interrupted copy of project files does not count as the files', async (t) => {
+  const { client, h2, dir } = await setUp(t, { web: services.web })
+  h2.isFailing = true
+  await t.rejects(client.stacks.move('shop', 'h2'), refused(/html cannot be copied: .*crashed/))
+  h2.write(`${dir}/html/index.html`, 'hel')
+  h2.isFailing = false
+  await client.stacks.move('shop', 'h2')
+  t.strictSame([h2.read(`${dir}/html/index.html`), h2.read(`${dir}/html.skein-incomplete`)], ['hello', undefined])
+})
+
+t.test('a drain with its volumes moves the stack, and a service that the file places stays', async (t) => {
+  const agent = { ...base, deploy: { ...base.deploy, placement: { constraints: ['node.name == h1'] } } }
+  const { client, h2, dir, data, contentsOf } = await setUp(t)
+  await client.stacks.deploy(projectIn(dir, { ...services, agent }))
+  await client.nodes.drain('h1', { moveVolumes: true, wait: true })
+  await runsOn(client, 'h2')
+  t.strictSame([contentsOf(h2), h2.started.toSorted()], [data, ['shop_cache', 'shop_db', 'shop_web']])
+})
+
+t.test('a node that is down keeps its stack, and a restore after its removal brings the stack along', async (t) => {
+  const { client, h2, first, dir, data, target, contentsOf, lose } = await setUp(t)
+  const run = await client.backups.run(target)
+  t.strictSame([run.projectFiles, run.leftOut], [[`${dir}/html`, `${dir}/web.conf`], []])
+  t.strictSame((await verifyBackup(target)).projectFiles, run.projectFiles)
+  await first.stop()
+  await eventually('h1 is down', async () => (await client.nodes.get('h1')).state === 'down')
+  await t.rejects(client.stacks.move('shop', 'h2'), refused(/h1 is down; bring it back/))
+  await t.rejects(client.rebuild.restoreVolume('shop_db', target, { to: 'h2' }), refused(/h1, which is down; bring it back/))
+  await lose()
+  t.match(await whyOf(client, 'shop_web'), /h1 has left the cluster/)
+  h2.write(`${dir}/web.conf`, 'newer')
+  await client.rebuild.restoreVolume(`${dir}/cache`, target)
+  await runsOn(client, 'h2', 2)
+  t.strictSame(h2.started.toSorted(), ['shop_cache', 'shop_web'], 'each task waits for its own data')
+  for (const name of ['shop_db', `${dir}/settings.ini`]) await client.rebuild.restoreVolume(name, target)
+  await runsOn(client, 'h2')
+  t.strictSame(contentsOf(h2), { ...data, [`${dir}/web.conf`]: 'newer' })
+  await t.rejects(client.rebuild.restoreVolume(`${dir}/web.conf`, target, { force: true }), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
+  rmSync(h2.at(`${dir}/web.conf`))
+  await client.rebuild.restoreVolume(`${dir}/web.conf`, target)
+  t.strictSame(contentsOf(h2), data)
+})
+
+t.test('a deploy from a laptop uploads missing project files only after the node has changed', async (t) => {
+  const members = { web: services.web }
+  const { client, h1, h2, dir, lose } = await setUp(t, members)
+  const laptop = freshDir(t)
+  mkdirSync(join(laptop, 'html'))
+  for (const name of ['html/index.html', 'web.conf']) writeFileSync(join(laptop, name), 'laptop')
+  const mountsOf = async () => (await client.services.get('shop_web')).spec.task.mounts?.map(({ type }) => type)
+  h1.isCaller = false
+  rmSync(h1.at(`${dir}/html`), { recursive: true })
+  t.match(await client.stacks.plan(projectIn(laptop, members)), { hasChanges: false })
+  await lose()
+  h2.write(`${dir}/web.conf`, 'own')
+  await client.stacks.deploy(projectIn(laptop, members))
+  t.strictSame([await nodesOf(client), await mountsOf()], [['h2'], ['files', 'bind']])
+  t.match(await client.stacks.plan(projectIn(laptop, members)), { hasChanges: false })
+})
+
+t.test('a new machine with the old name gets no task until it has the project files', async (t) => {
+  const { client, dir, enter, lose } = await setUp(t, { web: services.web })
+  await lose()
+  const again = new FileHost(t)
+  await enter('h1', again)
+  t.match(await whyOf(client, 'shop_web'), /waits for its project files at .*html on h1/)
+  for (const name of ['html/index.html', 'web.conf']) again.write(`${dir}/${name}`, 'cloned')
+  await runsOn(client, 'h1', 1)
+  t.strictSame(again.started, ['shop_web'])
+})
+
+for (const rehearse of [false, true])
+  t.test(`a ${rehearse ? 'test restore' : 'rebuild'} under another name brings back every stack`, async (t) => {
+    const { client, h1, dir, data, target, contentsOf } = await setUp(t)
+    const site = freshDir(t)
+    h1.write(`${site}/app.js`, 'code')
+    await client.stacks.deploy(projectIn(freshDir(t), { idle: base }, 'bare'))
+    await client.stacks.deploy(projectIn(site, { app: { ...base, volumes: ['.:/app:ro', './var/db:/db'] } }, 'site'))
+    h1.write(`${site}/var/db/rows`, 'row')
+    await client.backups.run(target)
+    const [fresh, home] = [new FileHost(t), freshDir(t)]
+    await restoreRun({ ...target, dir: home, name: 'new', rehearse })
+    const peer = await startPeer(t, { dir: home, drivers: [fresh.driver()] })
+    const restored = await peer.rebuild.restoreVolumes(target)
+    t.ok(restored.some(({ name, to }) => name === `${dir}/html` && to === 'new'))
+    t.match(await peer.rebuild.status(), { waiting: 0 })
+    if (rehearse) t.strictSame(fresh.started, [])
+    if (rehearse) await peer.rebuild.endRehearsal()
+    await runsOn(peer, 'new', 5)
+    t.strictSame([contentsOf(fresh), fresh.read(`${site}/app.js`), fresh.read(`${site}/var/db/rows`)], [data, 'code', 'row'])
+  })
+
+t.test('a backup below level 8 names the project files, and its stack follows a rebuild', async (t) => {
+  const [h1, fresh, dir, home] = [new FileHost(t), new FileHost(t), freshDir(t), freshDir(t)]
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
+  const own = { name: 'h1', dir: freshDir(t), drivers: [h1.driver()] }
+  const founders = addresses.map((listen, at) => startPeer(t, { ...founding, listen, ...(at === 0 && own) }))
+  const [old] = (await Promise.all(founders)) as [Peer]
+  await eventually('level 7', async () => (await old.clusterStatus()).level === 7)
+  h1.isCaller = true
+  h1.write(`${dir}/web.conf`, 'listen')
+  const members = { db: { ...base, volumes: ['db:/db'] }, web: { ...base, volumes: ['./web.conf:/web.conf:ro'] } }
+  await old.stacks.deploy(projectIn(dir, members))
+  h1.write('shop_db/rows', 'order')
+  await t.rejects(old.stacks.move('shop', 'h1'), refused(/feature level 8/))
+  const target = { url: pathToFileURL(freshDir(t)).href, passphrase: 'correct horse' }
+  t.match((await old.backups.run(target)).leftOut, [{ service: 'shop_web', mount: '/web.conf', cure: /level 8/ }])
+  await restoreRun({ ...target, dir: home, name: 'new' })
+  const peer = await startPeer(t, { dir: home, drivers: [fresh.driver()] })
+  await peer.rebuild.restoreVolumes(target)
+  await runsOn(peer, 'new', 1)
+  t.match([fresh.read('shop_db/rows'), await whyOf(peer, 'shop_web')], ['order', /waits for its project files/])
+  fresh.write(`${dir}/web.conf`, 'listen')
+  await runsOn(peer, 'new', 2)
+})
+
+t.test('a project file that cannot be saved fails no backup, and its last backup stays until it is skipped', async (t) => {
+  const { client, h1, dir, target } = await setUp(t, { web: services.web })
+  const { name: holder } = await client.backups.run(target)
+  truncateSync(h1.at(`${dir}/html/index.html`), 101 * 2 ** 20)
+  rmSync(h1.at(`${dir}/web.conf`))
+  symlinkSync('html', h1.at(`${dir}/web.conf`))
+  t.match((await client.backups.run(target)).leftOut, [
+    { mount: '/html', why: /more than 100 MiB/, cure: holder },
+    { mount: '/web.conf', why: /symbolic link/ },
+  ])
+  const problems = async () => (await client.problems()).items.filter(({ kind }) => kind === 'backup').map(({ title }) => title)
+  const runs = async () => (await listBackups({ url: target.url })).map(({ name }) => name)
+  await client.backups.schedule({ ...target, cron: '*/5 * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
+  await pass(170_000)
+  await eventually('retention has run', async () => (await runs()).length === 2)
+  t.strictSame([(await runs())[1], await problems()], [holder, ['Backups miss /html, /web.conf of shop_web']])
+  const skipped = { volumes: { '/html': 'skip', '/web.conf': 'skip' } }
+  await client.stacks.deploy(projectIn(dir, { web: { ...services.web, 'x-skein-backup': skipped } }))
+  await eventually('the holder is removed', async () => !(await runs()).includes(holder))
+  t.strictSame(await problems(), [])
+})
+
+t.test('a namespace reaches only the project files of its own stacks', async (t) => {
+  const { admin, client, h2, dir, target } = await setUp(t, { web: services.web }, 'team')
+  await admin.namespaces.create({ name: 'other', allow: ['host-paths'] })
+  await admin.backups.run(target)
+  await t.rejects(admin.namespace('other').stacks.move('shop', 'h2'), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(admin.namespace('other').rebuild.restoreVolume(`${dir}/html`, target), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await client.stacks.move('shop', 'h2')
+  rmSync(h2.at(`${dir}/html`), { recursive: true })
+  await client.stacks.deploy(projectIn(dir, { web: base }))
+  await t.rejects(client.rebuild.restoreVolume(`${dir}/html`, target), { message: /mounts no project files at/ })
+  t.equal(h2.read(`${dir}/html/index.html`), undefined)
+})
