@@ -3,6 +3,7 @@
 import { posix } from 'node:path'
 import type { ResolvedServiceSpec } from '../spec/service.js'
 import { modeLabels, modeOfService } from '../stacks/stack-mode.js'
+import { hasTemplate } from '../tasks/task-templates.js'
 import { copyPathOf } from './files.js'
 import type { BindMount, Mount, VolumeMount } from './mount.js'
 import { isWithin } from './transfer.js'
@@ -97,7 +98,9 @@ function kindOfPath(spec: ResolvedServiceSpec, mount: BindMount, data: SlotData 
   if (mount.shared === true) return 'shared'
   if (mount.readOnly === true) {
     const project = modeOfService(spec) === 'compose' ? spec.labels[modeLabels.dir] : undefined
-    return project !== undefined && isWithin(posix.resolve(mount.source), project) ? 'project' : 'read-only-host'
+    // A path that depends on the task cannot be copied ahead of it.
+    const isInProject = project !== undefined && isWithin(posix.resolve(mount.source), project) && !hasTemplate(mount.source)
+    return isInProject ? 'project' : 'read-only-host'
   }
   if (data?.binds) return 'directory'
   return spec.mode.isGlobal ? 'per-node' : 'host'

@@ -1,13 +1,13 @@
 /** What the decisions about a stack's mode know of the cluster. Everything in this folder is pure. */
 
-import { modeOfService } from '../../../model/stacks/stack-mode.js'
-import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
-import { projectFilesOf } from '../../../model/data/project-files.js'
 import type { BindMount } from '../../../model/data/mount.js'
+import { projectFilesOf } from '../../../model/data/project-files.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
 import { abilitiesOf, driverOf } from '../../../model/nodes/driver-abilities.js'
 import { meetsConstraints, type NodeAttributes } from '../../../model/spec/constraints.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Volume } from '../../../protocol/contract/data/volumes.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { HostSurvey } from '../../../protocol/contract/stack-survey.js'

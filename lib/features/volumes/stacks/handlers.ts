@@ -25,6 +25,7 @@ import {
 import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
 import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import { surveyNode } from '../slots/keeper.js'
 import { refusal } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
 import { type FilesWorld, stateOfFiles } from './read-files.js'
@@ -55,6 +56,8 @@ export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): 
       if (membersOf(view(), stack).every(({ spec }) => stackConstraintOf(spec) === undefined))
         throw refusal(`every service of stack ${name} has its own placement; change \`deploy.placement\` in the file`)
       if (projectPathsOf(view(), stack).length > 0) refuseWithoutHostPaths(view(), context)
+      // A volume from before level 8 may have no record yet.
+      if (from.state === 'ready') await surveyNode(world, from, (ops) => world.store.submit(ops, { by: 'leader' }))
       const id = idFrom(context.requestId)
       const { op, files, warnings } = await prepareMove(world, stack, from, { id, to, force, signal: context.signal ?? never })
       await once(context, () => submit([op], context))
@@ -134,7 +137,9 @@ function runningServicesOf(view: View, stack: StackNode): BegunStackMove['servic
 function lostWords(view: View, stack: StackNode): readonly string[] {
   const waits = (what: string, name: string) =>
     `${what} was on ${stack.node}, so its tasks wait; restore it with \`skein volume restore ${shellName(name)} --from URL\``
-  const lost = bindingsOfStack(view, stack).filter((name) => view.node(homeOf(view, name)?.node ?? '') === undefined)
+  const lost = bindingsOfStack(view, stack).filter(
+    (name) => !view.volume(name)?.automatic && view.node(homeOf(view, name)?.node ?? '') === undefined,
+  )
   return [
     ...lost.map((name) => waits(`the ${dataWords(name)}`, name)),
     ...projectPathsOf(view, stack).map(({ path }) => waits(`the project path ${path}`, path)),

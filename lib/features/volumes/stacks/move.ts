@@ -13,7 +13,7 @@ import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
 import { activeTransferOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { movePlan, refusal } from '../transfers/begin.js'
-import { hostPathsOf } from './host-paths.js'
+import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'
 import { askWithinMs, digestOfFiles, type FilesWorld, readFiles, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
@@ -57,7 +57,7 @@ export async function prepareMove(world: FilesWorld, stack: StackNode, from: Nod
       `stack ${stack.stack} cannot be moved: ${from.name} is ${from.state}; bring it back, or give it up with \`skein node rm ${from.name}\` and restore the stack`,
     )
   refuseUnfit(view, stack, to)
-  const warnings = [...(await hostPathsLeft(world, stack, from, to))]
+  const warnings = [...(await hostPathsLeft(world, stack, from, to)), ...(await unmovedVolumesOf(world, stack, from.id))]
   refuseLeaving(stack, request, warnings)
   const paths = projectPathsOf(view, stack)
   // The plan's look at a bound directory creates the parents of that directory, so this look comes first.
@@ -82,20 +82,29 @@ export async function prepareMove(world: FilesWorld, stack: StackNode, from: Nod
   return { op, files, warnings }
 }
 
-/** The moves of the stacks that have bound data on a node that is drained. @throws as `prepareMove` */
+/**
+ * The operations that move the stacks off a node that is drained. A stack that cannot move waits for the node, unless it has
+ * volumes that the drain would have to move. @throws as `prepareMove`
+ */
 export async function evacuateStacks(world: FilesWorld, from: Node, idOf: (name: string) => string, signal: AbortSignal) {
-  const [view, plans] = [world.store.view(), [] as TransferPlan[]]
+  const [view, ops, plans] = [world.store.view(), [] as Op[], [] as TransferPlan[]]
   for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
-    const names = stack.node === from.name ? movingWith(view, stack) : []
-    if (names.length === 0 || activeTransferOf(view, names)?.kind === 'move') continue
-    const request = { id: idOf(stackKey(stack)), to: nodeForStack(view, stack, plans), force: false, signal }
-    const { op, warnings } = await prepareMove(world, stack, from, request)
-    // A drain has no way to show a warning before the tasks stop.
-    if (warnings.length > 0)
-      throw refusal(`${warnings.join('; ')}; to accept that, run \`${stackMoveCommand(stack, request.to.name)}\``)
-    if (op.op === 'transfer.begin') plans.push(op)
+    if (stack.node !== from.name) continue
+    const names = movingWith(view, stack)
+    if (names.length + slotsOfStack(view, stack).length === 0 || activeTransferOf(view, names)?.kind === 'move') continue
+    try {
+      const request = { id: idOf(stackKey(stack)), to: nodeForStack(view, stack, plans), force: false, signal }
+      const { op, warnings } = await prepareMove(world, stack, from, request)
+      // A drain has no way to show a warning before the tasks stop.
+      if (warnings.length > 0)
+        throw refusal(`${warnings.join('; ')}; to accept that, run \`${stackMoveCommand(stack, request.to.name)}\``)
+      if (op.op === 'transfer.begin') plans.push(op)
+      else ops.push(op)
+    } catch (error) {
+      if (!(error instanceof SkeinError) || names.some((name) => view.volume(name)?.automatic === undefined)) throw error
+    }
   }
-  return plans
+  return { ops, plans }
 }
 
 function refuseUnfit(view: View, stack: StackNode, to: Node): void {

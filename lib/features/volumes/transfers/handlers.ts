@@ -142,16 +142,18 @@ export function transferHandlers(
         // A volume from before level 8 may have no record yet.
         if (from.state === 'ready')
           await surveyNode(world, from, (ops) => world.store.submit(ops, { by: 'leader' })).catch(noneIfOrdinary)
-        const plans = await evacuateStacks(world, from, (name) => idFrom(context.requestId + name), context.signal ?? never)
+        const { ops, plans } = await evacuateStacks(
+          world,
+          from,
+          (name) => idFrom(context.requestId + name),
+          context.signal ?? never,
+        )
         for (const name of leavingData(view(), from, world.store.time.now())) {
           if (plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move') continue
           await awaitDeletions(name, context)
           plans.push(await movePlan(world, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined, plans))
         }
-        await submit(
-          plans.map((plan): Op => ({ op: 'transfer.begin', ...plan })),
-          context,
-        )
+        await submit([...ops, ...plans.map((plan): Op => ({ op: 'transfer.begin', ...plan }))], context)
       })
       const isLeaving = (each: Transfer) =>
         each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')

@@ -5,12 +5,15 @@ import { type StackNode, type StackRef, stackConstraintOf } from '../../../../mo
 import type { View } from '../../view.js'
 import { groupOf, slotsWithData } from '../transfer/queries.js'
 import { boundVolumesOfTask, homeOf } from '../volume/queries.js'
+import { movableVolumesOfTask } from '../volume/slot-queries.js'
 import { membersOf, stackNodeOf } from './queries.js'
 
 /** The bindings of the services that run on the stack's node, wherever their data is. */
 export function bindingsOfStack(view: View, of: StackRef): readonly string[] {
   const ids = new Set(membersOf(view, of).flatMap(({ id, spec }) => (stackConstraintOf(spec) === undefined ? [] : id)))
-  const names = slotsWithData(view).flatMap((slot) => (ids.has(slot.service) ? boundVolumesOfTask(view, slot) : []))
+  const names = slotsWithData(view)
+    .filter(({ service }) => ids.has(service))
+    .flatMap((slot) => [...boundVolumesOfTask(view, slot), ...movableVolumesOfTask(view, slot).map(({ name }) => name)])
   return [...new Set(names)].filter((name) => homeOf(view, name) !== undefined).sort()
 }
 

@@ -106,7 +106,8 @@ export function followTransfer(draft: Draft, { kind, names, to, stack: moved }: 
     if (stack.node === to.nodeName) continue
     if (moved !== undefined && stackKey(moved) === stackKey(stack)) relocate(draft, stack, to.nodeName, moved.has)
     else if (!bindingsOfStack(tables, stack).some((name) => names.includes(name))) continue
-    else if (hasLostItsNode(tables, stack) || kind === 'return') relocate(draft, stack, to.nodeName)
+    else if (hasLostItsNode(tables, stack)) relocate(draft, stack, to.nodeName)
+    else if (kind === 'return' && movingWith(tables, stack).length === 0) relocate(draft, stack, to.nodeName)
   }
 }
 

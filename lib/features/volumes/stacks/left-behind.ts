@@ -1,13 +1,15 @@
-/** The paths of a node that a stack's move does not copy. Pure. */
+/** What a stack's move leaves on its node. */
 
 import { posix } from 'node:path'
-import { placesOf } from '../../../model/data/places.js'
+import { type PlaceKind, placesOf } from '../../../model/data/places.js'
 import { isWithin } from '../../../model/data/transfer.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { type StackNode, stackConstraintOf } from '../../../model/stacks/stack-node.js'
 import { movingWith } from '../../../protocol/store/nouns/stack/data.js'
 import { membersOf } from '../../../protocol/store/nouns/stack/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import { fatesOf } from '../fates.js'
+import type { World } from '../transfers/begin.js'
 
 export function hostPathsOf(view: View, stack: StackNode) {
   const moved = movingWith(view, stack).map(sourceOf)
@@ -20,4 +22,12 @@ export function hostPathsOf(view: View, stack: StackNode) {
       return moved.some((each) => isWithin(source, each)) ? [] : { service: spec.name, source, isWritten: kind === 'host' }
     })
   })
+}
+
+/** Names the volumes that have no binding, such as those of an image on a node of an earlier release. */
+export async function unmovedVolumesOf(world: World, stack: StackNode, node: string): Promise<readonly string[]> {
+  const followers = membersOf(world.store.view(), stack).filter(({ spec }) => stackConstraintOf(spec) !== undefined)
+  const isVolume = (kind: PlaceKind): boolean => kind === 'image' || kind === 'compose-anonymous' || kind === 'per-node'
+  const fates = await fatesOf(world, followers, 'move', node)
+  return fates.flatMap(({ kind, fate, text }) => (isVolume(kind) && fate !== 'moved' ? text : []))
 }
