@@ -89,7 +89,9 @@ t.test('a move takes all data and files along, and neither a deploy nor a rollba
   t.strictSame(await nodesOf(client), ['h2', 'h2', 'h2'], 'a deploy on the old node')
   h1.isCaller = false
   await lose()
-  t.match(await client.stacks.rollback('shop', { to: 2 }), { converged: true })
+  const notes: string[] = []
+  await client.stacks.rollback('shop', { to: 2, onProgress: (event) => event.type === 'note' && notes.push(event.text) })
+  t.ok(notes.includes('shop runs in Compose mode on h2'))
   t.strictSame([await nodesOf(client), contentsOf(h2)], [['h2', 'h2', 'h2'], data])
 })
 
@@ -119,6 +121,20 @@ t.test('an interrupted copy of project files does not count as the files', async
   h2.isFailing = false
   await client.stacks.move('shop', 'h2')
   t.strictSame([h2.read(`${dir}/html/index.html`), h2.read(`${dir}/html.skein-incomplete`)], ['hello', undefined])
+})
+
+t.test('a stack without volumes leaves a drained node, or a removed one when it is told to', async (t) => {
+  const { client, h2, dir, lose } = await setUp(t, { web: services.web })
+  await client.stacks.deploy(projectIn(freshDir(t), { idle: base }, 'bare'))
+  await client.stacks.move('bare', 'h2')
+  await client.nodes.drain('h1', { moveVolumes: true, wait: true })
+  await runsOn(client, 'h2', 2)
+  t.equal(h2.read(`${dir}/web.conf`), 'listen')
+  await client.nodes.activate('h1')
+  await client.stacks.move('bare', 'h1')
+  await lose()
+  t.match(await client.stacks.move('bare', 'h2'), { from: 'h1', to: 'h2' })
+  t.strictSame(await nodesOf(client), ['h2', 'h2'])
 })
 
 t.test('a drain with its volumes moves the stack, and a service that the file places stays', async (t) => {

@@ -25,7 +25,7 @@ import { refuseStaleFolders, refuseSwitchedData } from '../mode/hidden-data.js'
 import { chooseHome, chooseMode, refuseHiddenData } from '../mode/home.js'
 import { durableRedirects, isTemporary, lostWithNode, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
-import { bindsOf, isBound, isMounted, type Site } from '../mode/site.js'
+import { bindsOf, isBound, isMounted, recordedHostOf, type Site } from '../mode/site.js'
 import { withDataInVolumes } from './admit.js'
 import { isBelowLevel, readSite } from './read-site.js'
 import { planFiles, type StackFiles } from './stack-files.js'
@@ -60,7 +60,7 @@ export async function applyMode(
   if (translates) await refuseLowLevel(flow)
   const isUndecided = running.length === 0 && o.mode === undefined && given.written?.isPlain === true
   const needsSite =
-    translates ||
+    mode === 'compose' ||
     isUndecided ||
     running.some((spec) => modeOfService(spec) !== mode) ||
     given.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
@@ -81,7 +81,7 @@ export async function applyMode(
   refuseSwitchedData(given.name, services, site)
   const differences = translates || isUndecided ? differencesOf(given, site, services) : []
   const remarks = [
-    ...modeRemarks(given.name, services, running, differences),
+    ...modeRemarks(given.name, services, site, differences),
     ...notesOn(kept, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
@@ -130,12 +130,14 @@ function refuseTextOverFolders({ name: stack, paths = [] }: Stack, { running }: 
 function modeRemarks(
   stack: string,
   specs: readonly ServiceSpec[],
-  running: readonly ServiceSpec[],
+  { running, hosts }: Site,
   differences: readonly ComposeDifference[],
 ): readonly Remark[] {
   const details = differences.map(({ text }) => text)
-  const node = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
-  if (node !== undefined) {
+  const named = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
+  if (named !== undefined) {
+    // The specs of a rollback may name a node that the stack has left.
+    const node = recordedHostOf(hosts)?.name ?? named
     const text = `${stack} runs in Compose mode on ${node}${details.length > 0 ? ', and still differs from Compose:' : ''}`
     return [{ type: 'note', about: 'mode', text, details }]
   }

@@ -11,7 +11,7 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import type { Home } from './rules.js'
-import { bindsOf, followsStack, type Host, hostsFor, type Site } from './site.js'
+import { bindsOf, followsStack, type Host, hostsFor, recordedHostOf, type Site } from './site.js'
 
 /** Data that a service would lose sight of on any other node. */
 interface Anchor {
@@ -58,7 +58,7 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
     .map((host) => ({ host, merits: merits(host) }))
     .sort((a, b) => b.merits.map((merit, at) => merit - (a.merits[at] ?? 0)).find(Boolean) ?? 0)
   // The labels name the node of the last deploy, which the stack may have left since.
-  const recorded = site.hosts.find(({ awaited }) => awaited !== undefined)
+  const recorded = recordedHostOf(site.hosts)
   const host = recorded ?? site.hosts.find(({ name }) => name === labels?.[modeLabels.node]) ?? best?.host
   if (host === undefined) {
     const words = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`

@@ -24,6 +24,11 @@ export interface Site {
   readonly volumes: readonly Pick<Volume, 'name' | 'nodeName' | 'isUnchanged' | 'namespace'>[]
 }
 
+/** The node that the cluster has on record for the stack. Undefined below level 8, and if that node was removed. */
+export function recordedHostOf(hosts: readonly Host[]): Host | undefined {
+  return hosts.find(({ awaited }) => awaited !== undefined)
+}
+
 export function bindsOf({ task }: ServiceSpec): readonly BindMount[] {
   return task.mounts?.filter((mount) => mount.type === 'bind') ?? []
 }
