@@ -197,6 +197,7 @@ export type {
   StackPlacement,
   VolumePlacement,
 } from './protocol/contract/data/rebuild.js'
+export type { StackMove, StackMoveOptions } from './protocol/contract/data/stack-moves.js'
 export type { PushOptions, StoredImage } from './protocol/contract/data/stored-images.js'
 export type {
   ExportCall,
@@ -267,7 +268,6 @@ export type {
   ServiceRunOptions,
   Services,
 } from './protocol/contract/services.js'
-export type { StackMove, StackMoveOptions } from './protocol/contract/stack-moves.js'
 export type {
   DeployOptions,
   DeployResult,

@@ -6,7 +6,7 @@ import type { ClientWorld } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
-import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/stack-moves.js'
+import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/data/stack-moves.js'
 import { awaitTransfer } from '../volumes/transfers.js'
 
 /** The project files are copied before the call returns. */

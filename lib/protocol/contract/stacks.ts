@@ -7,11 +7,11 @@ import type { ComposeDifference, StackMode } from '../../model/stacks/stack-mode
 import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call } from './call.js'
 import type { Config, Secret } from './data/payloads.js'
+import type { StackMove, StackMoveOptions } from './data/stack-moves.js'
 import type { Network } from './networks.js'
 import type { List } from './objects.js'
 import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
-import type { StackMove, StackMoveOptions } from './stack-moves.js'
 import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
 
 /** `cluster.stacks`: deploys, rolls back and removes the services of Compose files. */

@@ -12,7 +12,7 @@ import { type StackNode, stackConstraintOf, stackNodesLevel } from '../../../mod
 import { isTerminal } from '../../../model/tasks/task.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { isAllowed } from '../../../model/tenants/tenant.js'
-import type { BegunStackMove, stackMoveVerbs } from '../../../protocol/contract/stack-moves.js'
+import type { BegunStackMove, stackMoveVerbs } from '../../../protocol/contract/data/stack-moves.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { bindingsOfStack } from '../../../protocol/store/nouns/stack/data.js'
 import {

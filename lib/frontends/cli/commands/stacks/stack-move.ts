@@ -1,6 +1,6 @@
 /** `skein stack move`. */
 
-import type { StackMove } from '../../../../protocol/contract/stack-moves.js'
+import type { StackMove } from '../../../../protocol/contract/data/stack-moves.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { TransferProgress } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'

@@ -1,9 +1,9 @@
 /** Moving a stack in Compose mode to another node, and restoring its project files. See docs/guides/compose-mode.md. */
 
 import * as v from 'valibot'
-import { feedBytesMax, type TransferCall, type VolumeTransfer } from './data/transfers.js'
-import { returns, verb } from './define.js'
-import { shortText } from './schemas.js'
+import { returns, verb } from '../define.js'
+import { shortText } from '../schemas.js'
+import { feedBytesMax, type TransferCall, type VolumeTransfer } from './transfers.js'
 
 /** What `stacks.move` may leave behind, and how it waits. An abort or a deadline ends only the wait. */
 export interface StackMoveOptions extends Omit<TransferCall, 'wait'> {
