@@ -3,8 +3,8 @@
 import { basename } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { isCopyPath } from '../../../model/data/files.js'
-import { isSystemPath } from '../../../model/data/places.js'
-import { dataOf, dataWords, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
+import { type PlaceKind, placesOf } from '../../../model/data/places.js'
+import { dataWords, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { invalidOption } from '../../../model/options.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -12,6 +12,8 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, modeOfService, type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import type { Home } from './rules.js'
 import { bindsOf, followsStack, type Host, hostsFor, recordedHostOf, type Site } from './site.js'
+
+const writtenOnNode: readonly PlaceKind[] = ['directory', 'host', 'per-node']
 
 /** Data that a service would lose sight of on any other node. */
 interface Anchor {
@@ -88,7 +90,8 @@ function rememberedBy({ services }: Stack, running: readonly ServiceSpec[]): Ser
 
 function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readonly Anchor[] {
   const orPlace = `or keep ${spec.name} there with \`deploy.placement.constraints\``
-  const named = dataOf(resolveServiceSpec(spec).resolved, '', 1).flatMap(({ name }) => (isPath(name) ? [] : name))
+  const places = placesOf(resolveServiceSpec(spec).resolved, [], { service: '', slot: 1 })
+  const named = places.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))
   const bound = [...volumes.filter(({ name }) => named.includes(name)), ...boundPathsOf(spec, volumes)].map(
     ({ name, nodeName }) => ({
       what: `the ${dataWords(name)}`,
@@ -106,8 +109,8 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
     }))
   const runs = hosts.flatMap((host) => host.ran.filter(({ service }) => service === spec.name).map((run) => ({ ...run, host })))
   const mounted = running.filter(({ name }) => name === spec.name).flatMap(bindsOf)
-  const paths = bindsOf(spec)
-    .filter(({ source, readOnly, shared }) => !readOnly && !shared && !isSystemPath(source))
+  const paths = places
+    .flatMap(({ kind, mount }) => (mount?.type === 'bind' && writtenOnNode.includes(kind) ? mount : []))
     .filter(({ source }) => mounted.some((each) => each.source === source && !each.createSource))
     .map(({ source }) => ({
       what: `the directory ${source}`,
