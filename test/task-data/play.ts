@@ -14,7 +14,7 @@ import { isSkeinError } from '../../lib/base/errors.js'
 import { hashText } from '../../lib/base/hash.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { omissionsOf } from '../../lib/features/backup/leader/left-out.js'
-import { savedBindings } from '../../lib/features/backup/leader/plan.js'
+import { isSaved, savedBindings } from '../../lib/features/backup/leader/plan.js'
 import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../lib/model/data/fates.js'
 import type { PlaceKind } from '../../lib/model/data/places.js'
 import { sourceOf } from '../../lib/model/data/volume.js'
@@ -195,6 +195,7 @@ async function judgeCopy({ site, cluster, host, container }: Scene, operation: D
   const binding = savedBindings(view).find((name) => sourceOf(name) === container.source)
   const isNamed = omissionsOf(view).some(({ mount }) => mount === '/data')
   assert.deepEqual([binding !== undefined, isNamed], [planned === 'kept', planned === 'named'], 'invariant 4')
+  for (const { name } of view.automaticVolumes()) assert(!isSaved(view, name), 'no backup pauses for an automatic binding')
   if (operation === 'backup' || binding === undefined) return
   await cluster.volumes.copy(binding, { wait: true })
   assert(

@@ -20,6 +20,8 @@ import type { View } from '../../../protocol/store/view.js'
 /** A sent folder that no task has changed is lost with its node at no cost, because the state holds its files. */
 export function isSaved(view: View, name: string, modeOf = backupModesOf(view)): boolean {
   if (modeOf(name).mode === 'skip') return false
+  // A move takes such a volume along with its task's others. In a backup it would add a pause that nobody has asked for.
+  if (view.volume(name)?.automatic !== undefined) return false
   // Data that a restore has yet to bring is missed. Otherwise a run without it would push out the runs that have it.
   if (view.volume(name)?.awaits === 'restore') return true
   const home = homeOf(view, name)
