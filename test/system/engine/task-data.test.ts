@@ -102,6 +102,7 @@ t.test('a database waits for its node, and is not hidden under an empty volume',
   await sh('db', 'mkdir -p /image/18/docker; touch /image/18/docker/PG_VERSION')
   await nodes.drain('m')
   await eventually('it waits', async () => /skein-image\/image@db.1, which is on m/.test((await tasks.why('db.1')).text))
+  t.match((await tasks.why('db.1')).text, 'skein volume move /skein-image/image@db.1')
   await nodes.activate('m')
   const named = specOf('db', [{ type: 'volume', source: 'pgdata', target: '/image' }])
   const copy = /skein volume export \/skein-image\/image@db.1 \| skein volume import pgdata/
