@@ -17,7 +17,8 @@ t.test('each kind of place is recognised, and each mount and VOLUME appears once
   // Only the files tell a database from any other VOLUME.
   for (const kind of placeKinds.filter((each) => each !== 'database')) {
     const { resolved } = resolveServiceSpec(specOf(kind))
-    const places = placesOf(resolved, kind === 'unknown' ? kind : examples[kind].hasVolume ? ['/data/', 'data'] : [])
+    const declared = kind === 'inner' ? ['/data/inner'] : ['/data/', 'data']
+    const places = placesOf(resolved, kind === 'unknown' ? kind : examples[kind].hasVolume ? declared : [])
     t.equal(places.at(-1)?.kind, kind)
     const targets = new Set([...(resolved.task.mounts ?? []).map(({ target }) => target), places.at(-1)?.target])
     t.same(

@@ -22,7 +22,7 @@ export const examples: Readonly<Record<PlaceKind, Example>> = {
   directory: { mounts: [{ type: 'bind', source: '/srv/rows', target, createSource: true }] },
   image: { hasVolume: true },
   database: { hasVolume: true },
-  inner: { hasVolume: true, mounts: [{ type: 'volume', source: 'rows', target: '/' }], unsimulated: 'a container has one mount' },
+  inner: { hasVolume: true, mounts: [{ type: 'volume', source: 'rows', target }], unsimulated: 'a container has one mount' },
   anonymous: { mounts: [{ type: 'volume', target }] },
   'compose-anonymous': { mounts: [{ type: 'volume', target }], isCompose: true },
   host: { mounts: [{ type: 'bind', source: '/srv/rows', target }] },

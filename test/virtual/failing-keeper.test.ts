@@ -25,7 +25,7 @@ t.test('a keeper that keeps throwing is listed until it succeeds, and the others
 })
 
 for (const [title, error, expected] of [
-  ['a lasting bug in the work on volumes or disks is listed', new TypeError('broken'), ['keeper/disks', 'keeper/volumes']],
+  ['a lasting bug in the work on volumes or disks is listed', new TypeError('broken'), ['keeper/disks', 'keeper/slot volumes']],
   ["a failing engine is not a keeper's fault", new SkeinError('ERR_SKEIN_PRECONDITION', 'silent', { what: 'engine' }), []],
 ] as const)
   t.test(title, async (t) => {

@@ -112,5 +112,8 @@ t.test('a mount that changes its source is named', async (t) => {
   t.match(warnings(volume, { ...volume, source: 'other' }), [/stays in the volume rows; they now get the volume other$/])
   t.match(warnings(volume, sent), [/stays in the volume rows; they now get the copy/])
   t.match(warnings({ type: 'bind', source: '/srv', target: '/conf' }, sent), [/stays in the node's \/srv/])
-  t.same([warnings(sent, { ...sent, digest: 'new' }), warnings({ ...volume, readOnly: true }, sent)], [[], []])
+  t.same(
+    [warnings(sent, { ...sent, digest: `sha256:${'1'.repeat(64)}` }), warnings({ ...volume, readOnly: true }, sent)],
+    [[], []],
+  )
 })
