@@ -62,7 +62,7 @@ export async function check(given: Case): Promise<void> {
 }
 
 /** Resolves with true if some volume or path holds the token in the end. */
-async function play(given: Case, act: (scene: Scene) => Promise<void>): Promise<boolean> {
+export async function play(given: Case, act: (scene: Scene) => Promise<void>): Promise<boolean> {
   const hasFault =
     given.variant === 'election' || given.variant === 'old-worker' || ['failover', 'reboot'].includes(given.operation)
   const site = new DataSite(hashText(nameOf(given)), { engines: 0.25, tickMs: hasFault ? 333 : 1_500 })

@@ -32,6 +32,8 @@ export interface AutomaticBinding {
   readonly template?: string
   /** The result of the last look. Absent until then. */
   readonly isEmpty?: boolean
+  /** The hold has been `database`. It ends when a deploy mounts something else at the path, and this remains. */
+  readonly hadDatabase?: true
 }
 
 /** What a spare has that was a slot's volume. It expires unless its slot may still return to it. */

@@ -9,7 +9,7 @@ import type { Service } from '../../../model/spec/service.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, isInUse, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
-import { currentAmong } from '../../../protocol/store/nouns/volume/places.js'
+import { currentAmong, placesOfSlot } from '../../../protocol/store/nouns/volume/places.js'
 import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
 import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -97,8 +97,20 @@ function retirementOf(view: View, subject: Subject): { expires: boolean; isMisse
   )
   if (isReplacedHere || automatic.kind === 'compose-anonymous') return { expires: true }
   const spec = view.spec(service.id, successor.specVersion)
-  const isCarried = spec !== undefined && isInner(spec, path)
+  const isCarried = (spec !== undefined && isInner(spec, path)) || wasCopied(view, subject, successor)
   return { expires: false, isMissed: isSingleReplica(view, service) && !isCarried && successor.createdAtMs >= automatic.usedAtMs }
+}
+
+/**
+ * True if the successor mounts other storage at the path, and the user has filled that. A restore would then replace newer data.
+ * A deploy that mounts a volume or a directory over a database is accepted only if that holds data.
+ */
+function wasCopied(view: View, { binding, automatic }: Subject, successor: Task): boolean {
+  const cover = placesOfSlot(view, successor).find(({ mount, target }) => mount && target === pathOf(binding.name))
+  if (cover?.kind !== 'volume' && cover?.kind !== 'directory' && cover?.kind !== 'host') return false
+  const isImport = ({ kind, names, phase, startedAtMs }: Transfer): boolean =>
+    kind === 'restore' && phase === 'done' && names.includes(cover.data?.name ?? '') && startedAtMs >= automatic.usedAtMs
+  return automatic.hadDatabase === true || [...view.transfers()].some(isImport)
 }
 
 /** A task of the slot that has run without the volume since its last use. */

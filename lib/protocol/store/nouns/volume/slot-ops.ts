@@ -57,7 +57,8 @@ export const slotVolumeOps = {
     (draft, { name, hold }) => {
       const was = draft.tables.volume(name)
       if (was?.automatic === undefined || (hold === 'none' && activeTransferOf(draft.tables, [name]) !== undefined)) return
-      writeBinding(draft, { ...was, automatic: hold === 'ordinary' ? undefined : { ...was.automatic, hold } })
+      const automatic = { ...was.automatic, ...(hold === 'database' && { hadDatabase: true as const }) }
+      writeBinding(draft, { ...was, automatic: hold === 'ordinary' ? undefined : { ...automatic, hold } })
     },
   ),
   'slotVolume.looked': operation({ level: 8, isAnonymous: true, fields: { name: string, isEmpty: boolean } }, (draft, op) => {
