@@ -14,13 +14,19 @@ import { placesOfSlot } from '../../protocol/store/nouns/volume/places.js'
 import { homeOf, homesOfTask, lastRunOf, type SlotRef, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
 import { recordsSlotVolumes } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
+import type { VolumeLook } from '../../runtime/drivers/engine-slots.js'
+import { boundExceededBy } from './slots/bounds.js'
 import { isSkipped } from './slots/facts.js'
 
 interface Affected {
   readonly fate: DataFate
-  /** The volume's node and its name there, if the last look found it empty. */
-  readonly empty?: { readonly node: Node; readonly volume: string }
+  readonly place: Place
+  /** The volume's node and its name there, if its fate depends on what it holds now. */
+  readonly unsure?: { readonly node: Node; readonly volume: string }
 }
+
+/** Measuring walks all files. Without an answer, the table's fate stands. */
+const measureWithinMs = 2 * lookUpMs
 
 /** Leaves out the data that is kept, and empty volumes. @param on Only the data on the node with this id counts. */
 export async function fatesOf(
@@ -30,15 +36,25 @@ export async function fatesOf(
   on?: string,
 ): Promise<readonly DataFate[]> {
   const all = services.flatMap((service) => affectedOf(store.view(), service, operation, on))
-  // The last look may be a minute old.
-  const stillEmpty = engines.nodes().map(async (node) => {
-    const here = all.filter(({ empty }) => empty?.node.id === node.id)
-    const question = { names: here.map(({ empty }) => empty?.volume ?? ''), depth: 'fresh' } as const
-    const [answered] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, lookUpMs)
-    return here.filter((_, index) => answered?.answer[index]?.state === 'empty')
+  // The last look may be a minute old, and has not measured the volume.
+  const looksByNode = engines.nodes().map(async (node) => {
+    const here = all.filter(({ unsure }) => unsure?.node.id === node.id)
+    const needsSize = here.some(({ fate }) => fate.fate === 'retired')
+    const question = { names: here.map(({ unsure }) => unsure?.volume ?? ''), depth: needsSize ? 'full' : 'fresh' } as const
+    const withinMs = needsSize ? measureWithinMs : lookUpMs
+    const [answered] = await engines.askAll(here.length === 0 ? [] : [node], 'lookAtVolumes', question, withinMs)
+    return here.map((each, index) => [each, answered?.answer[index]] as const)
   })
-  const empty = new Set((await Promise.all(stillEmpty)).flat())
-  return all.flatMap((each) => (empty.has(each) ? [] : each.fate))
+  const looks = new Map((await Promise.all(looksByNode)).flat())
+  return all.flatMap((each) => (looks.get(each)?.state === 'empty' ? [] : fateBySize(store.view(), each, looks.get(each))))
+}
+
+/** A volume that is too large to be retired must not be promised seven days. */
+function fateBySize(view: View, { fate, place }: Affected, look: VolumeLook | undefined): DataFate {
+  const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, look) : undefined
+  if (bound === undefined) return fate
+  const words = `${fateWords(place, 'erased', fate.nodeName)} and cannot be restored, because it is larger than ${bound}`
+  return { ...fate, fate: 'erased', text: `${fate.service}.${fate.slot}: ${words}` }
 }
 
 function affectedOf(view: View, service: Service, operation: DataOperation, on: string | undefined): readonly Affected[] {
@@ -55,8 +71,8 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
       if (node === undefined || fate === 'kept') return []
       const facts = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
       const text = `${spec.name}.${slot}: ${fateWords(place, fate, node.name)}`
-      const empty = data && wasEmpty(view, place) ? { empty: { node, volume: data.source } } : {}
-      return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, ...empty }]
+      const unsure = data && (fate === 'retired' || wasEmpty(view, place)) ? { unsure: { node, volume: data.source } } : {}
+      return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, place, ...unsure }]
     })
   })
 }

@@ -24,7 +24,7 @@ export function fateWords(place: Place, fate: Exclude<Fate, 'kept'>, node: strin
     moved: `${what} moves off ${node} with its task`,
     waits: `${what} stays on ${node}, and its task waits for that node${waitAdvice(place)}`,
     named: `${what} stays on ${node}, and the next task starts without its data; ${place.data ? list : wayBackOf(place, node)}`,
-    retired: `${what} is kept on ${node} for 7 days, unless it is empty; ${list}`,
+    retired: `${what} is kept on ${node} for 7 days, unless it is empty or disk space is short; ${list}`,
     erased: `${what} on ${node} is deleted`,
   }
   return words[fate]

@@ -5,6 +5,7 @@ import type { Spare } from '../../../model/data/transfer.js'
 import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
 import { isInUse } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { VolumeLook } from '../../../runtime/drivers/engine-slots.js'
 import { slotOf } from './facts.js'
 
 export interface Eviction {
@@ -49,6 +50,13 @@ export function evictionsOf(view: View): readonly Eviction[] {
     'retired volumes may use only a tenth of a disk',
   )
   return evictions
+}
+
+/** Names the bound that a volume exceeds by itself, so that it is deleted as soon as it is retired. */
+export function boundExceededBy(view: View, namespace: string | undefined, look: VolumeLook | undefined): string | undefined {
+  const { sizeBytes = 0, diskBytes = 0 } = look ?? {}
+  if (diskBytes > 0 && sizeBytes > diskShare * diskBytes) return 'a tenth of its disk'
+  return sizeBytes > (quotaOf(view, namespace, 'volumeBytes') ?? sizeBytes) ? "the namespace's quota volumeBytes" : undefined
 }
 
 /** At each step, the namespace with the most bytes gives up one. It keeps the largest of each slot and path until last. */
