@@ -26,6 +26,7 @@ import { intentOf } from './intent.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
+import { dataLinesOfRemoval } from './remove.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
@@ -79,6 +80,7 @@ export async function deployLoaded(
   refuseChangedStack(first, ifVersion)
   for (const remark of first.remarks) flow.emit(remark)
   for (const text of first.sharedVolumes) flow.warn('volume', text)
+  for (const text of await dataLinesOfRemoval(flow, first.services.remove)) flow.warn('volume', text)
   if (
     confirm !== undefined &&
     (await flow.within(confirm({ ...diffOf(first), ...(target && { rollbackTo: target.number }) }))) !== true

@@ -8,6 +8,7 @@ import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
 import { leaderRunsReleases } from '../releases.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
+import { dataLinesOfRemoval } from './remove.js'
 import { loadSource } from './source.js'
 
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
@@ -22,6 +23,7 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   const { stack, services } = prepared
   for (const remark of prepared.remarks) flow.emit(remark)
   for (const text of prepared.sharedVolumes) flow.warn('volume', text)
+  for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be planned.
   const built = stack.builds.map(({ service }) => service)

@@ -52,9 +52,7 @@ export async function removeStacks(
   }
   // Remove services first, because a config in use cannot be removed.
   const services = stacks.flatMap((stack) => stack.services)
-  const containers = services.flatMap(({ id, spec }) => (spec.task.image === undefined ? [] : id))
-  const ofData =
-    containers.length === 0 ? [] : await dataLinesOf(cluster.volumes, 'remove', { ...flow.call, services: containers })
+  const ofData = await dataLinesOfRemoval(flow, services)
   const claim = async ({ spec }: Service) => writeOf(spec.labels)
   const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
     failed(undefined, error),
@@ -74,6 +72,12 @@ export async function removeStacks(
   for (const line of ofData) flow.note('removal', line)
   for (const stack of stacks) await warnOfCopies(flow, stack)
   return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
+}
+
+/** Says what removing these services does to their data. */
+export async function dataLinesOfRemoval(flow: Workflow, services: readonly Service[]): Promise<readonly string[]> {
+  const containers = services.flatMap(({ id, spec }) => (spec.task.image === undefined ? [] : id))
+  return containers.length === 0 ? [] : await dataLinesOf(flow.cluster.volumes, 'remove', { ...flow.call, services: containers })
 }
 
 /** Warns about folders whose newer data is in a copy, because Docker Compose would start with the stale folder. */
