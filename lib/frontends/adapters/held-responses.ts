@@ -12,6 +12,17 @@ type Request = IncomingMessage & { readonly res?: unknown; readonly socket?: Soc
 /** The number of writes for which each socket is held. */
 const holds = new WeakMap<Socket, number>()
 
+const failureText = 'The session could not be updated.\n'
+const failureResponse = [
+  'HTTP/1.1 503 Service Unavailable',
+  'Connection: close',
+  'Cache-Control: no-store',
+  'Content-Type: text/plain',
+  `Content-Length: ${failureText.length}`,
+  '',
+  failureText,
+].join('\r\n')
+
 export class HeldResponses {
   /** By session id, because a store's `destroy` is not told the request. */
   readonly #open = new Map<string, Set<ServerResponse>>()
@@ -62,5 +73,25 @@ function hold(response: ServerResponse & { readonly _headerSent?: boolean }, wri
     Reflect.deleteProperty(socket, 'uncork')
     while (socket.writableCorked > 0) socket.uncork()
   }
-  write.then(release, release)
+  write.then(release, () => {
+    // Until the status is fixed, the app's callback decides what the failure means. A pipelined response has no socket yet.
+    if (response.headersSent && response.statusCode < 400 && response.socket === socket) replaceHeld(socket)
+    release()
+  })
+}
+
+/**
+ * Sends a 503 in place of the held response, which would report a login or logout that has not happened. Only closing the
+ * connection would make a browser repeat the request, even a POST.
+ */
+function replaceHeld(socket: Socket): void {
+  if (!socket.writable) return
+  // A stream cannot drop its buffer, so the buffer is flushed into nothing.
+  socket._write = (_chunk, _encoding, done) => done()
+  socket._writev = (_chunks, done) => done()
+  Reflect.deleteProperty(socket, 'uncork')
+  while (socket.writableCorked > 0) socket.uncork()
+  Reflect.deleteProperty(socket, '_write')
+  Reflect.deleteProperty(socket, '_writev')
+  socket.end(failureResponse, () => socket.destroy())
 }

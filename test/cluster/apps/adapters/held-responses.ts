@@ -20,11 +20,13 @@ const changes: Readonly<Record<string, (request: Request, response: Response) =>
 
 export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<void> {
   let [reached, allowed, current] = [deferred(), deferred(), undefined as ServerResponse | undefined]
+  let failure: Error | undefined
   const gated =
     (name: 'put' | 'delete') =>
     async (...given: unknown[]): Promise<unknown> => {
       reached.resolve()
       await allowed.promise
+      if (failure !== undefined) throw failure
       return await Reflect.apply(kv[name], kv, given)
     }
   const store = sessionStore({ kv: { ...kv, put: gated('put'), delete: gated('delete') } as KV }, { prefix: 'held/' })
@@ -35,12 +37,16 @@ export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<voi
     setUser(session, 'sam')
     session.save(() => response.end())
   })
+  app.get('/awaited-save', ({ session }, response) => {
+    setUser(session, 'sam').save((error) => response.send(error ? 'try again' : 'saved'))
+  })
   for (const [path, change] of Object.entries(changes))
     app.get(path, (request, response) => {
       change(request, response)
       if (response.headersSent) response.end()
       else response.redirect('/')
     })
+  app.set('env', 'test') // Express logs no errors then
   const { url, server } = await serve(t, app)
   server.prependListener('request', (_request, response) => {
     current = response
@@ -80,4 +86,12 @@ export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<voi
   const stream = await fetch(`${url}/stream`)
   allowed.resolve()
   t.equal(await stream.text(), 'begun', 'a stream that has begun is not held')
+
+  const { cookie } = await redirected('/login')
+  failure = new Error('no quorum')
+  for (const path of Object.keys(changes)) {
+    const response = await fetch(url + path, { redirect: 'manual', headers: { cookie: path === '/login' ? '' : cookie } })
+    t.same([response.status, await response.text()], [503, 'The session could not be updated.\n'], `${path} with a failed write`)
+  }
+  t.equal((await visit(`${url}/awaited-save`, cookie)).text, 'try again', 'an app that waits for the save responds itself')
 }
