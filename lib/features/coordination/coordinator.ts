@@ -59,6 +59,7 @@ export class Coordinator {
     setMaxListeners(0, this.#jobsFinished.signal)
     const holder: Holder = {
       world,
+      locks: this.#locks,
       stopped: this.#jobsFinished.signal,
       lease: (terms, pin) => this.#pool.get(terms, pin),
       enlist: (label, finish) => {
@@ -229,7 +230,7 @@ export class Coordinator {
     if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
     if (this.#stopped !== undefined) throw stopped(label)
     this.#refuseTaken(label, name)
-    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, offer)
+    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, this.#locks, offer)
     this.#runners.add(runner)
     if (kind === 'leader') this.#leaderWork.add(runner)
     else this.#named.set(name, runner)

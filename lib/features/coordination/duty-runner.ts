@@ -25,6 +25,11 @@ export interface Offer {
   hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
 }
 
+/** See `OwnLocks`. */
+export interface LockLosses {
+  readonly seenLosses: number
+}
+
 /** `interrupted`: the work has returned, but may have seen its abort. */
 type Ending = 'returned' | 'interrupted' | { readonly error: unknown }
 
@@ -39,6 +44,7 @@ export class DutyRunner {
   readonly world: HolderWorld
   readonly #pool: LeasePool
   readonly #refused: RefusalQueue
+  readonly #locks: LockLosses
   readonly #queued = deferred()
   readonly #gracefulStop: GracefulStop
   /** Set while this process has the turn. */
@@ -51,7 +57,8 @@ export class DutyRunner {
   #work: Promise<unknown> = Promise.resolve()
   #settled: Promise<unknown> = Promise.resolve()
 
-  constructor(world: HolderWorld, pool: LeasePool, refused: RefusalQueue, offer: Offer) {
+  constructor(world: HolderWorld, pool: LeasePool, refused: RefusalQueue, locks: LockLosses, offer: Offer) {
+    this.#locks = locks
     this.#refused = refused
     this.world = world
     this.#pool = pool
@@ -119,11 +126,13 @@ export class DutyRunner {
     whenAborted(own.signal, () => signal.abort(own.signal.reason))
     this.#signal = signal
     const turn = { signal: signal.signal, fence: BigInt(fence), node: this.world.self().node }
+    const { seenLosses } = this.#locks
+    const sawLockLoss = (): boolean => this.#locks.seenLosses !== seenLosses && !claim.lease.isLive()
     const settled = deferred()
     // The work may stop its own process before its first await.
     this.#settled = settled.promise
     const ended = (async () => await work(turn))().then(
-      (): Ending => (signal.isSeen ? 'interrupted' : 'returned'),
+      (): Ending => (signal.isSeen || sawLockLoss() ? 'interrupted' : 'returned'),
       (error: unknown): Ending => ({ error }),
     )
     this.#work = ended

@@ -1,11 +1,13 @@
 /** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
 import type { Coordination } from '../../protocol/contract/apps/leases.js'
+import type { LockLosses } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import type { LeaseTerms } from './lease-pool.js'
 import type { HolderWorld } from './world.js'
 
 export interface Holder {
   readonly world: HolderWorld
+  readonly locks: LockLosses
   /** Aborts when the peer or client has finished its jobs, and stops. */
   readonly stopped: AbortSignal
   /** @param pin While this returns true, the lease stays open. */

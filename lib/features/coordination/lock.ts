@@ -70,8 +70,7 @@ export async function acquireLock(
       const grant = await abortable(claim.grant, givenUp.signal, label)
       givenUp.signal.throwIfAborted()
       if (grant === undefined || claim.signal.aborted) continue
-      own.holds(name, claim)
-      return lockOf(name, grant.fence, claim)
+      return lockOf(name, grant.fence, claim, own.holds(name, claim))
     }
   } catch (error) {
     void claim?.release(error)
@@ -93,9 +92,9 @@ export async function unlessHeld(acquired: Promise<Lock>): Promise<Lock | undefi
   }
 }
 
-function lockOf(name: string, fence: number, claim: OwnClaim): Lock {
+function lockOf(name: string, fence: number, claim: OwnClaim, signal: AbortSignal): Lock {
   const release = () => claim.release(new SkeinError('ERR_SKEIN_ABORTED', `lock ${name} was released`, { what: `lock ${name}` }))
-  return { name, fence: BigInt(fence), signal: claim.signal, release, [Symbol.asyncDispose]: release }
+  return { name, fence: BigInt(fence), signal, release, [Symbol.asyncDispose]: release }
 }
 
 function explained(label: string, waitMs: number, answerMs: number, error: unknown): unknown {

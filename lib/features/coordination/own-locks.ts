@@ -1,8 +1,10 @@
 /** The locks that one process holds or waits for, and their orderly end when the process stops. */
+import { whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
 import { settleMs } from './duty-runner.js'
 import type { OwnClaim } from './own-claim.js'
+import { WorkSignal } from './work-signal.js'
 import type { HolderWorld } from './world.js'
 
 interface Held {
@@ -19,6 +21,7 @@ export class OwnLocks {
   /** The calls of `acquire` that have no lock yet. */
   readonly #waits = new Set<AbortController>()
   #refusal: Error | undefined
+  #seenLosses = 0
 
   constructor(world: Pick<HolderWorld, 'clock' | 'logger'>) {
     this.#world = world
@@ -31,13 +34,28 @@ export class OwnLocks {
     return () => this.#waits.delete(wait)
   }
 
-  holds(name: string, claim: OwnClaim): void {
+  /** Returns the signal for the app. */
+  holds(name: string, claim: OwnClaim): AbortSignal {
     const over = deferred()
     this.#held.set(claim, { name, over: over.promise })
     claim.onOver = () => {
       this.#held.delete(claim)
       over.resolve()
     }
+    const onSeen = (): void => {
+      if (!claim.lease.isLive()) this.#seenLosses++
+    }
+    const own = new WorkSignal(() => claim.signal.aborted, onSeen)
+    whenAborted(claim.signal, () => own.abort(claim.signal.reason))
+    return own.signal
+  }
+
+  /**
+   * How many lost locks the app may have noticed. Work may watch a lock's signal instead of its own, and nothing tells which work
+   * took the lock. So work that has lost its lease succeeds only if this number has not changed since its start.
+   */
+  get seenLosses(): number {
+    return this.#seenLosses
   }
 
   get holdsAny(): boolean {

@@ -1,19 +1,24 @@
-/** The signal of one attempt or run. It knows whether the work may have seen the abort, and so may have returned before it was done. */
+/** The signal of one attempt, run or lock. It knows whether the work may have seen the abort, and so may have returned before it was done. */
 import { getEventListeners } from 'node:events'
 import { guarded } from './own-claim.js'
 
 export class WorkSignal {
   readonly #controller = new AbortController()
   readonly signal: AbortSignal = this.#controller.signal
+  readonly #onSeen: (() => void) | undefined
   #isAborted = false
   #isSeen = false
 
-  /** @param check As for `guarded`. */
-  constructor(check: () => void) {
+  /**
+   * @param check As for `guarded`.
+   * @param onSeen Called when `isSeen` becomes true.
+   */
+  constructor(check: () => void, onSeen?: () => void) {
+    this.#onSeen = onSeen
     const look = (): void => {
       // After a pause, a handler's timer can fire before that of the lease, while another worker already has the job.
       check()
-      this.#isSeen ||= this.#isAborted
+      this.assumeSeen()
     }
     const reason = (): unknown => {
       look()
@@ -28,15 +33,21 @@ export class WorkSignal {
 
   /** The work may learn of the abort in another way. */
   assumeSeen(): void {
-    this.#isSeen ||= this.#isAborted
+    if (this.#isAborted) this.#see()
   }
 
   abort(reason: unknown): void {
     if (this.#isAborted) return
     // `AbortSignal.any` follows a signal without a listener, and leaves only this trace.
     const isFollowed = Object.getOwnPropertySymbols(this.signal).some(({ description = '' }) => /depend[ae]nt/i.test(description))
-    this.#isSeen = isFollowed || getEventListeners(this.signal, 'abort').length > 0
+    if (isFollowed || getEventListeners(this.signal, 'abort').length > 0) this.#see()
     this.#controller.abort(reason)
     this.#isAborted = true
+  }
+
+  #see(): void {
+    if (this.#isSeen) return
+    this.#isSeen = true
+    this.#onSeen?.()
   }
 }

@@ -8,6 +8,7 @@ import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
 import { unexpected } from '../coordination/duty-options.js'
+import type { LockLosses } from '../coordination/duty-runner.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import { WorkSignal } from '../coordination/work-signal.js'
 import { errorText, stackText } from './error-text.js'
@@ -23,6 +24,7 @@ export interface AttemptWorld {
   readonly queue: string
   readonly clock: Clock
   readonly starter: Starter
+  readonly locks: LockLosses
   readonly handler: (job: Job<never>) => unknown
   /** The async context in which `work` was called. */
   readonly scope: AsyncResource
@@ -138,7 +140,8 @@ export class Attempt {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const [{ handler, starter }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    const [{ handler, starter, locks }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    const { seenLosses } = locks
     this.#watch = starter.stopwatches.begin(timeoutMs)
     if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
     try {
@@ -155,7 +158,9 @@ export class Attempt {
       // A handler that blocks the event loop returns before the timer can fire.
       const isOverdue = this.#leftMs() < 0
       if (isOverdue) this.#timeOut()
-      this.#end(!isOverdue && (this.#maySucceed() || this.#missedStop()) ? this.#completion(value) : this.#abortedEnding())
+      const sawLockLoss = locks.seenLosses !== seenLosses && !this.#lease.isLive()
+      const isDone = !isOverdue && !sawLockLoss && (this.#maySucceed() || this.#missedStop())
+      this.#end(isDone ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
       starter.stopwatches.charge(this.#watch, 'unknown')
       this.#end(this.#maySucceed() ? this.#failure(error) : this.#abortedEnding())

@@ -54,6 +54,7 @@ export class Worker {
     const { queue, handler, onFailed, concurrency } = terms
     const world = {
       ...holder.world,
+      locks: holder.locks,
       queue,
       handler,
       onFailed,

@@ -53,6 +53,32 @@ for (const blockMs of [8_000, 9_500, 12_000, 45_000])
     }
   })
 
+for (const watch of ['reads', 'listens', 'ignores'] as const)
+  t.test(`work that loses its lease and ${watch} only a lock's signal is done only if it has finished`, async (t) => {
+    const { cluster, a, b, queue, ofA, jobOf } = await open(8)
+    const work = (name: string) =>
+      a.app.locks.with(name, async ({ signal }) => {
+        if (watch === 'listens') return await pause(a.clock, 20_000, signal)
+        for (let step = 0; step < 20 && !(watch === 'reads' && signal.aborted); step++) await pause(a.clock, 1_000)
+      })
+    const worker = ofA.work(() => work('of-job'))
+    a.app.cron('report', '0 0 29 2 *', () => work('of-run'))
+    await cluster.settle(queue.add(1, { id: 'one' }))
+    await cluster.settle(a.app.duties.run('report'))
+    await cluster.run(1_000)
+    await cluster.settle(queue.pause())
+    a.network = 'cut'
+    await cluster.run(15_000)
+    a.network = 'up'
+    await cluster.run(20_000)
+    const report = (await cluster.settle(b.app.duties.list())).items.find(({ name }) => name === 'report')
+    t.same(
+      [(await jobOf('one')).state, report?.runs[0]?.outcome],
+      watch === 'ignores' ? ['completed', 'ok'] : ['waiting', 'lost'],
+    )
+    await cluster.settle(worker.stop())
+  })
+
 t.test('neither promote, a clock jump, an election nor a restart releases a reserved job, but its time does', async (t) => {
   const { cluster, queue, starts, jobOf } = await blocking('mn', 3_600_000)
   await cluster.settle(
