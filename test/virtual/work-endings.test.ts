@@ -39,3 +39,24 @@ t.test('a manager waits only for an announced stop that needs its vote, and only
   t.ok(isRunning, 'no manager waits for a worker that is not stopping')
   await worker.stop({ timeoutMs: 0 })
 })
+
+t.test('a stop keeps a lock for the jobs and cron runs of another namespace', async (t) => {
+  const { managers } = await startCluster(t)
+  const [m1, , m3] = managers as [Place, Place, Place]
+  await m1.peer.namespaces.create({ name: 'shop', allow: ['all'] })
+  const [{ locks }, shop, observer] = [m3.peer, m3.peer.namespace('shop'), m1.peer.namespace('shop')]
+  let starts = 0
+  const work = (name: string, forMs: number) =>
+    locks.with(name, async ({ signal }) => {
+      starts++
+      await pause(clock, forMs, signal)
+      return signal.aborted ? 'cut short' : 'whole'
+    })
+  createQueue(shop, 'q').work(() => work('of-job', 5_000))
+  shop.cron('report', '0 0 29 2 *', () => work('of-run', 3_600_000))
+  const [job] = await Promise.all([createQueue(observer, 'q').add(1), shop.duties.run('report')])
+  await eventually('both run', async () => starts === 2)
+  await m3.stop()
+  t.equal(await job.result(), 'whole')
+  t.equal((await observer.duties.list()).items.find(({ name }) => name === 'report')?.runs[0]?.outcome, 'lost')
+})

@@ -182,13 +182,14 @@ export class Coordinator {
   /**
    * Lets jobs and cron runs finish. Then aborts all work and locks, waits for the work to settle and the locks to be released, then ends the leases. Never rejects. Idempotent.
    * @param deserted Aborts when too few managers remain to answer.
+   * @param together The coordinators of the process's namespaces, which stop now too. Their work may hold this one's locks.
    */
-  stop(deserted?: AbortSignal): Promise<void> {
-    this.#stopped ??= this.#stop(deserted)
+  stop(deserted?: AbortSignal, together: readonly Coordinator[] = []): Promise<void> {
+    this.#stopped ??= this.#stop(deserted, together)
     return this.#stopped
   }
 
-  async #stop(deserted: AbortSignal | undefined): Promise<void> {
+  async #stop(deserted: AbortSignal | undefined, together: readonly Coordinator[]): Promise<void> {
     const { jobs, runs } = this.finishWork(Number.POSITIVE_INFINITY)
     if (jobs.length + runs.length > 0) {
       // Without a quorum, no completion could commit.
@@ -204,7 +205,11 @@ export class Coordinator {
     // A run may need a lock, and may watch only the lock's signal.
     if (runs.length > 0) await Promise.all(runs)
     const released = Promise.all(runners.map(stop))
-    if (this.#locks.holdsAny) for (const runner of runners) runner.assumeAbortSeen()
+    const others = this.#locks.holdsAny ? together.filter((each) => each !== this) : []
+    const theirs = others.flatMap((each) => Object.values(each.finishWork(Number.POSITIVE_INFINITY)).flat())
+    if (theirs.length > 0) await Promise.all(theirs)
+    if (this.#locks.holdsAny)
+      for (const runner of [...runners, ...others.flatMap((each) => [...each.#runners])]) runner.assumeAbortSeen()
     void this.#locks.abortHeld(stopped('lock'))
     await Promise.all(runners.map((runner) => runner.settled))
     // Aborted work may have needed a lock to finish. From here on, no lock is granted.

@@ -70,7 +70,8 @@ export class AppSide implements Holders {
   }
 
   async stop(deserted?: AbortSignal): Promise<void> {
-    await Promise.all([this.#coordinator.stop(deserted), this.#namespaces.stop(deserted)])
+    const together = [this.#coordinator, ...this.#namespaces.coordinators()]
+    await Promise.all([this.#coordinator.stop(deserted, together), this.#namespaces.stop(deserted, together)])
   }
 
   get #isIdle(): boolean {

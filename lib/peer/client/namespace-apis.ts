@@ -87,9 +87,9 @@ export class NamespaceApis {
   }
 
   /** As `Coordinator.stop`. */
-  async stop(deserted?: AbortSignal): Promise<void> {
+  async stop(deserted?: AbortSignal, together?: readonly Coordinator[]): Promise<void> {
     this.#isStopped = true
-    await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(deserted)))
+    await Promise.all(this.coordinators().map((coordinator) => coordinator.stop(deserted, together)))
   }
 
   #make(name: string): Cluster & Replication {
