@@ -116,7 +116,7 @@ t.test('of two copies the user chooses one, and its foreign writer is waited for
 t.test('an image’s VOLUME passes through crashes and stop-first updates, and goes with the slot if it is empty', async (t) => {
   const { id } = await services.create(specOf('store', { image: 'store:1' }, on('m')))
   let task = await runs('store')
-  await sh(task, 'touch /data/rows')
+  await sh(task, 'echo row > /data/rows')
   await near.docker.getContainer((await containersOf(near, 'store'))[0]?.Id ?? '').kill()
   task = await runs('store', task)
   t.equal(await sh(task, 'test -e /data/rows'), 0, 'after a crash')
@@ -166,7 +166,7 @@ t.test('an anonymous volume of an earlier release passes on after its container 
   const old = await far.docker.createContainer({ name: Name, Image: 'store:1', Cmd: command, Labels: Config.Labels })
   await old.start()
   worker = await upInLab(far, 'w', join)
-  await sh(await runs('legacy'), 'touch /data/rows')
+  await sh(await runs('legacy'), 'echo row > /data/rows')
   await old.kill()
   t.equal(await sh(await runs('legacy', task), 'test -e /data/rows'), 0)
   await services.remove('legacy')
