@@ -59,7 +59,7 @@ export class Coordinator {
     setMaxListeners(0, this.#jobsFinished.signal)
     const holder: Holder = {
       world,
-      locks: this.#locks,
+      locks: this.#locks.losses,
       stopped: this.#jobsFinished.signal,
       lease: (terms, pin) => this.#pool.get(terms, pin),
       enlist: (label, finish) => {
@@ -235,7 +235,7 @@ export class Coordinator {
     if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
     if (this.#stopped !== undefined) throw stopped(label)
     this.#refuseTaken(label, name)
-    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, this.#locks, offer)
+    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, this.#locks.losses, offer)
     this.#runners.add(runner)
     if (kind === 'leader') this.#leaderWork.add(runner)
     else this.#named.set(name, runner)

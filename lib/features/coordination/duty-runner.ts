@@ -12,6 +12,7 @@ import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
 import { GracefulStop } from './graceful-stop.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
+import type { LockLosses } from './lock-losses.js'
 import { OwnClaim, type Wanted } from './own-claim.js'
 import type { RefusalQueue } from './refusal-queue.js'
 import { WorkSignal } from './work-signal.js'
@@ -23,11 +24,6 @@ export interface Offer {
   readonly terms: LeaseTerms
   /** Uses one turn. The claim is released afterwards. */
   hold(runner: DutyRunner, claim: OwnClaim, grant: Grant): Promise<void>
-}
-
-/** See `OwnLocks`. */
-export interface LockLosses {
-  readonly seenLosses: number
 }
 
 /** `interrupted`: the work has returned, but may have seen its abort. */
@@ -126,15 +122,16 @@ export class DutyRunner {
     whenAborted(own.signal, () => signal.abort(own.signal.reason))
     this.#signal = signal
     const turn = { signal: signal.signal, fence: BigInt(fence), node: this.world.self().node }
-    const { seenLosses } = this.#locks
-    const sawLockLoss = (): boolean => this.#locks.seenLosses !== seenLosses && !claim.lease.isLive()
+    const mark = this.#locks.mark()
+    const afterReturn = (): Ending => {
+      if (signal.isSeen || (this.#locks.hasAnySince(mark) && !claim.lease.isLive())) return 'interrupted'
+      const error = isScheduled ? this.#locks.ofLockTakenSince(mark) : undefined
+      return error === undefined ? 'returned' : { error }
+    }
     const settled = deferred()
     // The work may stop its own process before its first await.
     this.#settled = settled.promise
-    const ended = (async () => await work(turn))().then(
-      (): Ending => (signal.isSeen || sawLockLoss() ? 'interrupted' : 'returned'),
-      (error: unknown): Ending => ({ error }),
-    )
+    const ended = (async () => await work(turn))().then(afterReturn, (error: unknown): Ending => ({ error }))
     this.#work = ended
     const outcome = await this.#unlessStuck(ended, own.signal)
     settled.resolve()

@@ -1,8 +1,8 @@
 /** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
 import type { Coordination } from '../../protocol/contract/apps/leases.js'
-import type { LockLosses } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import type { LeaseTerms } from './lease-pool.js'
+import type { LockLosses } from './lock-losses.js'
 import type { HolderWorld } from './world.js'
 
 export interface Holder {

@@ -3,6 +3,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
 import { settleMs } from './duty-runner.js'
+import { LockLosses } from './lock-losses.js'
 import type { OwnClaim } from './own-claim.js'
 import { WorkSignal } from './work-signal.js'
 import type { HolderWorld } from './world.js'
@@ -16,12 +17,12 @@ interface Held {
 }
 
 export class OwnLocks {
+  readonly losses = new LockLosses()
   readonly #world: Pick<HolderWorld, 'clock' | 'logger'>
   readonly #held = new Map<OwnClaim, Held>()
   /** The calls of `acquire` that have no lock yet. */
   readonly #waits = new Set<AbortController>()
   #refusal: Error | undefined
-  #seenLosses = 0
 
   constructor(world: Pick<HolderWorld, 'clock' | 'logger'>) {
     this.#world = world
@@ -42,20 +43,18 @@ export class OwnLocks {
       this.#held.delete(claim)
       over.resolve()
     }
-    const onSeen = (): void => {
-      if (!claim.lease.isLive()) this.#seenLosses++
-    }
-    const own = new WorkSignal(() => claim.signal.aborted, onSeen)
-    whenAborted(claim.signal, () => own.abort(claim.signal.reason))
+    const recordLoss = this.losses.granted()
+    // A release aborts the signal too, and the lease may end later.
+    let isLost = false
+    const own = new WorkSignal(
+      () => claim.signal.aborted,
+      () => isLost && recordLoss(claim.signal.reason),
+    )
+    whenAborted(claim.signal, () => {
+      isLost = !claim.lease.isLive()
+      own.abort(claim.signal.reason)
+    })
     return own.signal
-  }
-
-  /**
-   * How many lost locks the app may have noticed. Work may watch a lock's signal instead of its own, and nothing tells which work
-   * took the lock. So work that has lost its lease succeeds only if this number has not changed since its start.
-   */
-  get seenLosses(): number {
-    return this.#seenLosses
   }
 
   get holdsAny(): boolean {

@@ -8,8 +8,8 @@ import { commitBytesMax, resultBytesMax } from '../../model/apps/queue.js'
 import type { Revocation, TakenJob } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
 import { unexpected } from '../coordination/duty-options.js'
-import type { LockLosses } from '../coordination/duty-runner.js'
 import type { HeldLease } from '../coordination/held-lease.js'
+import type { LockLosses } from '../coordination/lock-losses.js'
 import { WorkSignal } from '../coordination/work-signal.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
@@ -141,7 +141,7 @@ export class Attempt {
   /** Never rejects. */
   async #run(): Promise<void> {
     const [{ handler, starter, locks }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
-    const { seenLosses } = locks
+    const mark = locks.mark()
     this.#watch = starter.stopwatches.begin(timeoutMs)
     if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
     try {
@@ -158,8 +158,11 @@ export class Attempt {
       // A handler that blocks the event loop returns before the timer can fire.
       const isOverdue = this.#leftMs() < 0
       if (isOverdue) this.#timeOut()
-      const sawLockLoss = locks.seenLosses !== seenLosses && !this.#lease.isLive()
+      const sawLockLoss = locks.hasAnySince(mark) && !this.#lease.isLive()
       const isDone = !isOverdue && !sawLockLoss && (this.#maySucceed() || this.#missedStop())
+      // The next attempt may lose its lock too, so this one has to count.
+      const lockLoss = locks.ofLockTakenSince(mark)
+      if (isDone && lockLoss !== undefined) throw lockLoss
       this.#end(isDone ? this.#completion(value) : this.#abortedEnding())
     } catch (error) {
       starter.stopwatches.charge(this.#watch, 'unknown')

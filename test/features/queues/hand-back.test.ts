@@ -79,6 +79,34 @@ for (const watch of ['reads', 'listens', 'ignores'] as const)
     await cluster.settle(worker.stop())
   })
 
+for (const watch of ['reads', 'ignores', 'outlives'] as const)
+  t.test(`work that keeps its lease and ${watch} a lost lock fails only if it may have given up`, async (t) => {
+    const { cluster, a, b, queue, ofA, jobOf } = await open(8)
+    const hold = (name: string) =>
+      a.app.locks.with(
+        name,
+        async ({ signal }) => {
+          for (let step = 0; step < 20 && !(watch !== 'ignores' && signal.aborted); step++) await pause(a.clock, 1_000)
+        },
+        { leaseMs: 2_000 },
+      )
+    const earlier = watch === 'outlives' ? hold('of-others') : undefined
+    await cluster.run(500)
+    const work = (name: string) => (earlier ? pause(a.clock, 20_000) : hold(name))
+    const worker = ofA.work(() => work('of-job'), { leaseMs: 60_000 })
+    a.app.cron('report', '0 0 29 2 *', () => work('of-run'), { leaseMs: 60_000 })
+    await cluster.settle(queue.add(1, { id: 'one', attemptsMax: 1 }))
+    await cluster.settle(a.app.duties.run('report'))
+    await cluster.run(1_000)
+    a.network = 'cut'
+    await cluster.run(4_000)
+    a.network = 'up'
+    await cluster.run(30_000)
+    const report = (await cluster.settle(b.app.duties.list())).items.find(({ name }) => name === 'report')
+    t.same([(await jobOf('one')).state, report?.runs[0]?.outcome], watch === 'reads' ? ['dead', 'failed'] : ['completed', 'ok'])
+    await cluster.settle(worker.stop())
+  })
+
 t.test('neither promote, a clock jump, an election nor a restart releases a reserved job, but its time does', async (t) => {
   const { cluster, queue, starts, jobOf } = await blocking('mn', 3_600_000)
   await cluster.settle(
