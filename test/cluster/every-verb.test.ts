@@ -32,7 +32,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],
-  [/^(namespaces\.check|stacks\.survey)$/, [deployer, admin]],
+  [/^(namespaces\.check|stacks\.(survey|move|openFiles|feedFiles))$/, [deployer, admin]],
   [/^(usage\.\w+|backups\.status)$/, [viewer, deployer, admin]],
   [/^(invite|backup|(backups|tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
