@@ -17,6 +17,9 @@ const coveredInCi = [
   'system/kubernetes-app', // system/kubernetes-driver and app-deploys
   'system/voting-app', // system/engine/builds and system/engine/travel
   'system/kubernetes-service', // system/kubernetes-driver
+  'system/kubernetes-export', // system/kubernetes-driver and frontends/kubernetes
+  'system/engine/task-data', // task-data/sample and system/engine/docker-data
+  'lab/sim/faults', // lab/sim/raft
   'system/traffic/black-friday', // cluster/traffic/autoscale
   'cluster/second-release', // cluster/mixed-releases and cluster/old-managers
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
