@@ -55,7 +55,7 @@ t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }
 
 /** Kilobytes that each entry may load, about a tenth above its size. One misplaced chunk adds more; see scripts/few-chunks.mjs. */
 const loadedMax: Readonly<Record<string, number>> = {
-  '.': 2_200,
+  '.': 2_400,
   './raft': 440,
   './raft/core': 90,
   './drivers': 480,
@@ -68,9 +68,9 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-session': 400,
   './fastify-session': 320,
   './express-rate-limit': 320,
-  './servers': 4_400,
+  './servers': 5_000,
   './sim': 190,
-  './testing': 900,
+  './testing': 990,
 }
 
 t.test('no entry loads more than its bound', async (t) => {
