@@ -131,7 +131,9 @@ async function judge(given: Case, scene: Scene): Promise<void> {
   if (operation === 'failover' && planned !== 'waits')
     assert(hasFailedOver, `invariant 6: no task runs ${site.time.nowMs - startMs} ms after the host's death`)
   await site.sleep(10_000)
-  const isWaiting = result instanceof Error || (site.running().length === 0 && !['remove', 'purge'].includes(operation))
+  const isIdle = site.running().length === 0 && !['remove', 'purge'].includes(operation)
+  // A task may wait for an old worker that has deleted its volume.
+  const isWaiting = result instanceof Error || (isIdle && site.holders().length > 0)
   const seenOn = site.seenOn()
   if (typeof result === 'function') await result()
   await site.within(60_000, () => clusterUnrest(site) === undefined)

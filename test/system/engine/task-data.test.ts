@@ -144,7 +144,7 @@ t.test('a purge erases the volumes of slots, also the retired ones', async (t) =
   await shop.images.push('store:1')
   for (const name of ['one', 'two']) {
     await shop.services.create(specOf(name, [{ type: 'volume', target: '/anonymous' }]), wait)
-    await shop.tasks.exec((await taskOf(name, shop)).id, ['sh', '-c', 'touch /image/token /anonymous/token'])
+    await shop.tasks.exec((await taskOf(name, shop)).id, ['sh', '-c', 'echo row | tee /image/token /anonymous/token'])
   }
   await shop.services.remove('one')
   await eventually(
