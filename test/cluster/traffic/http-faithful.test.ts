@@ -51,7 +51,9 @@ await deploy(a, { name: 'web', task: { command: [process.execPath, '-e', server]
 
 const status = (node: string, url = `http://web.test:${httpPort}/`) => get(node, url).then((answer) => answer.status, String)
 const monitor = (peer: Peer, path: string) => fetch(`http://${peer.monitoring?.address}${path}`)
-const raw = (answer: string) => `/raw?${Buffer.from(answer, 'latin1').toString('hex')}`
+/** The server closes after these bytes. Unless they say so, the proxy may send the next POST over that connection. */
+const closing = (answer: string) => answer.replace(/^HTTP\/1.1 [2-5].*\r\n/m, '$&Connection: close\r\n')
+const raw = (answer: string) => `/raw?${Buffer.from(closing(answer), 'latin1').toString('hex')}`
 const head = (path: string, more = '') => `POST ${path} HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n${more}\r\n`
 const name = Buffer.from('attachment; filename="報告 März"').toString('latin1')
 
@@ -116,7 +118,7 @@ for (const node of [near, far]) {
     const body = 'x'.repeat(8_000_000)
     const length = `Content-Length: ${body.length}\r\n`
     for (const [request, expected] of [
-      [head(raw('HTTP/1.1 401 No\r\nConnection: close\r\nContent-Length: 0\r\n\r\n'), length), '401'],
+      [head(raw('HTTP/1.1 401 No\r\nContent-Length: 0\r\n\r\n'), length), '401'],
       [head('/small', length), '413'],
       [head('/', `${length}X: ${'x'.repeat(20_000)}\r\n`), '431'],
     ] as const) {
