@@ -6,6 +6,6 @@ import { remountWarnings } from './fate-words.js'
 
 export function dataSwitchWarnings(from: ServiceSpec | undefined, to: ServiceSpec): readonly string[] {
   if (from?.task.mounts === undefined) return []
-  const [before, after] = [from, to].map((spec) => resolveServiceSpec(spec).resolved)
-  return before && after ? remountWarnings(before, after).map((words) => `${to.name}: ${words}`) : []
+  const warnings = remountWarnings(resolveServiceSpec(from).resolved, resolveServiceSpec(to).resolved)
+  return warnings.map((words) => `${to.name}: ${words}`)
 }
