@@ -20,7 +20,8 @@ export class Workflow<in Event = never> {
   readonly #logger: Logger
   readonly #options: LongCall<Event | WaitEvent>
   readonly #startMs: number
-  readonly #imageWarnings = new Set<string>()
+  /** By their text. A call may learn the same fact twice, for example when it compares its files again. */
+  readonly #warnings = new Map<string, Remark>()
 
   /**
    * @param name The call's public name.
@@ -98,6 +99,10 @@ export class Workflow<in Event = never> {
 
   /** A listener's mistake must not leave a change half done. A listener that returns a promise is not waited for. */
   emit(event: Event | WaitEvent): void {
+    if (isWarning(event)) {
+      if (this.#warnings.has(event.text)) return
+      this.#warnings.set(event.text, event)
+    }
     const report = (error: unknown): void => this.#logger.warn({}, `${this.name}: onProgress threw: ${messageOf(error)}`)
     try {
       const returned: unknown = this.#options.onProgress?.(event)
@@ -112,11 +117,17 @@ export class Workflow<in Event = never> {
   }
 
   warn(about: Remark['about'], text: string): void {
-    // A deploy may learn the same fact when it resolves an image, and again from an event.
-    if (about === 'image' && this.#imageWarnings.has(text)) return
-    if (about === 'image') this.#imageWarnings.add(text)
     this.emit({ type: 'warning', about, text })
   }
+
+  /** The warnings that were emitted so far. */
+  get warnings(): readonly Remark[] {
+    return [...this.#warnings.values()]
+  }
+}
+
+function isWarning(event: unknown): event is Remark {
+  return (event as Partial<Remark>).type === 'warning'
 }
 
 /** A text such as "false" would count as true, and might prune. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

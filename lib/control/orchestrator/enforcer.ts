@@ -16,7 +16,7 @@ import type { View } from '../../protocol/store/view.js'
 import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
 import { fencesItself } from './fencing.js'
 import { nothing, type PlanStep } from './plan.js'
-import { isMeantToRun, isServing, movesWithinBudget } from './task-facts.js'
+import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-facts.js'
 
 /** Plans every ready and active node, one per step. */
 export function* planEnforcement(view: View): Generator<PlanStep, void> {
@@ -57,8 +57,8 @@ function isInOrder(view: View, node: Node, specOf: SpecReader): boolean {
 
 function displaced(view: View, node: Node, specOf: SpecReader): readonly Task[] {
   const tasks = [...view.tasksOfNode(node.id)].filter((task) => isMeantToRun(task) && !isTerminal(task.observed))
-  // The service's planner moves these, replacement first.
-  const isSpared = (task: Task): boolean => isServing(task) && movesWithinBudget(view, task)
+  // A migration finishes where it is. The service's planner moves the others, replacement first.
+  const isSpared = (task: Task): boolean => isMigrating(view, task) || (isServing(task) && movesWithinBudget(view, task))
   const out = new Set(tasks.filter((task) => !maySuit(view, node, task, specOf) && !isSpared(task)))
   const rest = tasks.filter((task) => !out.has(task))
   for (const task of tooMany(node, rest, specOf)) out.add(task)

@@ -6,6 +6,7 @@
 
 import { earlier } from '../../base/clock.js'
 import { levelOf } from '../../model/level.js'
+import { migrationStepsLevel } from '../../model/spec/migration.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
 import { isUnderWay } from '../../model/tasks/rollout.js'
@@ -27,7 +28,7 @@ import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
 import { Tally } from './rollout/tally.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
-import { gateAt, gateOf } from './start-conditions.js'
+import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
 import { Standings } from './stops/standing.js'
 import { Freshness, nextReplacements } from './update.js'
 
@@ -41,13 +42,25 @@ export function* planServices(
   // Copy the ids first. The view may change between steps, and no service may be planned twice.
   for (const id of Array.from(view.services(), (service) => service.id)) {
     const service = view.service(id)
-    if (service !== undefined) yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
+    if (service === undefined) continue
+    yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
+    yield* planPassing(view, id)
   }
   yield* planDrains(view, nowMs)
   for (const some of leftoversOf(view)) {
     const tasks = some.filter(({ desired }) => desired !== 'remove').map(({ handle }) => handle)
     yield { ops: tasks.length > 0 ? [{ op: 'tasks.desire', tasks, desired: 'remove' }] : [], wakeAtMs: undefined }
   }
+}
+
+/** Records that a task template has passed its dependencies, so that a later migration blocks neither its restarts nor its runs. */
+function* planPassing(view: View, id: string): Generator<PlanStep, void> {
+  const service = view.service(id)
+  if (!service?.spec.dependsOn?.length || service.hasPassed || levelOf(view.cluster) < migrationStepsLevel) return
+  const { specVersion } = service
+  const spec = view.spec(id, specVersion)
+  if (spec !== undefined && passesDependencies(view, service, spec))
+    yield { ops: [{ op: 'service.passed', id, specVersion }], wakeAtMs: undefined }
 }
 
 /**
@@ -67,7 +80,7 @@ export function* planService(
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const { reports = instantReports } = silence
   const standings = new Standings(view, service, nowMs, reports)
-  const gate = gateAt(gateOf(view, service, spec), service, standings.policy.progressDeadlineMs, nowMs)
+  const gate = gateAt(gateOf(view, service, spec), nowMs)
   const context: RolloutContext = {
     view,
     service,

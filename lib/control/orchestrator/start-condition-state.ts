@@ -9,10 +9,10 @@ export type Gate =
       readonly state: 'wait'
       readonly reason: string
       readonly isStuck?: boolean
-      /** A stack rollback waits for the rerun of a job. If that stays stuck, the gate opens at the deadline. */
-      readonly isRerun?: boolean
-      /** The wait for a running migration ends at this time. */
-      readonly untilMs?: number
+      /** The wait ends at this time. */
+      readonly untilMs?: number | undefined
+      /** The name of a migration whose previous run must finish first: this service, or one that it waits for. */
+      readonly previousRunOf?: string
       readonly ops?: readonly Op[]
       /** The name of a service whose canary an operator must promote first. */
       readonly canaryOf?: string

@@ -5,6 +5,7 @@
 
 import { waitsForData } from '../../model/data/volume.js'
 import { isFailing, isUnready, reportedDeadlineMs } from '../../model/spec/health.js'
+import { isScheduled } from '../../model/spec/migration.js'
 import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
@@ -17,6 +18,7 @@ import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { isSkipped, outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
+import { policyOf } from './rollout/policy.js'
 import type { Gate } from './start-condition-state.js'
 import { isLeftUnhealthy, unreadyTasksOf } from './task-facts.js'
 
@@ -31,42 +33,72 @@ const servicesAheadMax = 64
 export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
   const gate = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
   const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined
-  return migration === undefined
-    ? gate
-    : { state: 'wait', reason: 'waits for its previous run to finish', untilMs: migration.untilMs }
+  if (migration === undefined) return gate
+  const { name } = service.spec
+  const reason = `waits for its previous run to finish; to stop that run, use skein service restart ${name}`
+  return { state: 'wait', reason, untilMs: migration.untilMs, previousRunOf: name }
+}
+
+/** True if the current task template no longer waits for a dependency. The leader then records that in `hasPassed`. */
+export function passesDependencies(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+  if (desiredOf(view, spec) === 0) return false
+  return hasStarted(view, service, spec) || dependenciesGate(view, service, spec, new Map()).state === 'open'
 }
 
 function conditionsGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): Gate {
   const { dependsOn = [], preDeploy } = service.spec
   if (dependsOn.length === 0 && preDeploy === undefined) return open
-  // A rollback restores a version that has passed the gate before.
-  if (service.rollout?.rollback !== undefined) return open
-  if (desiredOf(view, spec) === 0 || hasPassed(view, service, spec)) return open
-  const gates = dependsOn.map(resolveDependency).map((dependency) => {
+  if (desiredOf(view, spec) === 0 || hasStarted(view, service, spec)) return open
+  const gate = dependenciesGate(view, service, spec, seen)
+  return gate.state === 'open' ? preDeployGate(view, service) : gate
+}
+
+function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen): Gate {
+  const dependencies = service.spec.dependsOn?.map(resolveDependency) ?? []
+  const gates = dependencies.map((dependency): Gate => {
+    if (service.hasPassed && isPassedForGood(view, service, dependency)) return open
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
     const isLost = gate.state === 'failed' || view.serviceByName(dependency.service, service.namespace) === undefined
     // Many migration tools fail on a database that is newer than their files. That must not keep the bad version running.
     const isRerun =
       isReverted(service) && spec.mode.job === undefined && dependency.condition === 'service_completed_successfully'
-    if (gate.state === 'open' || (isLost && !dependency.required) || (isRerun && gate.state === 'failed')) return open
+    if (gate.state === 'open' || (isLost && !dependency.required)) return open
+    if (isRerun && (gate.state === 'failed' || gate.previousRunOf !== undefined)) return open
     const nearest = (gate.state === 'wait' && gate.canaryOf) || dependency.service
-    return { ...gate, ...(isRerun && { isRerun }), blockedBy: [nearest, ...(gate.blockedBy ?? [])] }
+    const blockedBy = [nearest, ...(gate.blockedBy ?? [])]
+    if (gate.state === 'failed') return { ...gate, blockedBy }
+    const { progressDeadlineMs, isDeadlineGiven } = policyOf(view, service, spec)
+    // At its deadline a stuck rollout fails, which would return a stack rollback to the version that it is meant to replace.
+    if (isRerun) return { ...gate, blockedBy, untilMs: (service.rollout?.phaseAtMs ?? service.updatedAtMs) + progressDeadlineMs }
+    return { ...gate, blockedBy, ...(gate.previousRunOf !== undefined && isDeadlineGiven && { isStuck: true }) }
   })
-  return (
-    gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? preDeployGate(view, service)
-  )
+  return gates.find(({ state }) => state === 'failed') ?? gates.find(({ state }) => state === 'wait') ?? open
+}
+
+/**
+ * A template that has passed never waits for a migration again, and the restart of a running service waits for nothing. Each run
+ * of a job, and a service that was down, still wait for the servers that they need.
+ */
+function isPassedForGood(view: View, service: Service, { service: name, condition }: Required<Dependency>): boolean {
+  if (service.spec.mode?.job === undefined && view.runningOfService(service.id).size > 0) return true
+  const other = view.serviceByName(name, service.namespace)
+  return condition === 'service_completed_successfully' && (other === undefined || !isScheduled(other.spec))
 }
 
 /** Opens a gate whose wait has a time limit. */
-export function gateAt(gate: Gate, { rollout }: Service, progressDeadlineMs: number, nowMs: number): Gate {
-  if (gate.state !== 'wait') return gate
-  // At its deadline a stuck rollout fails, which would return a stack rollback to the version that it is meant to replace.
-  const isOverdue = nowMs >= (rollout?.stuckSinceMs ?? Number.POSITIVE_INFINITY) + progressDeadlineMs
-  return (gate.isRerun && isOverdue) || nowMs >= (gate.untilMs ?? Number.POSITIVE_INFINITY) ? open : gate
+export function gateAt(gate: Gate, nowMs: number): Gate {
+  return gate.state === 'wait' && nowMs >= (gate.untilMs ?? Number.POSITIVE_INFINITY) ? open : gate
 }
 
-function hasPassed(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+/** Whether a migration has succeeded, for a release that holds back the services which await it. */
+export function completionGate(view: View, migration: Service): Gate {
+  return conditionGate(view, migration, 'service_completed_successfully', new Map())
+}
+
+function hasStarted(view: View, service: Service, spec: ResolvedServiceSpec): boolean {
+  // A rollback restores a version that has passed the gate before.
+  if (service.rollout?.rollback !== undefined) return true
   // A sleeping service has no task that would show it.
   if (service.spec.autoscale?.min === 0 && isProven(service)) return true
   const isCurrent = (specVersion: number): boolean => isSameProgram(view, service, spec, specVersion)
@@ -84,12 +116,18 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   // A proven version has worked with the tasks that run, and does not need their update.
   const isUpdated = other.rollout !== undefined && !hasEnded(other.rollout)
   if (isUpdated && isProven(waiting) && view.runningOfService(other.id).size > 0) return open
+  const gate = conditionGate(view, other, condition, seen)
+  const isUndone = gate.state !== 'failed' && wasRolledBackDuring(other, waiting)
+  return isUndone ? { state: 'failed', reason: `its dependency ${name} was rolled back` } : gate
+}
+
+function conditionGate(view: View, other: Service, condition: Required<Dependency>['condition'], seen: Seen): Gate {
+  const { name } = other.spec
   const run = runOf(view, other)
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
   if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${taskText(task)}`, task }
   if (run.overdue !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${run.overdue.why}` }
-  if (wasRolledBackDuring(other, waiting)) return { state: 'failed', reason: `its dependency ${name} was rolled back` }
   if (condition === 'service_completed_successfully' && run.spec.restart.when === 'any') {
     return { state: 'failed', reason: `its dependency ${name} always restarts and never completes; make ${name} a job` }
   }
@@ -98,10 +136,12 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
   if (held !== undefined) return { state: 'wait', reason: `${reason}, and ${name} ${taskText(held)}`, isStuck: true }
   const canaryOf = canaryAhead(view, run, seen)
   if (canaryOf !== undefined) return { state: 'wait', reason: `waits for the promotion of ${canaryOf}`, canaryOf }
+  const ahead = gateAhead(view, run, seen)
+  if (ahead.state === 'wait' && ahead.previousRunOf !== undefined && !meets(run, condition))
+    return { state: 'wait', reason: `${reason}, and ${name} ${ahead.reason}`, previousRunOf: ahead.previousRunOf }
   // The dependency's new version may still be rolled back. Its own deadline ends this wait.
   if (isUnderWay(other.rollout) && !isIdle(view, other.id, run.spec)) return { state: 'wait', reason }
   if (meets(run, condition)) return open
-  const ahead = gateAhead(view, run, seen)
   if (ahead.state === 'failed') return { ...ahead, reason: `its dependency ${name} cannot start: ${ahead.reason}` }
   // No node ends a task that is not ready, so only the waiting service's deadline ends this wait.
   const [unready] = unreadyTasksOf(view, other.id)

@@ -4,6 +4,7 @@ import type { Node } from '../../model/nodes/node.js'
 import { isUnready } from '../../model/spec/health.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
+import { runsMigration } from '../../protocol/store/nouns/service/migrations.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
 
@@ -50,15 +51,23 @@ export function isServing({ observed, desired }: Task): boolean {
 
 /**
  * True for a task that stays on a node whose drain is paced. Within the drain's time, a replica stays until its successor takes
- * over, and the task of a job until it ends. The task of a global service outlasts both, because it may serve them.
+ * over, and the task of a job until it ends. A migration has no such limit. The task of a global service outlasts all of them,
+ * because it may serve them.
  */
 export function isLingering(view: View, task: Task): boolean {
   const node = view.node(task.node ?? '')
   if (node?.drain === undefined || node.state === 'down') return false
+  if (isMigrating(view, task)) return true
   const isJob = view.spec(task.service, task.specVersion)?.mode.job !== undefined
   if (task.observed !== 'running' && !(isJob && task.observed === 'starting')) return false
   if (!isOfGlobalService(view, task)) return !node.drain.isExpired
   return [...view.sharesOfNode(node.id)].some((share) => !isOfGlobalService(view, share))
+}
+
+/** True for a migration or a pre-deploy task that may have started. Stopping it could leave a schema half changed. */
+export function isMigrating(view: View, task: Task): boolean {
+  const hasStarted = task.desired === 'running' && rank(task.observed) >= rank('ready') && !isTerminal(task.observed)
+  return hasStarted && runsMigration(view, task)
 }
 
 export function isOfGlobalService(view: View, { service, specVersion }: Placed): boolean {
@@ -79,7 +88,7 @@ export function leavesAtShutdown(view: View, task: Placed): boolean {
 export function mustLeave(view: View, task: Placed): boolean {
   if (leavesAtShutdown(view, task)) return true
   const node = view.node(task.node ?? '')
-  if (node?.availability !== 'active') return node?.drain !== undefined
+  if (node?.availability !== 'active') return node?.drain !== undefined && !runsMigration(view, task)
   return (
     movesWithinBudget(view, task) && !maySuit(view, node, task, ({ service, specVersion }) => view.spec(service, specVersion))
   )
@@ -89,10 +98,10 @@ export function movesWithinBudget(view: View, task: Placed): boolean {
   return view.service(task.service)?.spec.availability !== undefined && isReplica(view, task)
 }
 
-/** Global tasks never move, and the task of a job must not run twice. */
+/** Global tasks never move, and the task of a job or a migration must not run twice. */
 function isReplica(view: View, { service, specVersion }: Placed): boolean {
   const mode = view.spec(service, specVersion)?.mode
-  return mode !== undefined && !mode.isGlobal && mode.job === undefined
+  return mode !== undefined && !mode.isGlobal && mode.job === undefined && !runsMigration(view, { service })
 }
 
 /** True if the task is not healthy, and its node will not end it for that. */

@@ -11,6 +11,7 @@ import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Service as Shown } from '../../protocol/contract/service-state.js'
 import { isPaused } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { ofCrashes } from './of-crashes.js'
+import { ofMigration } from './of-migrations.js'
 import { closedEverywhere, ofListener, ofReach } from './of-ports.js'
 import { endOfTasks, ofTasks } from './of-tasks.js'
 import { ofErrors } from './of-traffic.js'
@@ -34,7 +35,7 @@ export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): 
     const isFromRollout = rollout !== undefined && shown.rollout?.phase !== 'rolled-back' && tasks?.causes === undefined
     const found = [rollout, tasks && isFromRollout ? { ...tasks, causes: [rollout.id] } : tasks]
     const others = [
-      ofJob(facts, service, shown),
+      ofMigration(facts, service) ?? ofJob(facts, service, shown),
       mayHaveTasks ? ofCrashes(facts, service) : undefined,
       ofNoNode(service, shown),
       ofReach(shown, closedPorts),

@@ -10,8 +10,18 @@ import type { ControlWorld } from '../../control/manager/api/world.js'
 import { callerName, type Writer } from '../../control/manager/api/writer.js'
 import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
+import { isScheduled, migrationStepsLevel } from '../../model/spec/migration.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { fencesLevel, isClaimed, lastSuccess, type Release, releasesLevel } from '../../model/stacks/release.js'
+import {
+  fencesLevel,
+  isClaimed,
+  isRestorable,
+  lastRestorable,
+  type Release,
+  releasesLevel,
+  verdictsLevel,
+} from '../../model/stacks/release.js'
+import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
@@ -71,9 +81,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
   return {
     'stacks.history': async ({ stack }, context) => {
       const releases = releasesOf(stack, context)
-      const items = releases.map((each, at) =>
-        presentRelease(view(), at === releases.length - 1 ? { ...each, ...verdictOn(view(), each, store.time.peek()) } : each),
-      )
+      const items = releases.map((each) => presentRelease(view(), { ...each, ...verdictOn(view(), each, store.time.peek()) }))
       return { items: items.reverse(), version: view().version, stale: false }
     },
     'releases.target': async ({ stack, to }, context) => {
@@ -120,9 +128,10 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
       }
       return { id, number: numberOf(of, id) ?? 0 }
     },
-    'releases.report': async ({ stack, outcome, reason = '', ...params }, context) => {
+    'releases.report': async ({ stack, outcome, reason = '', code, ...params }, context) => {
       const report = { ...stackIn(stack, context), ...params }
-      const verdict = outcome && { verdict: { outcome, reason: clipped(reason) } }
+      const ofError = code !== undefined && levelOf(view().cluster) >= verdictsLevel && { code }
+      const verdict = outcome && { verdict: { outcome, reason: clipped(reason), ...ofError } }
       if (report.place !== undefined) await awaitTurn(report, context)
       await submit([{ op: 'release.report', ...report, ...verdict }], context)
       return report.place === undefined ? null : (numberOf(report, report.id) ?? null)
@@ -143,19 +152,22 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
  */
 export function restorationOps(view: View, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const stack = spec.labels?.[stackLabel]
-  const concernsJobs = levelOf(view.cluster) >= 7 && (spec.mode?.job ?? spec.dependsOn) !== undefined && !spec.mode?.schedule
-  if (stack === undefined || (spec.preDeploy === undefined && !concernsJobs)) return []
+  const level = levelOf(view.cluster)
+  const concernsJobs = level >= 7 && (spec.mode?.job ?? spec.dependsOn) !== undefined && !isScheduled(spec)
+  const awaitsEachRun = level >= migrationStepsLevel && spec.dependsOn !== undefined && isScheduled(spec)
+  if (stack === undefined || (spec.preDeploy === undefined && !concernsJobs && !awaitsEachRun)) return []
   const releases = view.releasesOf({ stack, namespace })
   const { stage, rollbackTo } = releases.at(-1) ?? {}
   const target = releases.find(({ number }) => number === rollbackTo)
   const restored = stage === 'writing' && target ? specsOf(view, target).find(({ name }) => name === spec.name) : undefined
   if (restored === undefined || restored.task.image !== spec.task.image) return []
   const ops: Op[] = []
-  if (spec.preDeploy !== undefined && target?.outcome === 'succeeded' && isDeepStrictEqual(restored.preDeploy, spec.preDeploy))
+  if (spec.preDeploy !== undefined && target && isRestorable(target) && isDeepStrictEqual(restored.preDeploy, spec.preDeploy))
     ops.push({ op: 'release.restored', id })
   // The release that brings the first irreversible migration may be the first to set the option.
   const isSkipped = (view.service(id)?.spec.mode?.skipOnRollback ?? spec.mode?.skipOnRollback) === true
   if (concernsJobs) ops.push({ op: 'service.reverted', id, isSkipped })
+  if (awaitsEachRun) ops.push({ op: 'service.passed', id })
   return ops
 }
 
@@ -165,7 +177,7 @@ function specsOf(view: View, release: Release): readonly ServiceSpec[] {
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_INVALID_OPTION */
 function targetOf(stack: string, releases: readonly Release[], to: number | undefined): Release {
-  const target = to === undefined ? lastSuccess(releases.slice(0, -1)) : releases.find(({ number }) => number === to)
+  const target = to === undefined ? lastRestorable(releases.slice(0, -1)) : releases.find(({ number }) => number === to)
   if (target !== undefined && target.services.length > 0) return target
   const numbers = releases.flatMap(({ number, services }) => (services.length > 0 ? number : [])).join(', ')
   if (to !== undefined && numbers !== '') {
@@ -181,6 +193,8 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
 /** Shows no spec, because a viewer may not see the values of variables. */
 function presentRelease(view: View, release: Release): StackRelease {
   const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, uses } = release
+  // The warnings about the files may quote the values of variables.
+  const warnings = warningsOf(release).filter(({ about }) => about !== undefined)
   const names = (kind: string) => uses.filter((use) => use.kind === kind).map(({ name }) => name)
   return {
     stack,
@@ -190,6 +204,7 @@ function presentRelease(view: View, release: Release): StackRelease {
     ...(by !== '' && { by }),
     outcome,
     ...(reason !== '' && { reason }),
+    ...(warnings.length > 0 && { warnings }),
     ...(rollbackTo !== undefined && { rollbackTo }),
     ...(release.id === '' && { isFound: true }),
     changes,

@@ -4,12 +4,13 @@ import { releaseHandlers, restorationOps } from './handlers.js'
 import { releaseRunHandlers } from './run/handlers.js'
 import { releaseKeeper } from './run/leader-run.js'
 import { surveyHandlers } from './survey-handler.js'
+import { verdictKeeper } from './verdict-keeper.js'
 
 /** Records the releases of stacks, and executes those that clients submit. */
 export function stacksManager(world: FeatureWorld) {
   return managerFeature({
     handlers: { ...releaseHandlers(world, world.writer), ...releaseRunHandlers(world), ...surveyHandlers(world) },
-    keepers: [() => releaseKeeper(world)],
+    keepers: [() => releaseKeeper(world), () => verdictKeeper(world)],
     offers: { opsAfterWrite: restorationOps },
   })
 }

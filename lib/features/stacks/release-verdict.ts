@@ -1,25 +1,35 @@
-/** Judges the newest release of a stack from its services, because its deploy may not have waited for them. Pure. */
+/**
+ * The one verdict on a release, which the history, `follow` and the dashboard all show. The newest release is judged by its
+ * services, because its deploy may not have waited for them. Pure.
+ */
 
+import type { ErrorCode } from '../../base/errors.js'
 import { presentService } from '../../control/manager/api/present/present.js'
 import { clipped } from '../../model/event.js'
-import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome } from '../../model/stacks/release.js'
+import { levelOf } from '../../model/level.js'
+import { isClaimed, type Release, type ReleasedService, type ReleaseOutcome, verdictsLevel } from '../../model/stacks/release.js'
 import { nextStep } from '../../model/stacks/release-run.js'
-import { isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
+import { isProven, isUnderWay } from '../../model/tasks/rollout.js'
+import { isMigration } from '../../protocol/store/nouns/service/migrations.js'
 import { verdictOnReplaced } from '../../protocol/store/nouns/service/version-verdict.js'
 import type { View } from '../../protocol/store/view.js'
 
-export type ReleaseVerdict = Pick<Release, 'outcome' | 'reason'>
+export type ReleaseVerdict = Pick<Release, 'outcome' | 'reason' | 'code'>
 
-/** The release's outcome as of now. A release that has failed succeeds after all if its services recover. */
+/** The release's outcome as of now. A failed release that is still the newest succeeds after all if its services recover. */
 export function verdictOn(view: View, release: Release, nowMs: number): ReleaseVerdict {
-  if (nextStep(release.run)) return { outcome: 'under-way', reason: '' }
-  return judge(view, release, nowMs, 'open')
+  if (view.releasesOf(release).at(-1)?.id !== release.id) return recordedVerdict(release)
+  return nextStep(release.run) ? { outcome: 'under-way', reason: '' } : judge(view, release, nowMs, 'open')
 }
 
-/** The outcome that stays on record when the next release begins. */
-export function lastVerdictOn(view: View, release: Release, nowMs: number): ReleaseVerdict {
-  const verdict = judge(view, release, nowMs, 'closing')
-  return verdict.outcome === 'under-way' ? { outcome: 'superseded', reason: '' } : verdict
+/** What stays on record when the next release begins. */
+export function lastVerdictOn(view: View, release: Release, nowMs: number): ReleaseVerdict & Pick<Release, 'isRestorable'> {
+  const judged = judge(view, release, nowMs, 'closing')
+  const { code, ...verdict } = judged.outcome === 'under-way' ? ({ outcome: 'superseded', reason: '' } as ReleaseVerdict) : judged
+  // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
+  const isRestorable = verdict.outcome !== 'succeeded' && hasRestoredServices(view, release, nowMs)
+  if (levelOf(view.cluster) < verdictsLevel) return isRestorable ? { outcome: 'succeeded', reason: '' } : verdict
+  return { ...verdict, ...(code !== undefined && { code }), ...(isRestorable && { isRestorable }) }
 }
 
 /** The verdict on services that have no history, as after an upgrade. */
@@ -34,18 +44,39 @@ type Judged = Pick<ReleasedService, 'id' | 'specVersion'>
 
 function judge(view: View, release: Release, nowMs: number, moment: Moment): ReleaseVerdict {
   const { outcome, reason, stage, services } = release
-  if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return { outcome, reason }
+  if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedVerdict(release)
   if (stage === 'writing') return { outcome: isClaimed(release, nowMs) ? 'under-way' : 'interrupted', reason }
   const states = services.map((each) => stateOf(view, each, nowMs, outcome === 'failed' ? 'after-failure' : moment))
   if (stage === 'written' && states.every((state) => state === 'succeeded')) return { outcome: 'succeeded', reason: '' }
-  if (outcome === 'failed') return { outcome, reason }
+  if (outcome === 'failed') return recordedVerdict(release)
   const [failed, ...others] = services.filter((_, at) => states[at] === 'failed')
   if (failed !== undefined) {
     const why = whyFailed(view, failed)
     const words = `${failed.name} has failed${others.length > 0 ? ', and others' : ''}`
-    return { outcome: 'failed', reason: clipped(why ? `${words}: ${why}` : words) }
+    return { outcome: 'failed', reason: clipped(why ? `${words}: ${why}` : words), code: codeOfFailure(view, failed) }
   }
   return { outcome: states.includes('superseded') ? 'superseded' : 'under-way', reason: '' }
+}
+
+function recordedVerdict({ outcome, reason, code }: Release): ReleaseVerdict {
+  return { outcome, reason, ...(outcome === 'failed' && code !== undefined && { code }) }
+}
+
+/** True for a rollback that has brought back all services except for jobs and migrations, whose reruns often fail. */
+function hasRestoredServices(view: View, { rollbackTo, stage, services }: Release, nowMs: number): boolean {
+  const isRestored = (each: Judged): boolean => {
+    const service = view.service(each.id)
+    const isRerun = service !== undefined && (service.spec.mode?.job !== undefined || isMigration(view, service))
+    return isRerun || stateOf(view, each, nowMs, 'closing') === 'succeeded'
+  }
+  return rollbackTo !== undefined && stage === 'written' && services.every(isRestored)
+}
+
+/** The code with which a wait for the service rejects. */
+function codeOfFailure(view: View, { id, specVersion }: Judged): ErrorCode {
+  const { rollout } = view.service(id) ?? {}
+  if (rollout !== undefined && rollout.specVersion > specVersion) return 'ERR_SKEIN_ROLLED_BACK'
+  return rollout?.phase === 'paused' ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_TASKS_EXHAUSTED'
 }
 
 /** Undefined once a later rollout has replaced the record of the failure. */
@@ -66,8 +97,6 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
   }
   const { job, gate, rollout, desired, running } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'
-  // Otherwise the next rollback would pass over this release, and return to the one that it has replaced.
-  if (job?.state === 'failed' && isReverted(service)) return 'succeeded'
   if (job?.state === 'failed' || gate?.state === 'failed') return 'failed'
   if (job === undefined && desired === 0) return 'succeeded'
   if (job !== undefined || isUnderWay(rollout) || service.rollout?.isPausedByRequest) return 'under-way'

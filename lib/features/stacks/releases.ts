@@ -19,6 +19,7 @@ export function releasesOver({ call }: Calls) {
     announce: (params: Params<'releases.announce'>, o: Call) => call('releases.announce', params, o, { name: 'stacks.deploy' }),
     stage: (params: Params<'releases.stage'>, o: Call) => call('releases.stage', params, o, { name: 'stacks.deploy' }),
     submit: (params: Params<'releases.submit'>, o: Call) => call('releases.submit', params, o, { name: 'stacks.deploy' }),
+    warn: (params: Params<'releases.warn'>, o: Call) => call('releases.warn', params, o),
     cancel: (params: Params<'releases.cancel'>, o: Call) => call('releases.cancel', params, o),
     read: (params: Params<'releases.read'>, o: Call) => call('releases.read', params, o, { name: 'stacks.follow' }),
     recall: (params: Params<'releases.recall'>, o: Call) => call('releases.recall', params, o),
@@ -33,8 +34,12 @@ export function withoutHistory(error: unknown): undefined {
   throw error
 }
 
-export async function leaderRunsReleases({ cluster, call }: Workflow): Promise<boolean> {
-  return ((await cluster.clusterStatus(call)).level ?? 1) >= submissionLevel
+export async function leaderRunsReleases(flow: Workflow): Promise<boolean> {
+  return (await levelOfCluster(flow, flow.call)) >= submissionLevel
+}
+
+export async function levelOfCluster({ cluster }: Workflow, call: Call): Promise<number> {
+  return (await cluster.clusterStatus(call)).level ?? 1
 }
 
 /** Identifies a call by its method, its target and the caller's request id. Undefined without that id. */

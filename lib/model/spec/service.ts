@@ -263,6 +263,10 @@ export interface Service extends InNamespace {
   readonly scheduledAtMs?: number | undefined
   /** The last spec version whose pre-deploy task succeeded. */
   readonly preDeployedVersion?: number | undefined
+  /** The id of the job that ran that task. The job is removed, but nodes keep its output. Needs level 8. */
+  readonly preDeployJob?: string
+  /** The current task template has passed its dependencies. Needs level 8. */
+  readonly hasPassed?: true
   /** The last spec version that a stack rollback wrote. `isSkipped`: this job does not run for it. Needs level 7. */
   readonly reverted?: { readonly specVersion: number; readonly isSkipped: boolean }
   /** The log index at which one of its routes last received an ACME certificate. */

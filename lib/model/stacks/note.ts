@@ -9,6 +9,8 @@ export interface Note {
   readonly line: number
   /** The message, for a person to read. */
   readonly why: string
+  /** Set for a warning that a plan or a deploy has found in the cluster, as in its `warning` event. */
+  readonly about?: string
   /** Left out for the stack's only or first file. */
   readonly file?: string
   /** Set if the note is the reason why Traefik's labels give fewer routes. */

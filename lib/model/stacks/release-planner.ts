@@ -3,15 +3,17 @@
  * previous one has stopped, and nothing is pruned before all services work. Pure.
  */
 
-import { resolveDependency } from '../spec/order.js'
+import { awaitsCompletion } from '../spec/migration.js'
 import type { ServiceSpec } from '../spec/service.js'
 import { type Claims, claimsOf, contest, excludes, givesGuard, isSetAside, routesWanted } from '../traffic/handover.js'
 import { formatClaim } from '../traffic/port.js'
 import { finderOf } from '../traffic/route-guards.js'
+import { dependenciesOf, MigrationOrder } from './migration-order.js'
 import {
   type Action,
   type FoundService,
   type IntendedService,
+  isMigrationStep,
   type ReleaseIntent,
   type ReleasePhase,
   type RunFailure,
@@ -36,6 +38,8 @@ interface Roles {
   /** Their wider routes serve a path that the deploy waits to give to another service. */
   readonly split: readonly string[]
   readonly movesGuard: boolean
+  /** False for a detached deploy that can return after its writes. */
+  readonly waits: boolean
 }
 
 /** The steps before and after the services have proven themselves. */
@@ -100,11 +104,7 @@ export class ReleasePlanner {
     const roles = this.#roles()
     const { late, lenders, blockers, split, movesGuard } = roles
     const vacating = this.#vacateVolumes()
-    const writes = this.intent.services.flatMap(({ name, action }): readonly Action[] => {
-      if (action === 'retry') return [{ type: 'retry', name }]
-      const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
-      return isDue ? [...this.#awaitDependencies(name), ...this.#write(name)] : []
-    })
+    const writes = this.#writes(roles, vacating)
     const { applying, switching, removed } = sharesAddresses
       ? this.#withServedAddresses(roles, writes)
       : this.#withInterimSpecs(roles, writes)
@@ -128,6 +128,19 @@ export class ReleasePlanner {
     ]
   }
 
+  /** The writes that come before the services prove themselves. A rollback never waits for a migration before it writes. */
+  #writes({ late, waits }: Roles, vacating: readonly Action[]): readonly Action[] {
+    const { services, awaitsMigrations, isRollback } = this.intent
+    const writes = new Map<string, readonly Action[]>()
+    for (const { name, action } of services) {
+      if (action === 'retry') writes.set(name, [{ type: 'retry', name }])
+      const isDue = action === 'write' && !late.includes(name) && !vacating.some((each) => 'name' in each && each.name === name)
+      if (isDue) writes.set(name, [...this.#awaitDependencies(name), ...this.#write(name)])
+    }
+    if (!awaitsMigrations || isRollback) return [...writes.values()].flat()
+    return new MigrationOrder(services, waits ? 'all' : 'scheduled').ordered(writes, late)
+  }
+
   /** The addresses that the service must go on serving after its update, until their successors take them. */
   keptBy(name: string): readonly string[] {
     const held = addressesIn(this.held(name))
@@ -149,11 +162,13 @@ export class ReleasePlanner {
     )
     const kept = [...this.pruned, ...late].filter((name) => !stopped.some((each) => each.name === name))
     const untried = this.takeovers.flatMap((each) => each.untried)
+    const failed = run.steps[failure.at]
+    const held = isMigrationStep(failed) ? failed.migration.held : []
     return [
-      ...inPhase(
-        'restoring',
-        noteIf(kept.length > 0, `${kept.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`),
-      ),
+      ...inPhase('restoring', [
+        ...noteIf(held.length > 0, `${held.join(', ')}: not updated, because the migration has not succeeded`, 'rollout'),
+        ...noteIf(kept.length > 0, `${kept.join(', ')}: left as before, with all ports and routes, until a deploy succeeds`),
+      ]),
       ...stopped
         .filter(({ name }) => !untried.includes(name))
         .flatMap((takeover) => inPhase('restoring', this.#restore(takeover, run, failure), takeover.name)),
@@ -250,7 +265,9 @@ export class ReleasePlanner {
   /** A job that fails in a rollback must not keep the bad version. The client's last wait reports it. */
   #prove(old: readonly string[]): Action {
     const { isRollback, sharesAddresses } = this.intent
-    const isJob = (name: string): boolean => (this.specs.get(name) ?? this.found.get(name)?.spec)?.mode?.job !== undefined
+    const specOf = (name: string) => this.specs.get(name) ?? this.found.get(name)?.spec
+    const isJob = (name: string): boolean =>
+      specOf(name)?.mode?.job !== undefined || this.#takers.some((other) => awaitsCompletion(specOf(other) ?? {}, name))
     return { type: 'prove', old, except: isRollback && sharesAddresses ? this.#takers.filter(isJob) : [] }
   }
 
@@ -283,6 +300,7 @@ export class ReleasePlanner {
       blockers: this.#blockers,
       split: waits ? [...this.found.keys()].filter((name) => this.#isSplit(name)) : [],
       movesGuard: guarding.length > 0,
+      waits,
     }
   }
 
@@ -455,15 +473,11 @@ function addressesIn({ routes, published }: Claims): readonly string[] {
   return [...routes, ...published.map(formatClaim)]
 }
 
-function dependenciesOf(spec: ServiceSpec | undefined): readonly string[] {
-  return spec?.dependsOn?.map((each) => resolveDependency(each).service) ?? []
-}
-
 function inPhase(phase: ReleasePhase, actions: readonly Action[], takeover?: string): readonly Step[] {
   return actions.map((action) => ({ ...action, phase, ...(takeover !== undefined && { takeover }) }))
 }
 
-function note(text: string, about: 'prune' | 'handover' = 'handover'): Action {
+function note(text: string, about: 'prune' | 'handover' | 'rollout' = 'handover'): Action {
   return { type: 'note', about, text }
 }
 

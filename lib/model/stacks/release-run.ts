@@ -52,6 +52,8 @@ export interface ReleaseIntent<Spec = ServiceSpec> {
   readonly isRollback: boolean
   /** The managers let an owner and its successor declare the same route or port. Otherwise the steps need interim specs. */
   readonly sharesAddresses: boolean
+  /** From level 8, the leader writes the services that await a migration only after it has succeeded. */
+  readonly awaitsMigrations?: true
 }
 
 export type ReleasePhase = 'stopping' | 'applying' | 'switching' | 'pruning' | 'restoring' | 'done'
@@ -82,9 +84,28 @@ export type Action =
   | ServiceAction
   /** Waits until all services that are written or unchanged work. `old` are those that give way afterwards. */
   | { readonly type: 'prove'; readonly old: readonly string[]; readonly except: readonly string[] }
-  | { readonly type: 'wait'; readonly until: 'converged' | 'removed'; readonly names: readonly string[] }
-  | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume'; readonly text: string }
+  | {
+      readonly type: 'wait'
+      readonly until: 'converged' | 'removed'
+      readonly names: readonly string[]
+      readonly migration?: Hold
+    }
+  | { readonly type: 'note' | 'warning'; readonly about: 'prune' | 'handover' | 'volume' | 'rollout'; readonly text: string }
   | { readonly type: 'end' }
+
+/** Makes a `wait` one for migrations. It is not a step type of its own, so that clients of 0.7.0 can follow it. */
+interface Hold {
+  /** The services that stay unchanged until the migrations have succeeded. */
+  readonly held: readonly string[]
+  /** The migrations whose failure holds nothing back. */
+  readonly optional: readonly string[]
+}
+
+export type MigrationStep = Extract<Action, { type: 'wait' }> & { readonly migration: Hold }
+
+export function isMigrationStep(step: Action | undefined): step is MigrationStep {
+  return step?.type === 'wait' && step.migration !== undefined
+}
 
 export type Step = Action & {
   readonly phase: ReleasePhase
@@ -103,6 +124,8 @@ export interface StepResult {
   readonly service?: { readonly id: string; readonly specVersion: number }
   /** Only a restoring step fails without ending the release. */
   readonly error?: StoredError
+  /** How the step has departed from the plan. Needs level 8. */
+  readonly warning?: string
 }
 
 export interface RunFailure {
@@ -152,10 +175,15 @@ export function writtenBy({ steps, results }: RunProgress, ...types: readonly Se
 
 /** The versions that must work: those written so far, and those of the unchanged services. */
 export function awaitedVersions({ services }: ReleaseIntent<unknown>, run: RunProgress) {
-  const versions = writtenBy(run, 'write', 'switch')
+  const versions = new Map<string, { readonly id: string; readonly specVersion?: number }>(writtenBy(run, 'write', 'switch'))
   const retried = writtenBy(run, 'retry')
   for (const { name, action, found } of services)
     if (found && (action === 'keep' || action === 'retry')) versions.set(name, retried.get(name) ?? found)
+  // A migration that has succeeded may have done so in a later version, after an operator's restart.
+  const passed = run.steps
+    .slice(0, run.failure?.at ?? run.results.length)
+    .flatMap((step) => (isMigrationStep(step) ? step.names : []))
+  for (const [name, { id }] of versions) if (passed.includes(name)) versions.set(name, { id })
   return versions
 }
 

@@ -1,6 +1,7 @@
 /** The replicated record of one deploy of a stack. It needs level 5 and holds no `undefined`. */
 
 import type { InNamespace } from '../tenants/namespace.js'
+import type { Note } from './note.js'
 import type { ReleaseRun } from './release-run.js'
 
 export const releasesLevel = 5
@@ -64,6 +65,13 @@ export interface Release extends InNamespace {
   /** As last recorded. The newest release is judged anew at each reading, unless it has succeeded. */
   readonly outcome: ReleaseOutcome
   readonly reason: string
+  /** The code of the error with which a failed release rejects. Needs level 8, as do the next three fields. */
+  readonly code?: string
+  /** A rollback has restored its services, and only the rerun of a migration has not succeeded. */
+  readonly isRestorable?: boolean
+  /** The client's warnings, up to `warningBytesMax`, and the number of those that did not fit. */
+  readonly warnings?: readonly Note[]
+  readonly warningsOmitted?: number
   /** All services of the stack when the deploy last stopped writing. */
   readonly services: readonly ReleasedService[]
   readonly uses: readonly UsedDefinition[]
@@ -97,9 +105,18 @@ export interface Overlap {
   readonly leaving: readonly { readonly id: string; readonly keeps: Readonly<Record<string, number>> }[]
 }
 
+/** From this feature level, a release records its warnings, its error's code, and whether it is restorable despite a failure. */
+export const verdictsLevel = 8
+export const warningBytesMax = 16 * 1024
+
+/** True if a rollback may return to this release by default. */
+export function isRestorable({ outcome, isRestorable }: Release): boolean {
+  return outcome === 'succeeded' || isRestorable === true
+}
+
 /** @param releases Oldest first. */
-export function lastSuccess(releases: readonly Release[]): Release | undefined {
-  return releases.findLast(({ outcome }) => outcome === 'succeeded')
+export function lastRestorable(releases: readonly Release[]): Release | undefined {
+  return releases.findLast(isRestorable)
 }
 
 export function isClaimed({ stage, stageAtMs }: Release, nowMs: number): boolean {

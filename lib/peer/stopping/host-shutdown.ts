@@ -1,4 +1,7 @@
-/** Moves a node's stateless tasks elsewhere while its host shuts down, within the time that the service manager allows. */
+/**
+ * Moves a node's stateless tasks elsewhere while its host shuts down, and lets its migrations finish, within the time that the
+ * service manager allows.
+ */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
@@ -43,7 +46,10 @@ export async function drainForShutdown(world: ShutdownWorld, stopTimeoutMs: numb
       const { moving, stopGraceMs } = await caller.call('nodes.shutdown', { ref: node }, head)
       if (moving === 0) break
       if (clock.now() - beganMs >= moveBudgetMs(stopTimeoutMs, stopGraceMs)) {
-        logger.warn({ tasks: moving }, 'some tasks did not move before the shutdown; raise TimeoutStopSec to give them more time')
+        logger.warn(
+          { tasks: moving },
+          'some tasks did not move or finish before the shutdown; raise TimeoutStopSec to give them more time',
+        )
         break
       }
       await pause(clock, pollMs, deserted)

@@ -8,7 +8,8 @@ import { count, shortText, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 
 /** @internal A release as its followers see it. */
-export interface ReleaseReading extends Pick<Release, 'id' | 'number' | 'outcome' | 'reason' | 'changes' | 'rollbackTo'> {
+export interface ReleaseReading
+  extends Pick<Release, 'id' | 'number' | 'outcome' | 'reason' | 'code' | 'warnings' | 'changes' | 'rollbackTo'> {
   readonly isNewest: boolean
   /** Absent until the release is submitted, and for a release that its client executes. */
   readonly run?: RunProgress & { readonly intent: ReleaseIntent<unknown> }
@@ -32,6 +33,14 @@ const deployers = { access: 'operators', keyRole: 'deployer', level: 7 } as cons
 const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
 const seen = v.strictObject({ id: shortText, version: count, specVersion: count, isRolling: v.boolean() })
 
+const note = v.strictObject({
+  path: v.string(),
+  line: count,
+  why: v.string(),
+  file: v.exactOptional(v.string()),
+  about: v.exactOptional(shortText),
+})
+
 /** @internal */
 export const releaseRunVerbs = {
   /** Makes a stack known before its first build, so that it can be removed meanwhile. */
@@ -50,6 +59,13 @@ export const releaseRunVerbs = {
       isDetached: v.boolean(),
       withinMs: v.optional(count),
     }),
+    audit: 'refusals',
+  }),
+  /** Stores the warnings of a deploy, for its followers and the history. */
+  'releases.warn': verb({
+    ...write,
+    level: 8,
+    params: v.strictObject({ stack, id: shortText, warnings: v.array(note), omitted: count }),
     audit: 'refusals',
   }),
   'releases.cancel': verb({ ...write, params: v.strictObject({ stack, id: shortText }) }),

@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
+import type { Note } from '../../model/stacks/note.js'
 import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../../model/stacks/release.js'
 import { returns, verb } from './define.js'
 import type { List } from './objects.js'
@@ -36,6 +37,8 @@ export interface StackRelease {
   readonly outcome: ReleaseOutcome
   /** Why the release did not succeed. */
   readonly reason?: string
+  /** What the deploy warned of, except the notes about its files. Needs feature level 8. */
+  readonly warnings?: readonly Note[]
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
   /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
@@ -139,6 +142,8 @@ export const releaseVerbs = {
       stage: v.picklist(releaseStages),
       outcome: v.optional(v.picklist(['succeeded', 'failed', 'interrupted', 'superseded'])),
       reason: v.optional(v.pipe(v.string(), v.maxLength(512))),
+      /** From level 8: the code of the error. */
+      code: v.optional(shortText),
     }),
     audit: 'refusals',
     /** With `place`, the release's number. It changes when the release resumes after another that wrote nothing. */

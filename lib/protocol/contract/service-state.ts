@@ -50,6 +50,8 @@ export interface Service extends Meta {
     readonly failedTask?: string
     /** The name of a service whose manual canary must be promoted first. */
     readonly canaryOf?: string
+    /** The name of a migration whose previous run must finish first. */
+    readonly previousRunOf?: string
   }
   /** Set while the current version runs behind a route, and has accepted no connection yet. `failed`: its deadline is over. */
   readonly portCheck?: { readonly state: 'waiting' | 'failed'; readonly task?: string }

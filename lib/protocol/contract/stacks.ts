@@ -187,7 +187,7 @@ export interface RemoveStackOptions extends LongCall<StackEvent> {
 export interface StackNotes {
   /** Keys of the Compose specification that have no effect. */
   readonly notHonoured: readonly Note[]
-  /** Valid but possibly surprising input. */
+  /** Valid but possibly surprising input. Then, each with an `about`, every `warning` event of the call. */
   readonly warnings: readonly Note[]
 }
 

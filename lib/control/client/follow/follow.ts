@@ -18,6 +18,7 @@ import { readTasks, readTasksOfRemoved, type TaskReading } from '../read-tasks.j
 import { awaitsPromotion } from './canary-wait.js'
 import {
   awaitsReports,
+  lastFailure,
   notConvergedText,
   type ProgressCheck,
   progressOfEnds,
@@ -26,6 +27,7 @@ import {
   trialMs,
 } from './progress.js'
 import { isAtWork } from './progress-modes.js'
+import { lastOutput } from './rollout-end.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
@@ -57,7 +59,7 @@ interface Look {
   /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
   readonly failure: SkeinError | undefined
   /** Builds the timeout error, which explains why the goal is not reached. */
-  describe(timeoutMs: number): SkeinError
+  describe(timeoutMs: number): SkeinError | Promise<SkeinError>
 }
 
 /**
@@ -178,7 +180,7 @@ class GoalTracker {
     // A change that arrives during the poll makes the next poll due at once.
     this.#lookAtMs = beginMs + lookEveryMs
     try {
-      return this.#judge(await this.#read())
+      return await this.#judge(await this.#read())
     } catch (error) {
       return this.#fail(error as Error)
     } finally {
@@ -191,7 +193,7 @@ class GoalTracker {
     }
   }
 
-  #judge(look: Look): Followed | undefined {
+  async #judge(look: Look): Promise<Followed | undefined> {
     const { checked, isStale, leaderMs, failure } = look
     const { progress } = checked
     if (failure !== undefined) return this.#fail(failure, progress)
@@ -212,7 +214,7 @@ class GoalTracker {
       this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + (leftMs > 0 ? leftMs : Math.max(reportPollMs, -leftMs / 4)))
     }
     const leftMs = this.#endMs - nowMs
-    if (leftMs <= 0) return this.#fail(look.describe(nowMs - this.#beganMs), progress)
+    if (leftMs <= 0) return this.#fail(await look.describe(nowMs - this.#beganMs), progress)
     this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + leftMs)
     const shown = JSON.stringify(progress)
     if (shown === this.#shown) return undefined
@@ -280,8 +282,10 @@ class GoalTracker {
       reportedUntilMs,
       monitorMs: ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs),
       failure,
-      describe: (afterMs) =>
-        notConverged(notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale), service.name, progress),
+      describe: async (afterMs) => {
+        const words = notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale)
+        return notConverged(`${words}${await lastOutput(this.#caller, lastFailure(service, items))}`, service.name, progress)
+      },
     }
   }
 

@@ -172,7 +172,7 @@ function hasGivenUp({ specVersion }: Service, task: Task): boolean {
 }
 
 /** A service in a crash loop shows running tasks most of the time, so only its last failure explains the problem. */
-function lastFailure({ specVersion }: Service, tasks: readonly Task[]): Task | undefined {
+export function lastFailure({ specVersion }: Service, tasks: readonly Task[]): Task | undefined {
   const ofNow = tasks.filter((task) => task.specVersion === specVersion)
   const failed = ofNow.filter(({ observed }) => observed === 'failed' || observed === 'rejected')
   return failed.sort((a, b) => a.updatedAt.getTime() - b.updatedAt.getTime()).at(-1)

@@ -45,7 +45,7 @@ export async function failureOf(
   const run = service.job?.state === 'failed' && !service.spec.mode?.schedule ? service.job.runs?.[0] : undefined
   if (run?.state === 'timed-out') return await failedRunError(caller, service, tasks, run)
   if (exhausted === undefined || isUnderWay(service.rollout)) return undefined
-  return exhaustedError(service, exhausted, linesText(exhausted.id, await lastLines(caller, exhausted.id)))
+  return exhaustedError(service, exhausted, await lastOutput(caller, exhausted))
 }
 
 /**
@@ -110,7 +110,7 @@ export async function failedRunError(
 ): Promise<SkeinError> {
   const ofRun = tasks.filter((task) => task.specVersion === specVersion).sort((a, b) => b.generation - a.generation)
   const task = ofRun.find(({ exhausted }) => exhausted) ?? ofRun.find(({ observed }) => observed !== 'complete')
-  const tail = task === undefined ? '' : linesText(task.id, await lastLines(caller, task.id))
+  const tail = await lastOutput(caller, task)
   return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${name}: the run failed: ${why}${tail}`, { task })
 }
 
@@ -134,8 +134,13 @@ async function deafPortError(
   tasks: readonly Task[],
 ): Promise<SkeinError> {
   const task = tasks.find(({ id }) => id === portCheck?.task)
-  const tail = task === undefined ? '' : linesText(task.id, await lastLines(caller, task.id))
+  const tail = await lastOutput(caller, task)
   return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${name} does not serve its route: ${why}${tail}`, { task })
+}
+
+/** The task's last log lines, to be appended to an error. Never rejects. */
+export async function lastOutput(caller: ControlCaller, task: Task | undefined): Promise<string> {
+  return task === undefined ? '' : linesText(task.id, await lastLines(caller, task.id))
 }
 
 /** Never rejects. */

@@ -48,18 +48,19 @@ export class ServiceOutcomes {
 
   /**
    * Waits for all services at once, so that one failure does not hide another.
+   * @param goalOf Undefined for a service that is not waited for.
    * @param follow Replaces `cluster.follow` as the source of progress and verdicts.
    * @throws {SkeinError} the gravest failure, once all services have ended; ERR_SKEIN_ABORTED
    */
   async wait(
-    goalOf: (service: Service) => ServiceGoal = (service) => goalAfter('deploy', service),
+    goalOf: (service: Service) => ServiceGoal | undefined = (service) => goalAfter('deploy', service),
     follow?: Follow,
   ): Promise<void> {
     // A short deadline must not end the wait with success while a rollout may still fail.
-    const awaited = this.services.map((service) => ({
-      name: service.name,
-      goal: { ...goalOf(service), ...(isUnderWay(service.rollout) && { awaitsProof: true }) },
-    }))
+    const awaited = this.services.flatMap((service) => {
+      const goal = goalOf(service)
+      return goal ? { name: service.name, goal: { ...goal, ...(isUnderWay(service.rollout) && { awaitsProof: true }) } } : []
+    })
     await this.#follow(awaited, follow)
     const lastMs = Math.max(...[...this.#outcomes.values()].map(({ tookMs }) => tookMs))
     await this.#follow(

@@ -1,41 +1,36 @@
-/** A job or one-shot service that others wait for may be a migration, which a deploy must not interrupt halfway. Pure. */
+/** A migration that has started runs to its end, and the next run waits for it. Pure. */
 
-import { resolveDependency } from '../../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { rank, type Task } from '../../../model/tasks/task.js'
-import { namespaceOf } from '../../../model/tenants/namespace.js'
+import { isMigration } from '../../../protocol/store/nouns/service/migrations.js'
 import type { View } from '../../../protocol/store/view.js'
 import { isSameProgram } from '../program.js'
-import { policyOf } from '../rollout/policy.js'
 import { ableTasks } from '../slots.js'
 
-interface Migration {
+interface PreviousRun {
   readonly tasks: ReadonlySet<Task>
-  /** The tasks are stopped at this time: after the longest `progressDeadlineMs` of the services that wait. */
-  readonly untilMs: number
+  /** The run's own deadline, if it has one. */
+  readonly untilMs: number | undefined
 }
 
 /** The started tasks of an earlier version that the job's next run waits for. An explicit restart waits for none. */
-export function runningMigrationOf(view: View, job: Service, spec: ResolvedServiceSpec): Migration | undefined {
+export function runningMigrationOf(view: View, job: Service, spec: ResolvedServiceSpec): PreviousRun | undefined {
   if (spec.restart.when === 'any' || spec.mode.schedule !== undefined || job.restartedVersion === job.specVersion)
     return undefined
   const earlier = [...view.taskCounts(job.id).cohorts.keys()].filter((version) => !isSameProgram(view, job, spec, version))
   if (earlier.length === 0) return undefined
-  // A task that was told to run may have started, although its node has not reported that yet.
-  const tasks = ableTasks(view, [...view.tasksOfService(job.id)]).filter(
-    ({ specVersion, desired, observed }) =>
-      earlier.includes(specVersion) && desired === 'running' && rank(observed) >= rank('ready'),
-  )
-  const deadlines = tasks.length === 0 ? [] : deadlinesOfDependents(view, job)
-  return deadlines.length === 0 ? undefined : { tasks: new Set(tasks), untilMs: job.updatedAtMs + Math.max(...deadlines) }
+  const tasks = startedTasksOf(view, job).filter(({ specVersion }) => earlier.includes(specVersion))
+  const [first] = tasks
+  if (first === undefined || !isMigration(view, job)) return undefined
+  const deadlineMs = view.spec(job.id, first.specVersion)?.mode.deadlineMs
+  const run = job.runs?.at(-1)
+  const startedAtMs = run?.state === 'running' ? run.startedAtMs : first.createdAtMs
+  return { tasks: new Set(tasks), untilMs: deadlineMs === undefined ? undefined : startedAtMs + deadlineMs }
 }
 
-function deadlinesOfDependents(view: View, job: Service): readonly number[] {
-  return [...view.servicesIn(namespaceOf(job))].flatMap((other) => {
-    const waits = other.spec.dependsOn
-      ?.map(resolveDependency)
-      .some(({ service, condition }) => service === job.spec.name && condition === 'service_completed_successfully')
-    const spec = waits ? view.spec(other.id, other.specVersion) : undefined
-    return spec === undefined ? [] : policyOf(view, other, spec).progressDeadlineMs
-  })
+/** A task that was told to run may have started, although its node has not reported that yet. */
+export function startedTasksOf(view: View, { id }: Service): readonly Task[] {
+  return ableTasks(view, [...view.tasksOfService(id)]).filter(
+    ({ desired, observed }) => desired === 'running' && rank(observed) >= rank('ready'),
+  )
 }

@@ -29,7 +29,7 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
   // Discard the plan if the job was changed or removed meanwhile. That change triggers another pass.
   if (view.service(job.id) !== job) return
   const migration = runningMigrationOf(view, job, run.spec)
-  const spared = migration !== undefined && nowMs < migration.untilMs ? migration : undefined
+  const spared = migration !== undefined && nowMs < (migration.untilMs ?? Infinity) ? migration : undefined
   for (const { slot } of run.waiting)
     for (const task of slot.tasks) if (isMeantToRun(task) && !spared?.tasks.has(task)) changes.shutdown(task)
   let wakeAtMs = spared?.untilMs

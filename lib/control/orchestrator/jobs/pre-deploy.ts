@@ -2,6 +2,8 @@
 
 import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
+import { levelOf } from '../../../model/level.js'
+import { migrationStepsLevel } from '../../../model/spec/migration.js'
 import { oneOffSpec, preDeployLabels } from '../../../model/spec/one-off.js'
 import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -45,7 +47,10 @@ export function preDeployGate(view: View, service: Service): Gate {
     return { state: 'wait', reason, ops: failed ? [{ op: 'service.remove', id: job.id }] : [] }
   }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
-  if (run?.succeeded.length) return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion }] }
+  if (run?.succeeded.length) {
+    const output = levelOf(view.cluster) >= migrationStepsLevel && { job: job.id }
+    return { state: 'wait', reason, ops: [{ op: 'service.preDeployed', id, specVersion, ...output }] }
+  }
   const isStuck = view.taskCounts(job.id).pendingCount > 0
   return { state: 'wait', reason: isStuck ? `${reason}, which has no node yet` : reason, isStuck }
 }
@@ -78,7 +83,7 @@ function creation(view: View, service: Service, { command, env, timeoutMs = time
   }
 }
 
-function jobNameOf({ id, spec: { name } }: Service): string {
+export function jobNameOf({ id, spec: { name } }: Service): string {
   return `${name.length <= stemLengthMax ? name : id}-pre-deploy`
 }
 

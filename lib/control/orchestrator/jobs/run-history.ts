@@ -1,6 +1,8 @@
 /** Keeps the records of a job's runs in step with its tasks, and ends a run at its deadline. Needs level 5. Pure. */
+
 import { clipped } from '../../../model/event.js'
 import type { Service } from '../../../model/spec/service.js'
+import { taskText } from '../../../model/tasks/task-status.js'
 import type { JobOp } from '../../../protocol/store/nouns/service/job-ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
@@ -12,7 +14,7 @@ type Recorded = Extract<JobOp, { op: 'job.record' }>['run']
 export function historyStep(view: View, job: Service, run: Run | undefined, nowMs: number): PlanStep {
   // The next run, and its deadline, begin only after the migration that it waits for.
   if (run === undefined || runningMigrationOf(view, job, run.spec) !== undefined) return nothing
-  const closed = closingOfEarlier(view, job, run)
+  const closed = closingOfEarlier(view, job, run, nowMs)
   const { ops, wakeAtMs } =
     isSkipped(job) && job.runs?.at(-1)?.specVersion !== job.specVersion ? nothing : currentStep(job, run, nowMs)
   if (closed === undefined) return { ops, wakeAtMs }
@@ -20,12 +22,17 @@ export function historyStep(view: View, job: Service, run: Run | undefined, nowM
 }
 
 /** The end of an earlier version's run that was allowed to finish, or that no new run replaces. */
-function closingOfEarlier(view: View, job: Service, run: Run): Recorded | undefined {
-  const { state, specVersion = 0 } = job.runs?.at(-1) ?? {}
+function closingOfEarlier(view: View, job: Service, run: Run, nowMs: number): Recorded | undefined {
+  const { state, specVersion = 0, startedAtMs = 0 } = job.runs?.at(-1) ?? {}
   if (state !== 'running' || specVersion === run.service.specVersion) return undefined
   const lasts = run.waiting.map(({ slot }) => slot.tasks.at(-1)).filter((task) => task?.specVersion === specVersion)
   const wanted = Math.max(1, lasts.length, view.spec(job.id, specVersion)?.mode.replicas ?? 0)
   if (lasts.filter((task) => task?.observed === 'complete').length === wanted) return { specVersion, state: 'succeeded' }
+  const failed = lasts.find((task) => task?.observed === 'failed')
+  if (failed !== undefined)
+    return { specVersion, state: 'failed', why: clipped(taskText(failed)), exitCode: failed.exitCode || 1 }
+  const deadlineMs = view.spec(job.id, specVersion)?.mode.deadlineMs
+  if (deadlineMs !== undefined && nowMs >= startedAtMs + deadlineMs) return { specVersion, ...timedOut(deadlineMs) }
   return isSkipped(job) ? { specVersion, state: 'stopped', why: 'its stack was rolled back' } : undefined
 }
 
@@ -52,5 +59,9 @@ function currentStep(job: Service, run: Run, nowMs: number): PlanStep {
   const deadlineMs = job.spec.mode?.deadlineMs
   if (deadlineMs === undefined) return nothing
   if (nowMs < last.startedAtMs + deadlineMs) return { ops: [], wakeAtMs: last.startedAtMs + deadlineMs }
-  return record({ state: 'timed-out', why: `did not end within its deadline of ${deadlineMs / 1000} s`, exitCode: 1 })
+  return record(timedOut(deadlineMs))
+}
+
+function timedOut(deadlineMs: number): Omit<Recorded, 'specVersion'> {
+  return { state: 'timed-out', why: `did not end within its deadline of ${deadlineMs / 1000} s`, exitCode: 1 }
 }

@@ -13,7 +13,7 @@ import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { roomFor } from '../../../scheduler/index.js'
 import type { PlanStep } from '../plan.js'
-import { isLingering, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
+import { isLingering, isMigrating, isNodeAway, isOfGlobalService, isServing } from '../task-facts.js'
 import { policyOf, policyOfSpec } from './policy.js'
 
 /**
@@ -37,7 +37,7 @@ export function* planDrains(view: View, nowMs: number): Generator<PlanStep, void
       continue
     }
     const left = [...view.tasksOfNode(id)].filter(
-      (task) => isServing(task) && isLingering(view, task) && !isOfGlobalService(view, task),
+      (task) => isServing(task) && isLingering(view, task) && !isOfGlobalService(view, task) && !isMigrating(view, task),
     )
     yield { ops: [{ op: 'node.drained', id, untilMs, stopped: namesOf(view, left), isExpired: true }], wakeAtMs: undefined }
   }

@@ -5,7 +5,7 @@ import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { hasRoomFor } from '../../../scheduler/index.js'
 import { ableTasks } from '../slots.js'
-import { endedByItself, isMeantToRun, leavesAtShutdown } from '../task-facts.js'
+import { endedByItself, isMeantToRun, isMigrating, leavesAtShutdown } from '../task-facts.js'
 import { orderAcrossNodes } from './policy.js'
 
 /** After this many failed successors, the task evidently runs nowhere else, for example because only its node has the image. */
@@ -16,7 +16,7 @@ export function shutdownProgress(view: View, node: string): ShutdownProgress {
   let [moving, stopGraceMs] = [0, 0]
   for (const task of view.tasksOfNode(node)) {
     if (isTerminal(task.observed)) continue
-    if (isMoving(view, task, sinceMs)) moving++
+    if (isMigrating(view, task) || isMoving(view, task, sinceMs)) moving++
     // A long grace period of a stateless task must not cancel its own move.
     else stopGraceMs = Math.max(stopGraceMs, view.spec(task.service, task.specVersion)?.task.stopGraceMs ?? 0)
   }

@@ -7,6 +7,7 @@ import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { DeployResult, StackEvent } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import type { OpenRelease } from '../run/open-release.js'
+import { warningsSoFar } from './warnings.js'
 
 /** A follower of another client's release does not know the services of its files. */
 type Files = Pick<Stack, 'name' | 'notHonoured' | 'warnings'> & Partial<Pick<Stack, 'services'>>
@@ -79,7 +80,7 @@ export class DeployRecord {
       secretsRemoved: names('secret', 'remove'),
       configsRemoved: names('config', 'remove'),
       notHonoured: this.#stack.notHonoured,
-      warnings: this.#stack.warnings,
+      warnings: warningsSoFar(this.#flow, this.#stack),
       converged:
         services.length === (this.#stack.services?.length ?? Math.max(1, services.length)) &&
         services.every(({ state }) => state === 'converged'),

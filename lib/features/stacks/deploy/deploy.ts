@@ -26,10 +26,10 @@ import { intentOf } from './intent.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { dataLinesOfRemoval } from './remove.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
+import { remarkOnChange, warningsSoFar } from './warnings.js'
 
 const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
@@ -78,12 +78,12 @@ export async function deployLoaded(
   const isConfirmed = confirm !== undefined && !o.acceptsAny
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
-  for (const remark of first.remarks) flow.emit(remark)
-  for (const text of first.sharedVolumes) flow.warn('volume', text)
-  for (const text of await dataLinesOfRemoval(flow, first.services.remove)) flow.warn('volume', text)
+  await remarkOnChange(flow, first)
   if (
     confirm !== undefined &&
-    (await flow.within(confirm({ ...diffOf(first), ...(target && { rollbackTo: target.number }) }))) !== true
+    (await flow.within(
+      confirm({ ...diffOf(first), warnings: warningsSoFar(flow, first.stack), ...(target && { rollbackTo: target.number }) }),
+    )) !== true
   )
     throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {
       what: 'confirm',
@@ -136,7 +136,8 @@ async function attemptDeploy(
   }
   const record = new DeployRecord(flow, prepared.stack, release, target?.number)
   try {
-    await carryOut(flow, prepared, { record, release }, o)
+    await release.warn(record.result().warnings)
+    await carryOut(flow, prepared, { record, release }, o).finally(() => release.warn(record.result().warnings))
     return { result: record.result() }
   } catch (cause) {
     // Another deploy's write shows in many ways, such as a service that is gone.
@@ -229,7 +230,6 @@ async function carryOut(
   for (const kind of kinds)
     for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
       record.add(kind, 'remove', name)
-  for (const text of kinds.flatMap((kind) => prepared[`${kind}s`].warnings)) flow.warn('rollout', text)
   for (const service of services) record.addresses.set(service.name, await addressesOf(flow, service))
 }
 

@@ -1,6 +1,7 @@
 /** `stacks.follow`: the progress and the result of a release that any client has started. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { Workflow } from '../../../control/client/workflow.js'
@@ -8,9 +9,15 @@ import { submissionLevel } from '../../../model/stacks/release-run.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { DeployResult, FollowReleaseOptions, StackEvent } from '../../../protocol/contract/stacks.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
 import { releasesOver } from '../releases.js'
+import { revivedError } from '../run/stored-error.js'
 import { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
+
+/** The leader records that a version is proven a moment after a client can see it. */
+const proofLagMs = 3_000
+const pollMs = 100
 
 export async function followStack(world: ClientWorld, stack: string, o: FollowReleaseOptions | undefined): Promise<DeployResult> {
   const flow = new Workflow<StackEvent>(world, 'stacks.follow', o, ['release'])
@@ -39,17 +46,19 @@ export async function followRelease(
     )
   const record = new DeployRecord(
     flow,
-    { name: stack, notHonoured: [], warnings: [] },
+    { name: stack, notHonoured: [], warnings: first.warnings?.filter(({ about }) => about === undefined) ?? [] },
     { number: first.number },
     first.rollbackTo,
   )
   const follower = new ReleaseFollower(flow, record, { stack, id: first.id })
   try {
+    repeatWarnings(flow, first)
     const last = await follower.follow({ wait, showsProofs: first.isNewest })
+    repeatWarnings(flow, last)
     for (const { kind, action, name } of last.changes) if (kind !== 'service' || !last.run) record.add(kind, action, name)
     // The services say nothing about a release that another has replaced.
     const isLive = last.isNewest && last.run !== undefined && first.outcome !== 'succeeded'
-    if (isLive) await follower.waitForEnd(last, wait)
+    if (isLive) await awaitVerdict(flow, follower, { stack, wait }, last)
     else if (last.outcome !== 'succeeded') throw errorOfOutcome(stack, last)
     for (const service of record.outcomes.services) record.addresses.set(service.name, await addressesOf(flow, service))
     const result = record.result()
@@ -62,8 +71,31 @@ export async function followRelease(
   }
 }
 
-function errorOfOutcome(stack: string, { number, outcome, reason }: ReleaseReading): SkeinError {
+function repeatWarnings(flow: Workflow, { warnings = [] }: ReleaseReading): void {
+  for (const { about, why } of warnings) if (about !== undefined) flow.warn(about as Remark['about'], why)
+}
+
+/** Watching the services gives the progress and the fuller error. The verdict is the cluster's, so that the history agrees. */
+async function awaitVerdict(
+  flow: Workflow,
+  follower: ReleaseFollower,
+  { stack, wait }: { readonly stack: string; readonly wait: boolean },
+  last: ReleaseReading,
+): Promise<void> {
+  await follower.waitForEnd(last, wait)
+  for (const endMs = flow.clock.now() + proofLagMs; wait; await pause(flow.clock, pollMs, flow.call.signal)) {
+    const reading = await releasesOver(flow.calls).read({ stack, release: last.id }, flow.call)
+    repeatWarnings(flow, reading)
+    const isOver = flow.clock.now() >= endMs || !reading.isNewest
+    if (reading.outcome === 'succeeded' || (isOver && reading.outcome === 'under-way')) return
+    if (isOver) throw errorOfOutcome(stack, reading)
+  }
+}
+
+function errorOfOutcome(stack: string, { number, outcome, reason, code }: ReleaseReading): SkeinError {
   const words = `release ${number} of stack ${stack} ${outcome === 'failed' ? 'has' : 'was'} ${outcome}${reason && `: ${reason}`}`
+  if (code !== undefined && code !== 'ERR_SKEIN_NOT_CONVERGED')
+    return revivedError({ code, message: words, detail: { task: undefined, reason, lines: [] } })
   return outcome === 'superseded'
     ? new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: number, current: { id: stack, version: 0 } })
     : new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })

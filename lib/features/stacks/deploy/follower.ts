@@ -5,7 +5,7 @@ import { isOneOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { isDisconnect } from '../../../base/retry.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import { awaitedVersions, nextStep } from '../../../model/stacks/release-run.js'
+import { awaitedVersions, isMigrationStep, nextStep } from '../../../model/stacks/release-run.js'
 import { signalOf } from '../../../protocol/contract/call-options.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
@@ -14,7 +14,7 @@ import { releasesOver } from '../releases.js'
 import { goalIn } from '../run/steps.js'
 import { revivedError } from '../run/stored-error.js'
 import type { DeployRecord } from './deploy-record.js'
-import { type ReportedRun, RunReport } from './run-report.js'
+import { isProof, type ReportedRun, RunReport } from './run-report.js'
 
 /** A follower without a deadline gives up after this long without a leader. */
 const patienceMs = 60_000
@@ -58,15 +58,13 @@ export class ReleaseFollower {
       const { run } = reading
       if (run === undefined && reading.outcome !== 'under-way') return this.#withServices(reading)
       if (run !== undefined) {
-        const at = run.steps.findIndex(
-          ({ type }, index) => type === 'prove' && index >= report.count && index <= run.results.length,
-        )
+        const at = run.steps.findIndex((step, index) => isProof(step) && index >= report.count && index <= run.results.length)
         const next = nextStep(run)
         if (at >= 0 || next === undefined) this.#withServices(reading)
         report.catchUp(run, at < 0 ? undefined : at)
         if (!wait && !run.failure && (next?.type === 'prove' || next?.type === 'wait')) return this.#withServices(reading)
         if (at >= 0) {
-          if (showsProofs) await this.#showProof(run, at)
+          if (showsProofs && !hasPassed(run, at)) await this.#showProof(run, at)
           reading = await this.#readPast(at)
           report.catchUp(reading.run ?? run, at + 1)
           continue
@@ -156,6 +154,9 @@ export class ReleaseFollower {
       const { name, running = 0, desired = 0 } = service ?? {}
       const verdict = failure?.verdicts.find((each) => each.name === name)
       const progress = seen.get(goal)
+      const step = run?.steps[at]
+      // The success of a migration says nothing of the other services.
+      if (failure === undefined && isMigrationStep(step) && !step.names.includes(name ?? '')) continue
       if (verdict?.error) yield { goal, state: 'failed', error: revivedError(verdict.error), progress }
       else if (failure === undefined || verdict !== undefined)
         yield {
@@ -199,4 +200,9 @@ export class ReleaseFollower {
     const from = this.#last === undefined ? 0 : (this.#last.run?.results.length ?? -1) + 1
     return releasesOver(this.#flow.calls).read({ stack, release: id, from }, call)
   }
+}
+
+/** A later wait shows the migration together with the other services. */
+function hasPassed({ steps, results, failure }: ReportedRun, at: number): boolean {
+  return isMigrationStep(steps[at]) && at < results.length && failure?.at !== at
 }

@@ -4,12 +4,14 @@ import { createHash } from 'node:crypto'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
 import { leaderRunsReleases } from '../releases.js'
+import { intentOf } from './intent.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { dataLinesOfRemoval } from './remove.js'
 import { loadSource } from './source.js'
+import { remarkOnChange, warningsSoFar } from './warnings.js'
 
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['mode', 'prune', 'build', 'shareVolumes'])
@@ -21,9 +23,9 @@ export async function planStack(world: ClientWorld, source: StackSource, o: Plan
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
   const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
-  for (const remark of prepared.remarks) flow.emit(remark)
-  for (const text of prepared.sharedVolumes) flow.warn('volume', text)
-  for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
+  await remarkOnChange(flow, prepared)
+  const planner = new ReleasePlanner({ ...intentOf(stack.services, services, o), sharesAddresses: true })
+  for (const step of planner.steps()) if (step.type === 'warning') flow.warn(step.about, step.text)
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
   // An image that has yet to be built cannot be pinned, so its service cannot be planned.
   const built = stack.builds.map(({ service }) => service)
@@ -38,7 +40,11 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
     ? (await flow.calls.call('rollouts.plan', { specs, missing: 'assume', removed, release }, flow.call, { name: flow.name }))
         .items
     : await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
-  return { ...diffOf(prepared), services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined) }
+  return {
+    ...diffOf(prepared),
+    warnings: warningsSoFar(flow, stack),
+    services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined),
+  }
 }
 
 export function diffOf(prepared: PreparedDeploy): StackDiff {

@@ -4,6 +4,7 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import {
   awaitedVersions,
   endsProven,
+  isMigrationStep,
   nextStep,
   type Step,
   type StepResult,
@@ -13,9 +14,15 @@ import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
 import { goalIn } from '../run/steps.js'
 import type { DeployRecord } from './deploy-record.js'
+import { awaitPreviousRuns, isQueued } from './queued-reruns.js'
 import { waitUntilEnded } from './remove.js'
 
 export type ReportedRun = NonNullable<ReleaseReading['run']>
+
+/** True for a step in which the leader waits for services, and has a verdict on them. */
+export function isProof(step: Step | undefined): boolean {
+  return step?.type === 'prove' || isMigrationStep(step)
+}
 
 export class RunReport {
   /** The number of steps that have been reported. */
@@ -35,12 +42,12 @@ export class RunReport {
     for (const step of steps.slice(this.count, end)) {
       if (this.count !== failure?.at) this.#report(run, step, results[this.count] ?? {})
       else {
-        if (step.type !== 'prove') this.#flow.emit({ type: 'halted', result: this.#record.result() })
+        if (!isProof(step)) this.#flow.emit({ type: 'halted', result: this.#record.result() })
         this.setRestoring(steps.some(({ phase, takeover }) => phase === 'restoring' && takeover !== undefined))
       }
       this.count++
     }
-    if (steps[this.count]?.type === 'prove' || (failure === undefined && nextStep(run) === undefined))
+    if (isProof(steps[this.count]) || (failure === undefined && nextStep(run) === undefined))
       this.#record.unchanged = intent.services.flatMap(({ name, action }) =>
         action === 'keep' || action === 'retry' ? name : [],
       )
@@ -55,15 +62,23 @@ export class RunReport {
   async waitForEnd(run: ReportedRun, wait: boolean): Promise<void> {
     const versions = awaitedVersions(run.intent, run)
     const hasWaited = run.steps.some(({ type }) => type === 'prove')
-    if ((wait || hasWaited) && !endsProven(run)) await this.#record.outcomes.wait((service) => goalIn(versions, service))
+    const { outcomes } = this.#record
+    const waitExcept = (names: readonly string[]) =>
+      outcomes.wait((service) => (names.includes(service.name) ? undefined : goalIn(versions, service)))
+    if ((wait || hasWaited) && !endsProven(run)) {
+      const queued = run.intent.isRollback ? outcomes.services.filter(isQueued) : []
+      await waitExcept(queued.map(({ name }) => name))
+      if (queued.length > 0) await waitExcept(await awaitPreviousRuns(this.#flow, queued))
+    }
     const removed = Array.from(writtenBy(run, 'remove'), ([name, { id }]) => ({ name, id }))
     if (wait) this.#record.ended.push(...(await waitUntilEnded(this.#flow, removed)))
   }
 
-  #report({ intent }: ReportedRun, step: Step, { service, error }: StepResult): void {
+  #report({ intent }: ReportedRun, step: Step, { service, error, warning }: StepResult): void {
     const record = this.#record
     const note = (text: string): void => this.#flow.note('handover', text)
     if ('text' in step) this.#flow.emit({ type: step.type, about: step.about, text: step.text })
+    if (warning !== undefined) this.#flow.warn('rollout', warning)
     if (step.type === 'end') this.setRestoring(false)
     if (error !== undefined)
       note(

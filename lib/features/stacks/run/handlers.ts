@@ -15,6 +15,7 @@ import type { Release } from '../../../model/stacks/release.js'
 import { refuseTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { awaitedVersions, mapSpecs, nextStep, type ReleaseRun } from '../../../model/stacks/release-run.js'
+import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { refuseObjections } from '../../../model/tenants/wall.js'
 import type { releaseRunVerbs } from '../../../protocol/contract/release-runs.js'
@@ -82,6 +83,11 @@ export function releaseRunHandlers({
         ] as const
         return submit(ops, { ...context, deploy: { stack, place, release: id } })
       }),
+    'releases.warn': async ({ stack, id, ...given }, context) => {
+      const { warnings, omitted } = storedWarnings(given.warnings)
+      await submit([{ op: 'release.warn', ...stackIn(stack, context), id, warnings, omitted: omitted + given.omitted }], context)
+      return null
+    },
     'releases.cancel': ({ stack, id }, context) =>
       once(context, () => submit([{ op: 'release.cancel', ...stackIn(stack, context), id }], context)),
     'releases.read': async ({ stack, release: ref, from }, context) => {
@@ -99,14 +105,13 @@ export function releaseRunHandlers({
       }
       const { id, number, rollbackTo, run, changes } = release
       const isNewest = release === all().at(-1)
-      const { outcome, reason } = isNewest ? verdictOn(view(), release, store.time.peek()) : release
       const awaited = run ? [...awaitedVersions(run.intent, run).values()] : release.services
       return {
         id,
         number,
         isNewest,
-        outcome,
-        reason,
+        ...verdictOn(view(), release, store.time.peek()),
+        warnings: warningsOf(release),
         changes,
         ...(rollbackTo !== undefined && { rollbackTo }),
         ...(run && {

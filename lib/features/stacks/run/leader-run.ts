@@ -10,10 +10,22 @@ import { Workflow } from '../../../control/client/workflow.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
+import { startedTasksOf } from '../../../control/orchestrator/index.js'
+import { clipped } from '../../../model/event.js'
+import { levelOf } from '../../../model/level.js'
 import { OptionWarnings } from '../../../model/option-warnings.js'
+import { awaitsCompletion, isScheduled, migrationStepsLevel } from '../../../model/spec/migration.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
-import { endsProven, mapSpecs, nextStep, type ReleaseRun, type Step } from '../../../model/stacks/release-run.js'
+import {
+  endsProven,
+  isMigrationStep,
+  mapSpecs,
+  nextStep,
+  type ReleaseRun,
+  type Step,
+  type StepResult,
+} from '../../../model/stacks/release-run.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -23,6 +35,8 @@ import type { Op } from '../../../protocol/store/command.js'
 import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.js'
 import { servicesOfStack } from '../../../protocol/store/nouns/release/capture.js'
 import { displaced, overtakingOf } from '../../../protocol/store/nouns/release/fence-ops.js'
+import { isMigration } from '../../../protocol/store/nouns/service/migrations.js'
+import { awaitMigrations } from './await-migrations.js'
 import { OpenRelease } from './open-release.js'
 import { carryOutStep, failureOf, type StepWorld } from './steps.js'
 import { revivedError, storedError } from './stored-error.js'
@@ -98,7 +112,7 @@ class LeaderRun {
       if (obstacle !== undefined) stop.abort(obstacle)
     }
     const leftMs =
-      isWait && !run.failure && run.deadlineAtMs !== undefined
+      isWait && !outlastsCaller(run, step) && !run.failure && run.deadlineAtMs !== undefined
         ? Math.max(1, Math.round(run.deadlineAtMs - store.time.peek()))
         : undefined
     const flow = this.#flowOf(run, step, { signal: stop.signal, deadlineMs: leftMs })
@@ -113,8 +127,11 @@ class LeaderRun {
       if (step.type === 'end') await this.#end(release, run)
       else if (step.type === 'scale') await this.#scale(step)
       else if (step.type === 'serve') await this.#serve(record, run, step.name)
+      else if (isMigrationStep(step)) await awaitMigrations(world, store, step)
+      else if (step.type === 'remove' && step.phase === 'pruning' && this.#isMigrating(step.name))
+        flow.warn('rollout', `${step.name} is not removed, because its migration still runs; prune it with a later deploy`)
       else await carryOutStep(world, step)
-      return done
+      return { ...done, ...this.#warningOf(flow, step) }
     } catch (cause) {
       const errors = [cause, ...world.outcomes.entries().map(({ waited }) => waited?.error)]
       const isTransient =
@@ -131,13 +148,31 @@ class LeaderRun {
     }
   }
 
+  #isMigrating(name: string): boolean {
+    const view = this.#world.store.view()
+    const service = view.serviceByName(name, this.#ref.namespace)
+    if (service === undefined || levelOf(view.cluster) < migrationStepsLevel) return false
+    // The services that awaited it have been updated or pruned by now.
+    const wasAwaited = [...this.#planner.found.values()].some(
+      ({ spec }) => awaitsCompletion(spec, name) && !isScheduled(service.spec),
+    )
+    return (wasAwaited || isMigration(view, service)) && startedTasksOf(view, service).length > 0
+  }
+
+  /** The warnings of a wait are those of its services, which each follower finds itself. */
+  #warningOf({ warnings }: Workflow, step: Step): { readonly warning?: string } {
+    const text = 'name' in step ? warnings.at(-1)?.text : undefined
+    return text === undefined ? {} : { warning: clipped(text) }
+  }
+
   /** Another deploy has opened a release. If it never writes, this release resumes. */
   #isBehindAnother(): boolean {
     return this.#world.store.view().releasesOf(this.#ref).at(-1)?.id !== this.#ref.id
   }
 
   /** After a cancellation or the deadline, updates are still written, but nothing is stopped, awaited or pruned. */
-  #obstacleTo({ type, phase }: Step): SkeinError | undefined {
+  #obstacleTo(step: Step): SkeinError | undefined {
+    const { type, phase } = step
     const { store, clock } = this.#world
     const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]
     if (run === undefined) return displaced(view, this.#ref)
@@ -146,7 +181,8 @@ class LeaderRun {
     const refusal = overtakingOf(view, { ...this.#ref, place: run.place }) ?? (key && refusalOfKey(view, key.id, clock.wallMs()))
     if (refusal !== undefined) return refusal
     const isDestructive = type === 'stop' || type === 'remove'
-    if (run.isCancelled && (isDestructive || type === 'prove' || (type === 'wait' && phase !== 'applying')))
+    const isEndedWait = type === 'wait' && (isMigrationStep(step) ? !outlastsCaller(run, step) : phase !== 'applying')
+    if (run.isCancelled && (isDestructive || type === 'prove' || isEndedWait))
       return new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${stack} was aborted by its caller`, { what: 'stacks.deploy' })
     if (!isDestructive || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
     const words = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`
@@ -196,7 +232,11 @@ class LeaderRun {
 
   #flowOf(run: ReleaseRun, step: Step, o: Call): Workflow {
     const { clock, logger } = this.#world
-    const calls = callsOver(this.#callerOf(run, step), clock, new OptionWarnings(logger))
+    const calls = callsOver(
+      this.#callerOf(run, step, () => this.#warningOf(flow, step)),
+      clock,
+      new OptionWarnings(logger),
+    )
     // An open stream of a replaced task must not delay a switch.
     const ignoresDraining = step.type === 'prove' && run.steps[run.results.length + 1]?.type === 'serve'
     // Steps use only these members. Staged specs name no files to upload.
@@ -211,11 +251,12 @@ class LeaderRun {
         ),
       clusterStatus: (call) => calls.call('status', {}, call),
     }
-    return new Workflow({ ...calls, logger, cluster: used as Cluster }, 'stacks.deploy', o)
+    const flow: Workflow = new Workflow({ ...calls, logger, cluster: used as Cluster }, 'stacks.deploy', o)
+    return flow
   }
 
   /** Calls the ordinary handlers as the submitter, so that namespace policy, quotas and the audit trail apply to each step. */
-  #callerOf({ submitter, results, failure }: ReleaseRun, step: Step): ControlCaller {
+  #callerOf({ submitter, results, failure }: ReleaseRun, step: Step, warning: () => Pick<StepResult, 'warning'>): ControlCaller {
     const { store, clock } = this.#world
     const [control, { namespace }, { key, ...named }] = [this.#world.control(), this.#ref, submitter]
     const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.keptBy(step.name) }
@@ -234,7 +275,7 @@ class LeaderRun {
         const existing = 'name' in step ? store.view().serviceByName(step.name, namespace)?.id : undefined
         const amend = (ops: readonly Op[], requestId: string): readonly Op[] => [
           ...ops.map((op) => (handover && (op.op === 'service.create' || op.op === 'service.update') ? { ...op, handover } : op)),
-          { op: 'release.step', ...this.#ref, at: results.length, service: existing ?? idFrom(requestId) },
+          { op: 'release.step', ...this.#ref, at: results.length, service: existing ?? idFrom(requestId), ...warning() },
         ]
         try {
           return await control.carryOut(verb, params, { ...head, ...(isChange && { amend }) })
@@ -245,4 +286,9 @@ class LeaderRun {
       },
     }
   }
+}
+
+/** Updates continue after Ctrl-C or a timeout, and so does the wait for their migration. A stopped service must not wait that long. */
+function outlastsCaller({ takeovers }: ReleaseRun, step: Step): boolean {
+  return isMigrationStep(step) && takeovers.length === 0
 }

@@ -1,14 +1,17 @@
 /** The release that a deploy is making. While the deploy writes, other deploys of the stack wait. */
 
-import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { isPromotionError } from '../../../control/client/follow/canary-wait.js'
+import { timeoutCodes } from '../../../control/client/waiting/goals.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import { clipped } from '../../../model/event.js'
-import { claimMs, type Release, type ReleaseStage } from '../../../model/stacks/release.js'
+import type { Note } from '../../../model/stacks/note.js'
+import { claimMs, type Release, type ReleaseStage, verdictsLevel } from '../../../model/stacks/release.js'
+import { storedWarnings } from '../../../model/stacks/release-warnings.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
-import { releasesOver, withoutHistory } from '../releases.js'
+import { levelOfCluster, releasesOver, withoutHistory } from '../releases.js'
 
 /** The last report has its own deadline, because that of the deploy may be used up. An aborted caller waits for it. */
 const lastReportWithinMs = 800
@@ -25,6 +28,7 @@ export class OpenRelease {
   #stage: ReleaseStage = 'writing'
   #claimedAtMs: number
   #hasEnded = false
+  #warningCount = 0
 
   /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy of the stack has written since it was read */
   static async begin(flow: Workflow, params: Params<'releases.begin'>): Promise<OpenRelease> {
@@ -140,11 +144,28 @@ export class OpenRelease {
 
   async fail(error: unknown): Promise<void> {
     const isAborted = isSkeinError(error, 'ERR_SKEIN_ABORTED')
-    // The cluster goes on with what was written.
-    if ((isAborted || isPromotionError(error)) && this.#stage === 'written') return
+    // The cluster goes on with what was written, so the caller's own timeout is no verdict.
+    const isOutOfTime = isOneOf(error, timeoutCodes) && (this.#flow.remainingMs ?? Infinity) < lastReportWithinMs
+    if ((isAborted || isOutOfTime || isPromotionError(error)) && this.#stage === 'written') return
     const outcome = isAborted ? 'interrupted' : isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT') ? 'superseded' : 'failed'
     const [firstLine = ''] = messageOf(error).split('\n', 1)
-    await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : clipped(firstLine) })
+    // An older manager rejects a field that it does not know.
+    const hasCode =
+      !this.#hasEnded &&
+      outcome === 'failed' &&
+      (await levelOfCluster(this.#flow, this.#lastCall).catch(() => 0)) >= verdictsLevel
+    const ofError = hasCode && error instanceof SkeinError && { code: error.code }
+    await this.#end({ stage: 'partial', outcome, reason: isAborted ? '' : clipped(firstLine), ...ofError })
+  }
+
+  /** Stores the warnings that are new since the last call. Never rejects, because the caller has them in its result. */
+  async warn(warnings: readonly Note[]): Promise<void> {
+    if (this.#ref === undefined || warnings.length === this.#warningCount) return
+    this.#warningCount = warnings.length
+    const stored = storedWarnings(warnings)
+    await releasesOver(this.#flow.calls)
+      .warn({ ...this.#ref, warnings: [...stored.warnings], omitted: stored.omitted }, this.#lastCall)
+      .catch(() => undefined)
   }
 
   /** Never rejects. Without this report, the cluster judges the release by its services. */

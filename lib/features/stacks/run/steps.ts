@@ -11,6 +11,7 @@ import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
   awaitedVersions,
   type FoundService,
+  isMigrationStep,
   type RunFailure,
   type RunProgress,
   type ServiceAction,
@@ -24,6 +25,7 @@ import { withRoutes } from '../../../model/traffic/handover.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
+import { heldWrite } from './held-write.js'
 import type { OpenRelease } from './open-release.js'
 import { isOutdated, isOvertaken } from './place.js'
 import { storedError } from './stored-error.js'
@@ -77,8 +79,9 @@ export function foundService({ id, version, specVersion, spec, ports = [], desir
 }
 
 /** Waits for the version that the release wrote, which may have been rolled back before the service was read. */
-export function goalIn(versions: ReadonlyMap<string, { readonly specVersion: number }>, service: Service): ServiceGoal {
-  return { ...goalAfter('deploy', service), specVersion: (versions.get(service.name) ?? service).specVersion }
+export function goalIn(versions: ReadonlyMap<string, { readonly specVersion?: number }>, service: Service): ServiceGoal {
+  const [{ specVersion: _, ...goal }, { specVersion }] = [goalAfter('deploy', service), versions.get(service.name) ?? service]
+  return { ...goal, ...(specVersion !== undefined && { specVersion }) }
 }
 
 async function prove(
@@ -115,6 +118,8 @@ async function change(world: StepWorld, step: ServiceStep): Promise<StepResult['
   const { name, type } = step
   if (type === 'write' && writtenBy(run, 'switch').has(name)) return undefined
   if (type === 'promote') return await promote(world, step)
+  const found = planner.found.get(name)
+  if (type === 'write' && found && hasWaited(run)) return await writeHeld(world, step, found)
   const current = await currentOf(world, step)
   if (type === 'remove') {
     if (current) await fenced(world, step, (call) => services.remove(current.id, call))
@@ -141,13 +146,38 @@ async function change(world: StepWorld, step: ServiceStep): Promise<StepResult['
   }
 }
 
+function hasWaited({ steps, results }: RunProgress): boolean {
+  return steps.slice(0, results.length).some(isMigrationStep)
+}
+
+/** The wait for a migration may have been long. What was changed meanwhile is kept, where it would otherwise fail the release. */
+async function writeHeld(world: StepWorld, step: ServiceStep, found: FoundService): Promise<Service | undefined> {
+  const { flow, planner, outcomes, run } = world
+  // The release's own earlier writes are not an operator's changes.
+  const isUntouched = !writtenBy(run, 'withdraw', 'stop', 'write').has(step.name)
+  for (;;) {
+    const [held, now] = [specOfStep(planner, step, found) ?? found.spec, await read(flow, found.id)]
+    const { spec, warning } = heldWrite(held, found, now && !isUntouched ? { ...now, spec: found.spec } : now)
+    if (warning !== undefined) flow.warn('rollout', warning)
+    if (spec === undefined || now === undefined) return undefined
+    try {
+      const written = await fenced(world, step, (call) => flow.cluster.services.replace(now.id, spec, now.version, call))
+      outcomes.add(written)
+      return written
+    } catch (error) {
+      if (!isOutdated(error) || (await read(flow, found.id))?.version === now.version) throw error
+    }
+  }
+}
+
 /** The first write of a service is conditional on the version that the deploy compared with its files. */
 async function currentOf(
   { flow, planner, run }: StepWorld,
   { name, phase, type }: ServiceStep,
 ): Promise<FoundService | undefined> {
   const found = planner.found.get(name)
-  if ((phase === 'stopping' || phase === 'applying') && !writtenBy(run, 'yield', 'withdraw', 'stop').has(name)) return found
+  const isAsFound = !writtenBy(run, 'yield', 'withdraw', 'stop').has(name) && !(type === 'retry' && hasWaited(run))
+  if ((phase === 'stopping' || phase === 'applying') && isAsFound) return found
   const id = type === 'remove' ? (found ?? writtenBy(run, 'write').get(name))?.id : name
   // The creation failed because somebody else has created a service of this name.
   if (id === undefined && run.failure?.error.code === 'ERR_SKEIN_ALREADY_EXISTS') return undefined

@@ -1,6 +1,8 @@
 /** Turns a client's submission into the record that the leader executes. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
+import { levelOf } from '../../../model/level.js'
+import { migrationStepsLevel } from '../../../model/spec/migration.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { type IntendedService, type ReleaseIntent, type Takeover, writtenBy } from '../../../model/stacks/release-run.js'
@@ -50,7 +52,14 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
     .flatMap((name) => foundIn(view, name, release.namespace) ?? [])
     .map((found) => ({ name: found.spec.name, action: 'leave', found }) as const)
   const isRollback = release.rollbackTo !== undefined
-  return { services: [...services, ...left], inherited, isDetached: given.isDetached, isRollback, sharesAddresses: true }
+  return {
+    services: [...services, ...left],
+    inherited,
+    isDetached: given.isDetached,
+    isRollback,
+    sharesAddresses: true,
+    ...(levelOf(view.cluster) >= migrationStepsLevel && { awaitsMigrations: true }),
+  }
 }
 
 /** The services that the previous release has stopped, and that no working successor has replaced. */

@@ -68,8 +68,15 @@ export function runRow({ state, startedAt, endedAt, why = '' }: PastRun): RunRow
   return { state, tone: tones[state] ?? 'off', atMs: startedAt.getTime(), endedAtMs: endedAt?.getTime(), why }
 }
 
-export function releaseRow({ number, at, by, outcome, reason, rollbackTo, changes }: StackRelease): ReleaseRow {
-  const note = [by && `by ${by}`, rollbackTo && `restores release ${rollbackTo}`, reason].filter(Boolean).join(' · ')
+export function releaseRow({ number, at, by, outcome, reason, rollbackTo, changes, warnings = [] }: StackRelease): ReleaseRow {
+  const note = [
+    by && `by ${by}`,
+    rollbackTo && `restores release ${rollbackTo}`,
+    reason,
+    ...warnings.map(({ why }) => `warning: ${why}`),
+  ]
+    .filter(Boolean)
+    .join(' · ')
   const texts = changes.map(({ action, kind, name }) => `${{ create: '+', remove: '−', update: '~' }[action]} ${kind} ${name}`)
   return { number, atMs: at.getTime(), state: outcome, tone: tones[outcome] ?? 'off', note, changes: texts }
 }

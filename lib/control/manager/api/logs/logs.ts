@@ -9,6 +9,7 @@ import { isSearch } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
 import { findService, findTask } from '../../../../protocol/store/index.js'
 import { within } from '../../../../protocol/store/within.js'
+import { jobNameOf } from '../../../orchestrator/index.js'
 import type { StreamContext } from '../handlers.js'
 import { presentMode } from '../present/present-mode.js'
 import type { ControlWorld } from '../world.js'
@@ -39,9 +40,12 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
   try {
     scope = scopeOf(world, request, context)
   } catch (error) {
-    const gone = isKept && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') ? goneScopeOf(world, request.task, context) : undefined
+    const gone =
+      isKept && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
+        ? (preDeployScopeOf(world, request, context) ?? goneScopeOf(world, request.task, context))
+        : undefined
     if (gone === undefined) throw error
-    let isKnown = isSearch(request)
+    let isKnown = isSearch(request) || request.service !== undefined
     for await (const line of keptLogs(world, gone, { ...request, follow: false }, signal)) {
       isKnown ||= line.notice === undefined || request.sinceMs !== undefined || request.streams !== undefined
       yield line
@@ -75,6 +79,16 @@ function scopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: V
     tasks: () =>
       [...store.view().tasksOfService(service)].filter((task) => (isAttempt ? task.handle === handle : task.slot === slot)),
   }
+}
+
+/** The last pre-deploy job that succeeded, by its name or by the id of its task. The caller must be able to see its service. */
+function preDeployScopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: Visibility): LogScope | undefined {
+  const id = parseTaskId(request.task ?? '')?.service
+  const parent = [...store.view().servicesIn(visibility.namespace)].find(
+    (each) => each.preDeployJob !== undefined && (each.preDeployJob === id || jobNameOf(each) === request.service),
+  )
+  const { preDeployJob: service, createdAtMs } = (parent && within(store.view(), visibility).service(parent.id)) ?? {}
+  return service === undefined ? undefined : { service, createdAtMs, kept: {}, tasks: () => [] }
 }
 
 /** A task or a slot that the cluster no longer lists. The caller must be able to see its service. */

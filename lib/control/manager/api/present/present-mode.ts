@@ -22,9 +22,11 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
 
 function presentGate(gate: Gate): Pick<Service, 'gate'> {
   if (gate.state === 'open') return {}
-  if (gate.state === 'wait')
-    return { gate: { state: gate.isStuck ? 'stuck' : 'waiting', ...(gate.canaryOf && { canaryOf: gate.canaryOf }) } }
-  return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
+  if (gate.state === 'failed') return { gate: { state: 'failed', ...(gate.task && { failedTask: taskId(gate.task) }) } }
+  const { isStuck, canaryOf, previousRunOf } = gate
+  return {
+    gate: { state: isStuck ? 'stuck' : 'waiting', ...(canaryOf && { canaryOf }), ...(previousRunOf && { previousRunOf }) },
+  }
 }
 
 function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Service, 'job' | 'why'> {

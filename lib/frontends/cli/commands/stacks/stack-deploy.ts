@@ -70,6 +70,8 @@ export async function showDeploy(
     printResult(session, await run(call))
     return exitCodes.done
   } catch (error) {
+    if (partial?.release !== undefined)
+      session.output.say(`this is release ${partial.release}; see skein stack history ${partial.stack}`)
     if (partial !== undefined) throw failureWith(session, error, partial.services, factsOf(partial))
     if (!isDeclined(error)) throw error
     session.output.say('nothing was changed')
@@ -83,8 +85,18 @@ function printResult({ output }: Session, result: DeployResult): void {
     ...doneLines(result),
     ...[...services.flatMap(({ waited }) => waited ?? []), ...ended].map(reachedText),
     ...services.flatMap(({ service, addresses }) => addressLines(service, addresses)),
+    ...releaseLines(result),
   ]
   output.value({ ...factsOf(result), converged, services: outcomeValues(services) }, lines, stack)
+}
+
+function releaseLines({ stack, release, converged }: DeployResult): readonly string[] {
+  if (release === undefined) return []
+  return [
+    converged
+      ? `✔ release ${release} of ${stack} succeeded`
+      : `○ release ${release} of ${stack} continues; see skein stack follow ${stack}`,
+  ]
 }
 
 function factsOf({ converged: _converged, services: _services, ended: _ended, ...facts }: DeployResult): object {

@@ -66,6 +66,7 @@ export function printPlan(session: Session, plan: StackPlan, flags: { readonly e
     removed,
     ...(plan.mode === 'compose' && { mode: plan.mode }),
     ...(plan.differences.length > 0 && { differences: plan.differences }),
+    ...(plan.warnings.length > 0 && { warnings: plan.warnings }),
     ...(plan.files.length > 0 && { files: plan.files }),
   }
   session.output.value(value, lines, String(version))

@@ -3,7 +3,7 @@
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import { levelOf } from '../../../../model/level.js'
 import type { Service } from '../../../../model/spec/service.js'
-import { lastSuccess, type Release, specsHeldBy } from '../../../../model/stacks/release.js'
+import { lastRestorable, type Release, specsHeldBy } from '../../../../model/stacks/release.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { hasEnded, isProven, lastGood } from '../../../../model/tasks/rollout.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
@@ -67,7 +67,7 @@ export function dropHistoryOf(draft: Draft, namespace: string, keys: ReadonlySet
 
 /** A running release, the newest, what it restores, and the last good release are still in use. */
 function endOf(release: Release, all: readonly Release[]): number {
-  if (nextStep(release.run) || release === lastSuccess(all) || release.number === all.at(-1)?.rollbackTo) return stillUsed
+  if (nextStep(release.run) || release === lastRestorable(all) || release.number === all.at(-1)?.rollbackTo) return stillUsed
   return all[all.indexOf(release) + 1]?.startedAtMs ?? stillUsed
 }
 

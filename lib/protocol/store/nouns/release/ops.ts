@@ -1,15 +1,27 @@
 /** The operations on the releases of stacks. Pure. */
 
 import { SkeinError } from '../../../../base/errors.js'
-import { array, natural, number, object, oneOf, optional, record, string } from '../../../../base/wire/decode.js'
+import {
+  array,
+  boolean,
+  natural,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Read,
+  record,
+  string,
+} from '../../../../base/wire/decode.js'
 import {
   fencesLevel,
   isClaimed,
-  lastSuccess,
+  lastRestorable,
   type Release,
   releaseOutcomes,
   releaseStages,
   releasesKept,
+  verdictsLevel,
 } from '../../../../model/stacks/release.js'
 import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.js'
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
@@ -23,9 +35,17 @@ import { releaseBytesIn } from './queries.js'
 import type { OfStack } from './rows.js'
 
 const ofStack = { stack: string, namespace: optional(string) }
-const verdict = object({ outcome: oneOf(...releaseOutcomes), reason: string })
+const verdict = object({
+  outcome: oneOf(...releaseOutcomes),
+  reason: string,
+  code: optional(string),
+  isRestorable: optional(boolean),
+})
 const needOfPlace = ({ place }: { readonly place?: number }) =>
   place === undefined ? undefined : { what: "a deploy's place in line", level: fencesLevel }
+
+const needOfVerdict = (given: Read<typeof verdict> | undefined) =>
+  (given?.code ?? given?.isRestorable) === undefined ? undefined : { what: 'the verdict on a release', level: verdictsLevel }
 
 export const releaseOps = {
   /** Closes the stack's newest release, and opens the next. Services without a history become release 1 first. */
@@ -80,7 +100,9 @@ export const releaseOps = {
       refuseOverQuota(tables, namespace, 'releaseBytes', { subject: `the history of stack ${given.stack}`, used, more })
       if (place === undefined) overtakeAll(draft, head)
     },
-    (op) => (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
+    (op) =>
+      needOfVerdict(op.replaced) ??
+      (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
   ),
   /** The deploy's own report. An overtaken deploy may still say how it ended, but may not write again. No quota refuses it. */
   'release.report': operation(
@@ -109,7 +131,7 @@ export const releaseOps = {
         kept.map((each) => (each.id === id ? { ...each, services: [], uses: [], changes: [] } : each)),
       )
     },
-    needOfPlace,
+    (op) => needOfVerdict(op.verdict) ?? needOfPlace(op),
   ),
   'release.forget': operation(
     { level: 5, fields: { ...ofStack, by: optional(string) } },
@@ -151,7 +173,7 @@ function resume(draft: Draft, deploy: OfStack & { readonly place: number }, id: 
 function isIndispensable(release: Release, all: readonly Release[]): boolean {
   const newest = all.at(-1)
   if (nextStep(release.run)) return true
-  return release === newest || release.number === newest?.rollbackTo || release === lastSuccess(all.slice(0, -1))
+  return release === newest || release.number === newest?.rollbackTo || release === lastRestorable(all.slice(0, -1))
 }
 
 /** At its quota a namespace loses its oldest releases. Returns the use before, and the growth with `comingBytes`. */

@@ -29,6 +29,7 @@ export function releaseBytesIn(view: View, namespace: string): number {
   for (const release of view.releasesIn(namespace)) {
     const { services, uses, changes, scaled, overlap, run } = release
     if (run) entries += run.intent.services.length + run.steps.length
+    if (release.warnings) entries += Math.ceil(encode(release.warnings).length / entryBytes)
     if (run?.failure) entries += Math.ceil(encode(run.failure).length / entryBytes)
     entries += 8 + services.length + uses.length + changes.length + scaled.length + (overlap?.leaving.length ?? 0)
     for (const { digest, sizeBytes } of specsHeldBy(release)) specs.set(digest, sizeBytes)

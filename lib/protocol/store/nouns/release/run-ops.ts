@@ -3,7 +3,8 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, array, natural, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
-import type { Release } from '../../../../model/stacks/release.js'
+import type { Note } from '../../../../model/stacks/note.js'
+import { type Release, verdictsLevel } from '../../../../model/stacks/release.js'
 import { nextStep, type ReleaseRun, type Step, withFailure } from '../../../../model/stacks/release-run.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
@@ -43,15 +44,19 @@ export const releaseRunOps = {
   }),
   /** Finishes a step. It follows the step's write in one command, so that no leader repeats or skips the step. */
   'release.step': operation(
-    { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error) } },
-    (draft, { at, service: id, error, ...op }) => {
+    { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
+    (draft, { at, service: id, error, warning, ...op }) => {
       const release = atStep(draft, op, at)
       const service = id !== undefined && { service: { id, specVersion: draft.tables.service(id)?.specVersion ?? 0 } }
-      const run = { ...release.run, results: [...release.run.results, { ...service, ...(error && { error }) }] }
+      const run = {
+        ...release.run,
+        results: [...release.run.results, { ...service, ...(error && { error }), ...(warning && { warning }) }],
+      }
       // A later release may inherit a takeover.
       const isKept = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
       replace(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isKept(digest)) ?? [] })
     },
+    ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: verdictsLevel }),
   ),
   'release.fail': operation(
     {
@@ -65,6 +70,14 @@ export const releaseRunOps = {
     (draft, { failure, restoring, ...op }) => {
       const release = atStep(draft, op, failure.at)
       replace(draft, { ...release, run: withFailure(release.run, failure, restoring) })
+    },
+  ),
+  /** Replaces the warnings that the deploy's client has given. */
+  'release.warn': operation(
+    { level: 8, fields: { ...ref, warnings: array(planned<Note>()), omitted: natural } },
+    (draft, { warnings, omitted, ...op }) => {
+      const release = find(draft, op)
+      if (release !== undefined) replace(draft, { ...release, warnings, warningsOmitted: omitted })
     },
   ),
   'release.cancel': operation({ level: 7, fields: ref }, (draft, op) => {

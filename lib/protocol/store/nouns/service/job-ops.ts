@@ -10,10 +10,24 @@ import { specKey } from './keys.js'
 /** An operation on a run is skipped unless the job is at `specVersion`, so none takes effect twice. */
 export const jobOps = {
   /** Records that the pre-deploy task of this version succeeded. */
-  'service.preDeployed': operation({ level: 3, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
-    const was = draft.tables.service(id)
-    if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, preDeployedVersion: specVersion } })
-  }),
+  'service.preDeployed': operation(
+    { level: 3, fields: { id: string, specVersion: natural, job: optional(string) } },
+    (draft, { id, specVersion, job }) => {
+      const was = draft.tables.service(id)
+      const facts = { preDeployedVersion: specVersion, ...(job !== undefined && { preDeployJob: job }) }
+      if (was !== undefined) draft.write({ kind: 'service', key: id, record: { ...was, ...facts } })
+    },
+    ({ job }) => (job === undefined ? undefined : { what: 'the output of a pre-deploy task', level: 8 }),
+  ),
+  /** Records that the task template has passed its dependencies. Without `specVersion`, it follows the write of the service. */
+  'service.passed': operation(
+    { level: 8, fields: { id: string, specVersion: optional(natural) } },
+    (draft, { id, specVersion }) => {
+      const was = draft.tables.service(id)
+      if (was !== undefined && was.specVersion === (specVersion ?? was.specVersion))
+        draft.write({ kind: 'service', key: id, record: { ...was, hasPassed: true } })
+    },
+  ),
   /** Follows a stack rollback's write of a job, or of a service that may wait for one. */
   'service.reverted': operation({ level: 7, fields: { id: string, isSkipped: boolean } }, (draft, { id, isSkipped }) => {
     const was = draft.tables.service(id)

@@ -20,7 +20,7 @@ import type { Autoscaled } from '../../../../model/spec/autoscale.js'
 import { remembered } from '../../../../model/spec/ensure.js'
 import { type IdFinder, resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
-import { haveSameVersion } from '../../../../model/spec/spec-change.js'
+import { haveSameProgram, haveSameVersion } from '../../../../model/spec/spec-change.js'
 import { newestFieldOf } from '../../../../model/spec/spec-level.js'
 import type { RollbackCause } from '../../../../model/tasks/rollout.js'
 import { rank } from '../../../../model/tasks/task.js'
@@ -235,7 +235,7 @@ function replaceSpec(
   const { id } = was
   const same = spec.task.image === was.spec.task.image && inheritedImageVolumes(was, specVersion)
   const record: Service = {
-    ...was,
+    ...withValidPass(draft.tables, was, spec, resolved),
     ...same,
     spec,
     previous: was.spec,
@@ -246,6 +246,13 @@ function replaceSpec(
   draft.write({ kind: 'service', key: id, record: withCount(withRollout(draft, was, record, rollback, resolved), count) })
   draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved })
   forgetSpecsOf(draft, was)
+}
+
+/** Another task template, or other dependencies, must pass again. */
+function withValidPass(view: View, was: Service, { dependsOn }: ServiceSpec, resolved: ResolvedServiceSpec): Service {
+  const { hasPassed, ...rest } = was
+  const old = hasPassed && view.spec(was.id, was.specVersion)
+  return old && haveSameProgram(old, resolved) && isDeepStrictEqual(dependsOn, was.spec.dependsOn) ? was : rest
 }
 
 /** A version that keeps the tasks of the last gets no report of its own about the image's VOLUME. */

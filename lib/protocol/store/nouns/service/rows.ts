@@ -51,7 +51,7 @@ export const services = noun({
 
 /** A backup holds no tasks, so a one-off job or the last scheduled run would run again. */
 function saveService(
-  { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, ...service }: Service,
+  { rebalance: _rebalance, shortage: _shortage, arrived: _arrived, hasPassed: _hasPassed, ...service }: Service,
   { needed }: Saving,
 ): Service | undefined {
   const { id, spec, runs, kept = [] } = service

@@ -1,0 +1,33 @@
+/** Finds a migration that runs for so long that it may hang. Nothing stops it, so an operator must decide. Pure. */
+
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { policyOf, startedTasksOf } from '../../control/orchestrator/index.js'
+import type { Service } from '../../model/spec/service.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+import { dependentsOf, isMigration } from '../../protocol/store/nouns/service/migrations.js'
+
+/** The default of `progressDeadlineMs`. A dependent service with a longer one expects a longer migration. */
+const usualMs = 60_000
+
+export function ofMigration({ view, nowMs }: Facts, service: Service): Found | undefined {
+  if (view.runningOfService(service.id).size === 0 || !isMigration(view, service)) return undefined
+  const sinceMs = Math.min(...startedTasksOf(view, service).map(({ observedAtMs }) => observedAtMs))
+  const deadlines = dependentsOf(view, service).flatMap((other) => {
+    const spec = view.spec(other.id, other.specVersion)
+    return spec === undefined ? [] : policyOf(view, other, spec).progressDeadlineMs
+  })
+  if (nowMs - sinceMs < (deadlines.length > 0 ? Math.max(...deadlines) : usualMs)) return undefined
+  const { id, spec, namespace } = service
+  const target = `${spec.name}${namespace === undefined ? '' : ` --namespace ${namespace}`}`
+  return {
+    id: `job/${id}`,
+    kind: 'job',
+    severity: 'warning',
+    scope: namespaceOf(service),
+    service: id,
+    title: `Migration ${qualifiedName(service, spec.name)} is still running`,
+    detail: 'deploys wait for it, and nothing stops it',
+    remedy: `see skein service logs ${target}; if it hangs, skein service restart ${target} stops it and runs the current version`,
+    sinceMs,
+  }
+}

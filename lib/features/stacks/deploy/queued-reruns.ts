@@ -1,0 +1,32 @@
+/** A rollback does not stop a running migration. Its rerun waits for that migration, and the rollback waits only for a while. */
+
+import { pause } from '../../../base/pause.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+
+/** As long as any other wait without progress. */
+const patienceMs = 60_000
+const pollMs = 250
+
+export function isQueued({ gate }: Service): boolean {
+  return gate?.previousRunOf !== undefined
+}
+
+/** Resolves with the names of the services that still wait, and warns of each. */
+export async function awaitPreviousRuns(flow: Workflow, services: readonly Service[]): Promise<readonly string[]> {
+  const { clock, cluster } = flow
+  // Part of the caller's time is left for the reruns themselves.
+  const endMs = clock.now() + Math.min(patienceMs, (flow.remainingMs ?? Infinity) / 2)
+  let queued = services.filter(isQueued)
+  for (const { name, why } of queued) flow.note('rollout', `the services are restored; ${name} ${why}`)
+  while (queued.length > 0 && clock.now() < endMs) {
+    await pause(clock, pollMs, flow.call.signal)
+    flow.throwIfAborted()
+    // A failed reading counts as unchanged, because the wait outlasts an election.
+    queued = (await Promise.all(queued.map((each) => cluster.services.get(each.id, flow.call).catch(() => each)))).filter(
+      isQueued,
+    )
+  }
+  for (const { name, why } of queued) flow.warn('rollout', `${name} has not run again yet: it ${why}`)
+  return queued.map(({ name }) => name)
+}

@@ -1,0 +1,30 @@
+/** The warnings of a plan, a deploy or a rollback. */
+
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { Note } from '../../../model/stacks/note.js'
+import { originOf } from '../compose/load-from.js'
+import type { PreparedDeploy } from './prepare.js'
+import { dataLinesOfRemoval } from './remove.js'
+
+/** Emits what is known before the first write. */
+export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
+  for (const remark of prepared.remarks) flow.emit(remark)
+  for (const text of prepared.sharedVolumes) flow.warn('volume', text)
+  for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
+  for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
+}
+
+/** The loader's warnings, and those that the call has emitted. Each of those is placed at the first service that it names. */
+export function warningsSoFar(
+  flow: Workflow,
+  stack: Pick<Stack, 'warnings'> & Partial<Pick<Stack, 'services'>>,
+): readonly Note[] {
+  const [origin, names] = [originOf(stack), new Set(stack.services?.map(({ name }) => name))]
+  const emitted = flow.warnings.map(({ about, text, details = [] }): Note => {
+    const name = text.match(/[\w-]+/g)?.find((word) => names.has(word))
+    const place = name === undefined ? undefined : origin?.placeOf({ kind: 'service', name, path: '' })
+    return { path: '', line: 1, ...place, about, why: [text, ...details].join('\n') }
+  })
+  return [...stack.warnings, ...emitted]
+}

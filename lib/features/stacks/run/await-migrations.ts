@@ -1,0 +1,51 @@
+/** Carries out the step of a release that waits for its migrations. Only the leader does that. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { pause } from '../../../base/pause.js'
+import { awaitedVersions, type MigrationStep } from '../../../model/stacks/release-run.js'
+import type { Store } from '../../../protocol/store/store.js'
+import { migrationStanding } from './migration-standing.js'
+import { goalIn, type StepWorld } from './steps.js'
+
+/** Any write of a service ends the pause at once. This catches what only a task or a node shows. */
+const pollMs = 250
+
+/** @throws {SkeinError} the error with which the held services would have failed behind their gates */
+export async function awaitMigrations(world: StepWorld, store: Store, step: MigrationStep): Promise<void> {
+  const { flow, planner, release, run } = world
+  const { clock, call, remainingMs = Infinity } = flow
+  const [endMs, subject] = [clock.now() + remainingMs, step.migration.held.join(', ')]
+  let stuckSinceMs: number | undefined
+  for (;;) {
+    flow.throwIfAborted()
+    const standing = migrationStanding(store.view(), planner, run, step)
+    if (standing.state === 'passed') return
+    await release.rest('partial')
+    if (standing.state === 'failed') {
+      await awaitWritten(world)
+      const { reason } = standing
+      throw new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${subject} was not updated: ${reason}`, { task: undefined })
+    }
+    stuckSinceMs = standing.state === 'stuck' ? (stuckSinceMs ?? clock.now()) : undefined
+    if (standing.state === 'stuck' && clock.now() >= (stuckSinceMs ?? Infinity) + standing.deadlineMs) {
+      const reason = `no progress for ${standing.deadlineMs / 1000} s: ${standing.reason}`
+      const code = standing.isPausing ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_ROLLED_BACK'
+      throw new SkeinError(code, `${subject} was not updated: ${reason}`, { task: undefined, reason, lines: [] })
+    }
+    if (clock.now() >= endMs) {
+      const words = `${subject} was not updated, because the deploy timed out during the migration ${step.names.join(', ')}`
+      throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: subject, running: 0, desired: 0 })
+    }
+    const changed = new AbortController()
+    const unsubscribe = store.onWrite(['service'], () => changed.abort())
+    await pause(clock, pollMs, AbortSignal.any([changed.signal, ...(call.signal ? [call.signal] : [])])).finally(unsubscribe)
+  }
+}
+
+/** Gives each written service its outcome, and throws the migration's own error, which has its last log lines. */
+async function awaitWritten({ flow, planner, outcomes, run }: StepWorld): Promise<void> {
+  const versions = awaitedVersions(planner.intent, run)
+  const { items } = await flow.cluster.services.list({}, flow.call)
+  for (const service of items) if (versions.get(service.name)?.id === service.id) outcomes.add(service)
+  await outcomes.wait((service) => goalIn(versions, service))
+}

@@ -1,0 +1,51 @@
+/** Decides whether a release goes on after the migrations that it waits for. Pure. */
+
+import { completionGate, policyOf } from '../../../control/orchestrator/index.js'
+import type { Service } from '../../../model/spec/service.js'
+import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
+import { awaitedVersions, type MigrationStep, type RunProgress } from '../../../model/stacks/release-run.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export type MigrationStanding =
+  | { readonly state: 'passed' | 'running' }
+  | { readonly state: 'failed'; readonly reason: string }
+  /** Nothing under way will complete the migration. The release fails if that lasts for `deadlineMs`. */
+  | { readonly state: 'stuck'; readonly reason: string; readonly deadlineMs: number; readonly isPausing: boolean }
+
+export function migrationStanding(view: View, planner: ReleasePlanner, run: RunProgress, step: MigrationStep): MigrationStanding {
+  const versions = awaitedVersions(planner.intent, run)
+  const policies = step.migration.held.flatMap((name) => {
+    const [spec, service] = [planner.specs.get(name), view.service(planner.found.get(name)?.id ?? '')]
+    const resolved = service && view.spec(service.id, service.specVersion)
+    if (spec === undefined || service === undefined || resolved === undefined) return []
+    const { rollout: _, ...updated } = { ...service, spec }
+    return policyOf(view, updated, resolved)
+  })
+  const stuck = (reason: string): MigrationStanding => ({
+    state: 'stuck',
+    reason,
+    deadlineMs: Math.max(0, ...policies.map(({ progressDeadlineMs }) => progressDeadlineMs)),
+    isPausing: policies.some(({ onFailure }) => onFailure !== 'rollback'),
+  })
+  const standings = step.names.map((name): MigrationStanding => {
+    const { id = '', specVersion = 0 } = versions.get(name) ?? {}
+    const service = view.service(id)
+    const failed = (reason: string): MigrationStanding =>
+      step.migration.optional.includes(name) ? { state: 'passed' } : { state: 'failed', reason }
+    if (service === undefined) return failed(`the migration ${name} was removed`)
+    if (isUndone(service, specVersion)) return failed(`the migration ${name} was rolled back`)
+    const gate = completionGate(view, service)
+    if (gate.state === 'failed') return failed(gate.reason)
+    // A manual canary ends the deploy's call. The services then wait for its promotion behind their gates.
+    if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
+    const hasDeadline = gate.previousRunOf !== undefined && policies.some(({ isDeadlineGiven }) => isDeadlineGiven)
+    return gate.isStuck || hasDeadline || service.rollout?.phase === 'paused' ? stuck(gate.reason) : { state: 'running' }
+  })
+  const [worst] = ['failed', 'stuck', 'running'].flatMap((state) => standings.filter((each) => each.state === state))
+  return worst ?? { state: 'passed' }
+}
+
+/** A migration that is not a job has rollouts. After a rollback, its earlier version completes in its place. */
+function isUndone({ rollout }: Service, specVersion: number): boolean {
+  return rollout?.rollback !== undefined && rollout.specVersion > specVersion
+}

@@ -1,0 +1,17 @@
+/** A migration is an unscheduled service that another service awaits with `service_completed_successfully`. Pure. */
+
+import { resolveDependency } from './order.js'
+import type { ServiceSpec } from './service.js'
+
+/** From this feature level, a release waits for its migrations before it writes the services that depend on them. */
+export const migrationStepsLevel = 8
+
+export function awaitsCompletion({ dependsOn = [] }: Pick<ServiceSpec, 'dependsOn'>, name: string): boolean {
+  return dependsOn
+    .map(resolveDependency)
+    .some(({ service, condition }) => service === name && condition === 'service_completed_successfully')
+}
+
+export function isScheduled({ mode }: Pick<ServiceSpec, 'mode'>): boolean {
+  return mode?.schedule !== undefined
+}

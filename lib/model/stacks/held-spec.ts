@@ -1,0 +1,39 @@
+/** Applies what an operator has changed in a service to the spec that a release has held back for it. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { ServiceSpec } from '../spec/service.js'
+
+export interface MergedSpec {
+  readonly spec: ServiceSpec
+  /** The paths at which the operator's value replaces another value that the release would have set. */
+  readonly overridden: readonly string[]
+}
+
+/** @param before The spec that the release found. @param now The spec that the service has now. */
+export function withChangesOnTop(held: ServiceSpec, before: ServiceSpec, now: ServiceSpec): MergedSpec {
+  const overridden: string[] = []
+  const merge = (own: unknown, base: unknown, other: unknown, path: readonly string[]): unknown => {
+    if (isDeepStrictEqual(base, other) || isDeepStrictEqual(own, other)) return own
+    if (isDeepStrictEqual(base, own)) return other
+    if (!isObject(own) || !isObject(other) || atomicPaths.includes(path.join('.'))) {
+      overridden.push(path.join('.'))
+      return other
+    }
+    const at = (value: unknown, key: string): unknown => (isObject(value) && Object.hasOwn(value, key) ? value[key] : undefined)
+    const keys = [...new Set([...Object.keys(own), ...Object.keys(other)])]
+    const entries = keys.map((key) => [key, merge(at(own, key), at(base, key), at(other, key), [...path, key])])
+    return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
+  }
+  const spec = merge(held, before, now, []) as ServiceSpec
+  if (now.task.image === before.task.image) return { spec, overridden }
+  // The ids of a local image belong to its name.
+  const [{ localImage: _, ...task }, { localImage }] = [spec.task, now.task]
+  return { spec: { ...spec, task: { ...task, ...(localImage && { localImage }) } }, overridden }
+}
+
+/** Parts of two such values would not make a valid one. */
+const atomicPaths = ['task.localImage', 'task.health', 'task.ready']
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}

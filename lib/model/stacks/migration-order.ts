@@ -1,0 +1,98 @@
+/** Orders the writes of a release around its migrations. Pure. */
+
+import { isScheduled } from '../spec/migration.js'
+import { resolveDependency } from '../spec/order.js'
+import type { ServiceSpec } from '../spec/service.js'
+import type { Action, IntendedService, MigrationStep } from './release-run.js'
+
+export class MigrationOrder {
+  /** The services that the stack has after the release, each with its final spec. */
+  readonly #services = new Map<string, IntendedService & { readonly spec: ServiceSpec }>()
+  readonly #needs = new Map<string, ReadonlySet<string>>()
+  readonly #blockers = new Map<string, ReadonlySet<string>>()
+  readonly #holdsAll: boolean
+
+  /** @param holds A detached deploy holds back only scheduled jobs, because scripts may read its other specs at once. */
+  constructor(services: readonly IntendedService[], holds: 'all' | 'scheduled') {
+    this.#holdsAll = holds === 'all'
+    for (const service of services) {
+      const spec = service.spec ?? service.found?.spec
+      if (spec && service.action !== 'prune' && service.action !== 'leave') this.#services.set(service.name, { ...service, spec })
+    }
+  }
+
+  /**
+   * The same writes, each after the waits for its migrations, and otherwise in the given order.
+   * @param writes The steps that write each service.
+   * @param later The services that a later phase writes.
+   */
+  ordered(writes: ReadonlyMap<string, readonly Action[]>, later: readonly string[]): readonly Action[] {
+    const [actions, awaited] = [[] as Action[], new Set<string>()]
+    const pending = (name: string) => [...this.#blockersOf(name)].filter((each) => !awaited.has(each))
+    for (let left = [...writes.keys(), ...later]; ; ) {
+      const due = left.filter((name) => pending(name).length === 0)
+      actions.push(...due.flatMap((name) => writes.get(name) ?? []))
+      left = left.filter((name) => !due.includes(name))
+      const held = left.filter((name) => this.#services.get(name)?.action === 'write')
+      const names = [...new Set(held.flatMap(pending))].filter((name) => !left.includes(name) || pending(name).length === 0)
+      // What is left are retries, which the gate orders, or a cycle, which has no order.
+      if (names.length === 0) return [...actions, ...left.flatMap((name) => writes.get(name) ?? [])]
+      actions.push(...this.#wait(names, held))
+      for (const name of names) awaited.add(name)
+    }
+  }
+
+  #wait(names: readonly string[], held: readonly string[]): readonly Action[] {
+    const required = [...this.#services.values()].flatMap(({ spec }) => this.#awaitedBy(spec).filter((each) => each.required))
+    const optional = names.filter((name) => !required.some(({ service }) => service === name))
+    const wait: MigrationStep = { type: 'wait', until: 'converged', names, migration: { held, optional } }
+    // An unchanged migration that is merely retried has usually succeeded long ago.
+    const running = names.filter((name) => this.#services.get(name)?.action !== 'retry')
+    const remedy = `to stop and rerun it, use skein service restart ${running[0]}; to abandon this release, roll the stack back`
+    const text = `waiting for the migration ${running.join(', ')} before updating ${held.join(', ')}; ${remedy}`
+    return running.length === 0 ? [wait] : [{ type: 'note', about: 'rollout', text }, wait]
+  }
+
+  /** The migrations that must succeed before the service is written. A new service waits behind its gate instead. */
+  #blockersOf(name: string): ReadonlySet<string> {
+    return this.#closure(this.#blockers, name, ({ found, spec }) => {
+      const own = found && (this.#holdsAll || isScheduled(spec)) ? this.#needsOf(name) : []
+      // It would pass its gate with the old version of a service that is held back.
+      const written = this.#holdsAll ? dependenciesOf(spec).filter((each) => this.#services.get(each)?.action === 'write') : []
+      return [...own, ...written.flatMap((each) => [...this.#blockersOf(each)])]
+    })
+  }
+
+  /** The migrations that the service awaits, itself or through its dependencies. */
+  #needsOf(name: string): ReadonlySet<string> {
+    return this.#closure(this.#needs, name, ({ spec }) => [
+      ...this.#awaitedBy(spec).map(({ service }) => service),
+      ...dependenciesOf(spec).flatMap((each) => [...this.#needsOf(each)]),
+    ])
+  }
+
+  #awaitedBy({ dependsOn = [] }: ServiceSpec) {
+    return dependsOn.map(resolveDependency).filter(({ service, condition }) => {
+      const other = this.#services.get(service)
+      return condition === 'service_completed_successfully' && other !== undefined && !isScheduled(other.spec)
+    })
+  }
+
+  #closure(
+    known: Map<string, ReadonlySet<string>>,
+    name: string,
+    compute: (service: IntendedService & { readonly spec: ServiceSpec }) => readonly string[],
+  ): ReadonlySet<string> {
+    const service = this.#services.get(name)
+    if (service !== undefined && !known.has(name)) {
+      // The empty entry ends a cycle.
+      known.set(name, new Set())
+      known.set(name, new Set(compute(service)))
+    }
+    return known.get(name) ?? new Set()
+  }
+}
+
+export function dependenciesOf(spec: ServiceSpec | undefined): readonly string[] {
+  return spec?.dependsOn?.map((each) => resolveDependency(each).service) ?? []
+}

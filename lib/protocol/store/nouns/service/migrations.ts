@@ -1,0 +1,41 @@
+/** Finds the services that are migrations, and the tasks that must not be interrupted for that reason. Pure. */
+
+import { awaitsCompletion } from '../../../../model/spec/migration.js'
+import { preDeployLabels } from '../../../../model/spec/one-off.js'
+import type { Service } from '../../../../model/spec/service.js'
+import { isMigrationStep } from '../../../../model/stacks/release-run.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import type { Task } from '../../../../model/tasks/task.js'
+import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
+import type { View } from '../../view.js'
+
+export function isMigration(view: View, service: Service): boolean {
+  const spec = view.spec(service.id, service.specVersion)
+  if (spec === undefined || spec.restart.when === 'any' || spec.mode.schedule !== undefined) return false
+  return isAwaitedByRelease(view, service) || dependentsOf(view, service).length > 0
+}
+
+/** A pre-deploy task serves the same purpose as a migration. */
+export function runsMigration(view: View, task: Pick<Task, 'service'>): boolean {
+  const service = view.service(task.service)
+  return service !== undefined && (service.spec.labels?.[preDeployLabels.service] !== undefined || isMigration(view, service))
+}
+
+export function dependentsOf(view: View, service: Service): readonly Service[] {
+  return [...view.servicesIn(namespaceOf(service))].filter(({ spec }) => awaitsCompletion(spec, service.spec.name))
+}
+
+/** The services that wait for a stack's first migration may exist only as specs that a release holds back. */
+function isAwaitedByRelease(view: View, { id, spec: { name, labels }, namespace, specVersion }: Service): boolean {
+  const stack = labels?.[stackLabel]
+  if (stack === undefined) return false
+  const releases = view.releasesOf({ stack, ...inNamespace(namespace) })
+  // After a later success, the job is a migration only if a service still awaits it.
+  const since = releases.findLastIndex(
+    ({ outcome, services }) =>
+      outcome === 'succeeded' && services.some((each) => each.id === id && each.specVersion === specVersion),
+  )
+  return releases
+    .slice(since + 1)
+    .some(({ run }) => run?.steps.some((step) => isMigrationStep(step) && step.names.includes(name)))
+}
