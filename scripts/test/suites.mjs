@@ -72,6 +72,7 @@ const named = {
     'system/rebuild/servers',
     'system/engine/off-site',
     'system/traffic/vite-shop',
+    'virtual/long-migrations',
     'cluster/upgrade',
     'cluster/traffic/old-proxy',
     'cluster/app-deploys/',

@@ -270,12 +270,6 @@ export const exceptions: readonly Rule[] = [
     kinds: ['failure'],
     covers: ({ reason, version = '' }, { ledger }) => reason === 'ROLLED_BACK' && ledger.canariesWithoutEngine.has(version),
   },
-  {
-    name: "a migration's host is rebooted or drained",
-    knownIssue: 'A reboot or drain stops a running migration',
-    kinds: ['killed-migration'],
-    covers: onHostWith('reboot', 'drain'),
-  },
 ]
 
 function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {

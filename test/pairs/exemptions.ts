@@ -71,7 +71,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'queues.purge',
     'queues.configure',
   ],
-  'They prepare a release, and change no service.': ['releases.announce', 'releases.stage'],
+  'They prepare a release, and change no service.': ['releases.announce', 'releases.stage', 'releases.warn'],
   'They remove by name what the promises are about.': [
     'namespaces.remove',
     'releases.forget',

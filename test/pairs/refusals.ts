@@ -65,8 +65,8 @@ export const refusals: readonly Refusal[] = [
   },
   {
     reason: 'TASKS_EXHAUSTED',
-    commands: ['roll back across a migration'],
-    when: 'the old migration rejects the newer schema',
+    commands: ['roll back across a migration', 'deploy a broken migration'],
+    when: 'the migration is broken, or rejects the newer schema',
     applies: () => true,
   },
   { reason: 'ABORTED', commands: ['rename (cancel)'], when: 'the caller has cancelled the deploy', applies: () => true },

@@ -1,45 +1,7 @@
-import { once } from 'node:events'
 import t from 'tap'
-import { pause } from '../../lib/base/pause.js'
-import { inlineDriver } from '../../lib/index.js'
-import { clock, eventually, pass, startPeer, type Teardown } from './support.js'
-
-interface Context {
-  readonly signal: AbortSignal
-}
-
-const job = { mode: 'replicated-job', restart_policy: { condition: 'none' } }
-
-/** Like most tools, this migration fails if the database is newer than its files. */
-async function startShop(t: Teardown, takesMs = 100) {
-  const [log, serving] = [[] as string[], new Set<number>()]
-  let schema = 0
-  const migrate = async (version: number, { signal }: Context): Promise<void> => {
-    if (schema > version) throw new Error('unknown migration')
-    await pause(clock, version === 2 ? takesMs : 100, signal)
-    log.push(`${version} ${signal.aborted ? 'killed' : 'done'}`)
-    schema = version
-  }
-  const serve = async (version: number, { signal }: Context): Promise<void> => {
-    serving.add(version)
-    await once(signal, 'abort')
-    serving.delete(version)
-  }
-  const functions = [1, 2, 3].flatMap((version) => [
-    [`migrate${version}`, (context: Context) => migrate(version, context)] as const,
-    [`serve${version}`, (context: Context) => serve(version, context)] as const,
-  ])
-  const peer = await startPeer(t, { drivers: [inlineDriver({ functions: Object.fromEntries(functions) })] })
-  const deploy = (version: number, settings: object, o = {}) => {
-    const depends_on = { migrate: { condition: 'service_completed_successfully' } }
-    const services = {
-      migrate: { 'x-skein-driver': 'inline', command: `migrate${version}`, deploy: settings },
-      web: { 'x-skein-driver': 'inline', command: `serve${version}`, depends_on },
-    }
-    return peer.stacks.deploy({ name: 'shop', text: JSON.stringify({ services }) }, o)
-  }
-  return { peer, deploy, log, serving }
-}
+import { leaderOf } from '../cluster/places.js'
+import { endOf, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
+import { connect, pass, startCluster } from './support.js'
 
 t.test('a rollback reports a failed rerun, and restores the services', async (t) => {
   const { peer, deploy, serving } = await startShop(t)
@@ -47,6 +9,8 @@ t.test('a rollback reports a failed rerun, and restores the services', async (t)
   await t.rejects(peer.stacks.rollback('shop'), { message: /unknown migration/ })
   t.strictSame([...serving], [1])
   await deploy(3, job)
+  t.strictSame(await outcomesOf(peer), ['succeeded', 'succeeded', 'failed', 'succeeded'])
+  await t.rejects(peer.stacks.follow('shop', { release: 3 }), { code: 'ERR_SKEIN_TASKS_EXHAUSTED', message: /shop_migrate/ })
   t.equal((await peer.stacks.planRollback('shop')).rollbackTo, 3, 'the next rollback does not return to the bad release')
   await t.rejects(deploy(2, job), { message: /unknown migration/ })
   t.strictSame([...serving], [3], 'in a deploy, a failed migration still holds the services back')
@@ -73,22 +37,65 @@ t.test('a rollback skips a job that opts out, but lets its running migration fin
   }
 })
 
-for (const [kind, settings] of Object.entries({ job, 'one-shot service': {} }))
-  t.test(`a second deploy waits for a running ${kind}, for at most progressDeadlineMs`, async (t) => {
-    for (const [takesMs, end] of [
-      [20_000, '2 done'],
-      [600_000, '2 killed'],
-    ] as const) {
-      const { peer, deploy, log, serving } = await startShop(t, takesMs)
-      await deploy(1, settings)
-      await deploy(2, settings, { wait: false })
-      await pass(1_000)
-      await deploy(3, settings, { wait: false })
-      t.match((await peer.services.get('shop_migrate')).why, /waits for its previous run/, 'a detached deploy returns meanwhile')
-      await pass(Math.min(takesMs, 60_000))
-      await eventually('the third version serves', async () => serving.has(3))
-      t.strictSame(log, ['1 done', end, '3 done'])
-      if (settings === job)
-        t.equal((await peer.services.get('shop_migrate')).job?.runs?.[1]?.state, end === '2 done' ? 'succeeded' : 'stopped')
-    }
+t.test('an abort or a timeout ends the call, and the release goes on', async (t) => {
+  for (const end of ['abort', 'timeout']) {
+    const { peer, deploy, serving } = await startShop(t, 20_000)
+    await deploy(1)
+    const stop = new AbortController()
+    const call = endOf(deploy(2, job, end === 'abort' ? { signal: stop.signal } : { deadlineMs: 3_000 }))
+    await pass(2_000)
+    stop.abort()
+    t.equal(await call, end === 'abort' ? 'ERR_SKEIN_ABORTED' : 'ERR_SKEIN_NOT_CONVERGED')
+    t.match(await peer.stacks.follow('shop'), { converged: true })
+    t.strictSame([[...serving], await outcomesOf(peer)], [[2], ['succeeded', 'succeeded']])
+  }
+})
+
+t.test('changes during the wait are applied on top of the held spec', async (t) => {
+  const { peer, deploy } = await startShop(t, 20_000)
+  await deploy(1)
+  const call = deploy(2)
+  await pass(2_000)
+  await peer.services.scale('shop_web', 2)
+  await peer.services.update('shop_web', (spec) => ({ ...spec, task: { ...spec.task, env: { DEBUG: '1' } } }))
+  await peer.services.update('shop_report', (spec) => ({ ...spec, task: { ...spec.task, command: ['report3'] } }))
+  t.match(await call, { converged: true, warnings: [{ why: /shop_report was changed during the migration.*task.command/ }] })
+  t.match((await peer.services.get('shop_web')).spec, {
+    mode: { replicas: 2 },
+    task: { command: ['serve2'], env: { DEBUG: '1' } },
   })
+  t.match((await peer.stacks.history('shop')).items[0]?.warnings, [{ why: /shop_report was changed/ }])
+})
+
+t.test('a removal or a revoked key discards held specs', async (t) => {
+  for (const cause of ['stack', 'service', 'key']) {
+    const { peer, deploy, serving } = await startShop(t, 10_000)
+    await deploy(1)
+    const { key } = await peer.access.create({ name: 'ci', role: 'deployer' })
+    const client = await connect(key)
+    t.teardown(() => client.stop())
+    const call = endOf(client.stacks.deploy(shopOf(2)))
+    await pass(2_000)
+    await (cause === 'stack'
+      ? peer.stacks.remove('shop')
+      : cause === 'key'
+        ? peer.access.revoke('ci')
+        : peer.services.remove('shop_web'))
+    await Promise.all([call, pass(20_000)])
+    t.strictSame([...serving], cause === 'key' ? [1] : [], cause)
+  }
+})
+
+t.test('the next leader continues the wait', async (t) => {
+  const shop = new Shop(30_000)
+  const cluster = await startCluster(t, { workers: 1, options: { drivers: [shop.driver()] } })
+  const onWorker = { ...job, placement: { constraints: ['node.role==worker'] } }
+  await cluster.client.stacks.deploy(shopOf(1, onWorker))
+  const call = cluster.client.stacks.deploy(shopOf(2, onWorker))
+  await pass(2_000)
+  await (await leaderOf(cluster)).stop()
+  await pass(10_000)
+  t.notOk(shop.serving.has(2))
+  t.match(await call, { converged: true })
+  t.strictSame([shop.log, [...shop.serving]], [['1 done', '2 done'], [2]])
+})

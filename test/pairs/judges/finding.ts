@@ -12,6 +12,7 @@ export type PromiseName =
   | 'progress'
   | 'candour'
   | 'privacy'
+  | 'releases'
 
 /** What a judge holds against a promise. The fields after `text` are facts for the exceptions. No exception covers a finding without a kind. */
 export interface Finding {

@@ -146,7 +146,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     file: 'control/orchestrator/start-conditions',
     returns: [
       'gateOf',
-      'service.spec.dependsOn && !hasPassed(view, { ...service, spec: {} }, spec) ? dependencyGate(view, {}, resolveDependency(service.spec.dependsOn[0]), seen) : open',
+      'service.spec.dependsOn && !hasStarted(view, { ...service, spec: {} }, spec) ? dependencyGate(view, {}, resolveDependency(service.spec.dependsOn[0]), seen) : open',
     ],
     pair: 'start-first: sleep + dependency-canary',
     promise: 'serving',
@@ -162,6 +162,30 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     returns: ['rateOf', 'requests < 50 ? 0 : errors / requests'],
     pair: 'start-first: deploy-faulty; guard',
     promise: 'evidence',
+  },
+  'a release does not wait for its migration': {
+    file: 'features/stacks/run/migration-standing',
+    returns: ['migrationStanding', "({ state: 'passed' })"],
+    pair: 'stop-first: failed-migration',
+    promise: 'releases',
+  },
+  'a later deploy stops a running migration': {
+    file: 'control/orchestrator/jobs/migration',
+    returns: ['runningMigrationOf', 'undefined'],
+    pair: 'stop-first: overtake-long-migration',
+    promise: 'releases',
+  },
+  'a failed migration stops the cron job': {
+    file: 'control/orchestrator/start-conditions',
+    returns: ['isPassedForGood', 'service.spec.mode?.job === undefined'],
+    pair: 'stop-first: failed-migration',
+    promise: 'releases',
+  },
+  'the history calls a failed rollback a success': {
+    file: 'features/stacks/release-verdict',
+    returns: ['recordedVerdict', "({ outcome: 'succeeded', reason: '' })"],
+    pair: 'stop-first: rollback-across-migration',
+    promise: 'releases',
   },
   'no port is probed': {
     file: 'protocol/store/nouns/service/port-wait',

@@ -1,79 +1,162 @@
-/** A stack beside the service, whose app waits for an irreversible migration. */
+/** A stack beside the service, whose app and cron job wait for an irreversible migration. */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
-import type { Container } from '../../drill/simulated/engine.js'
+import { ReleasesJudge } from '../judges/releases.js'
 import { stackOf } from '../world/set-up.js'
 import { sideSpec } from '../world/shapes.js'
 import type { World } from '../world/world.js'
-import type { Operation } from './operation.js'
+import type { Meanwhile, Operation } from './operation.js'
 
 export const migrations = {
-  'rollback-across-migration': {
-    verbs: ['releases.begin'],
-    shape: 'stop-first',
-    async play(world, meanwhile) {
-      const stack = `books${world.serial()}`
-      for (const schema of [1, 2]) await deploy(world, stack, schema, { wait: true })
-      world.tell(`$ stack rollback ${stack}`)
-      const attempt = { words: 'roll back across a migration', sinceMs: world.time.nowMs, about: stack }
-      const rollBack = () =>
-        world.cluster.stacks.rollback(stack, { to: 1 }).catch((error: unknown) => {
-          if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED')) throw error
-          world.operator.failed(attempt, error)
-        })
-      await Promise.all([world.operator.insist(rollBack, stack), meanwhile()])
-      await expectVersion(world, stack, 'v1-good')
-    },
-  },
-  'deploy-during-migration': {
-    verbs: ['releases.begin'],
-    shape: 'stop-first',
-    async play(world, meanwhile) {
-      const stack = `books${world.serial()}`
-      await deploy(world, stack, 1, { wait: false })
-      await world.within(10_000, () => world.running(`${stack}_migrate`).length > 0)
-      const [migration] = world.running(`${stack}_migrate`)
-      if (migration !== undefined) void expectCompletion(world, migration)
-      await Promise.all([deploy(world, stack, 2, { wait: true }), meanwhile()])
-      await expectVersion(world, stack, 'v2-good')
-    },
-  },
+  'rollback-across-migration': onBooks(async (books, meanwhile) => {
+    for (const schema of [1, 2]) await books.deploy(schema)
+    await Promise.all([books.rollBack(), meanwhile()])
+    await books.expectVersion(1)
+  }),
+  'deploy-during-migration': onBooks(async (books, meanwhile) => {
+    await books.deploy(1, { wait: false })
+    await books.migrates()
+    await Promise.all([books.deploy(2), meanwhile()])
+    await books.expectVersion(2)
+  }),
+  'failed-migration': onBooks(async (books, meanwhile) => {
+    await books.deploy(1)
+    await Promise.all([books.deploy(2, { quality: 'broken' }), books.migrates().then(meanwhile)])
+    await books.expectOldVersionWorks()
+    await books.deploy(3)
+    await books.expectVersion(3)
+  }),
+  'overtake-long-migration': onBooks(async (books, meanwhile) => {
+    await books.deploy(1)
+    const stop = new AbortController()
+    const first = books.deploy(2, { quality: 'long', signal: stop.signal })
+    await books.migrates()
+    stop.abort()
+    await Promise.all([first.then(() => books.deploy(3)), meanwhile()])
+    await books.expectVersion(3)
+  }),
 } satisfies Record<string, Operation>
 
-async function deploy(world: World, name: string, schema: number, o: { readonly wait: boolean }): Promise<void> {
-  const labels = { [stackLabel]: name }
-  const task = { image: `registry.test/side:schema-${schema}` }
-  const job: ServiceSpec = { name: `${name}_migrate`, labels, task, mode: { job: { completions: 1 } }, restart: { when: 'none' } }
-  const dependsOn = [{ service: job.name, condition: 'service_completed_successfully' } as const]
-  const services = [job, { ...sideSpec(`${name}_app`, `v${schema}-good`), labels, dependsOn }]
-  world.tell(`$ stack deploy ${name}, with schema ${schema}`)
-  await world.operator.insist(() => world.cluster.stacks.deploy({ loaded: { ...stackOf(job), name, services } }, o), name)
-}
-
-async function expectCompletion(world: World, migration: Container): Promise<void> {
-  const hosts = [world.hostOf(migration)]
-  if ((await migration.exit.promise) !== 0)
-    world.judge.finds({
-      promise: 'data',
-      kind: 'killed-migration',
-      hosts,
-      text: `${migration.program.name} is killed while it runs`,
-    })
-}
-
 /** Removes the stack afterwards, because its failed job is rightly listed as a problem. */
-async function expectVersion(world: World, stack: string, version: string): Promise<void> {
-  const running = (): string =>
-    world
-      .running(`${stack}_app`)
-      .map(({ program }) => program.version)
-      .join()
-  if (!(await world.within(60_000, () => running() === version)))
-    world.judge.finds({ promise: 'settling', text: `${stack} runs "${running()}" instead of ${version}` })
-  await world.operator.insist(() =>
-    world.cluster.stacks.remove(stack).catch((error: unknown) => {
-      if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
-    }),
-  )
+function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): Operation {
+  return {
+    verbs: ['releases.begin'],
+    shape: 'stop-first',
+    async play(world, meanwhile) {
+      const books = new Books(world)
+      let isOver = false
+      const watched = world.within(Number.POSITIVE_INFINITY, () => {
+        books.judge.look()
+        return isOver
+      })
+      await play(books, meanwhile)
+      isOver = true
+      await watched
+      await world.operator.insist(() =>
+        world.cluster.stacks.remove(books.name).catch((error: unknown) => {
+          if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+        }),
+      )
+    },
+  }
+}
+
+interface Push {
+  readonly wait?: boolean
+  readonly quality?: 'broken' | 'long'
+  readonly signal?: AbortSignal
+}
+
+class Books {
+  readonly name: string
+  readonly judge: ReleasesJudge
+  readonly #world: World
+  /** The app waits for the migration itself, or through another service. */
+  readonly #isIndirect: boolean
+  #pushes = 0
+
+  constructor(world: World) {
+    this.#world = world
+    this.name = `books${world.serial()}`
+    this.judge = new ReleasesJudge(world, this.name)
+    this.#isIndirect = world.time.between(0, 2) < 1
+  }
+
+  async deploy(schema: number, { wait = true, quality, signal }: Push = {}): Promise<void> {
+    const [{ name }, { cluster }, services] = [this, this.#world, this.#specsOf(schema, quality)]
+    // A first deploy creates every service at once.
+    if (this.#pushes++ > 0 && this.#world.schemas.applied.has(`${name}_migrate`))
+      this.judge.held = services.slice(1).map((spec) => spec.name)
+    this.#world.tell(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
+    const loaded = { ...stackOf(services[0] as ServiceSpec), name, services }
+    await this.#run(quality === 'broken' ? 'deploy a broken migration' : 'deploy a migration', (onProgress) =>
+      cluster.stacks.deploy({ loaded }, { wait, signal, onProgress }),
+    )
+  }
+
+  async rollBack(): Promise<void> {
+    this.#world.tell(`$ stack rollback ${this.name}`)
+    await this.#run('roll back across a migration', (onProgress) =>
+      this.#world.cluster.stacks.rollback(this.name, { to: 1, onProgress }),
+    )
+  }
+
+  async migrates(): Promise<void> {
+    await this.#world.within(10_000, () => this.#world.running(`${this.name}_migrate`).length > 0)
+  }
+
+  async expectVersion(schema: number): Promise<void> {
+    const [world, version] = [this.#world, `v${schema}-good`]
+    const running = (): string =>
+      world
+        .running(`${this.name}_app`)
+        .map(({ program }) => program.version)
+        .join()
+    if (!(await world.within(60_000, () => running() === version)))
+      world.judge.finds({ promise: 'releases', text: `${this.name} runs "${running()}" instead of ${version}` })
+  }
+
+  async expectOldVersionWorks(): Promise<void> {
+    const [world, { name }] = [this.#world, this]
+    await world.operator.insist(() => world.cluster.services.restart(`${name}_app`, { wait: true }), name)
+    await this.expectVersion(1)
+    const runs = (): number => world.schemas.reports.filter((each) => each === `${name}_report v1-report`).length
+    const before = runs()
+    await world.judge.expectWithin(30_000, () => runs() > before, {
+      promise: 'releases',
+      about: name,
+      text: 'the cron job has stopped',
+    })
+  }
+
+  /** Repeats the call until it succeeds, or gets the error that it should. */
+  async #run(words: string, call: Parameters<ReleasesJudge['judged']>[0]): Promise<void> {
+    const { operator, time } = this.#world
+    const attempt = { words, sinceMs: time.nowMs, about: this.name }
+    const once = () =>
+      this.judge.judged(call).catch((error: unknown) => {
+        if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) return
+        if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || words === 'deploy a migration') throw error
+        operator.failed(attempt, error)
+      })
+    await operator.insist(once, this.name)
+  }
+
+  /** The migration comes first. */
+  #specsOf(schema: number, quality: Push['quality']): readonly ServiceSpec[] {
+    const { name } = this
+    const [labels, once] = [{ [stackLabel]: name }, { mode: { job: { completions: 1 } }, restart: { when: 'none' } } as const]
+    const task = (tag: string) => ({ image: `registry.test/side:${tag}` })
+    const dependsOn = [{ service: `${name}_migrate`, condition: 'service_completed_successfully' } as const]
+    // An explicit deadline would rightly fail a deploy that waits for a long migration.
+    const { progressDeadlineMs: _, ...update } = sideSpec('', '').update ?? {}
+    const server = (key: string) => ({ ...sideSpec(`${name}_${key}`, `v${schema}-good`), update, labels, dependsOn })
+    const mode = { ...once.mode, schedule: { cron: '*/10 * * * * *' } }
+    return [
+      { name: `${name}_migrate`, labels, task: task(`schema-${schema}${quality ? `-${quality}` : ''}`), ...once },
+      { name: `${name}_report`, labels, task: task(`v${schema}-report`), ...once, mode, dependsOn },
+      ...(this.#isIndirect ? [server('api'), { ...server('app'), dependsOn: [`${name}_api`] }] : [server('app')]),
+    ]
+  }
 }

@@ -1,20 +1,28 @@
 /** Irreversible migrations. A job's image tag, such as `schema-2`, names the schema that it migrates to. */
 import type { Behaviour, Program } from '../../drill/simulated/programs.js'
 
+/** Longer than a rollout's deadline and a drain's timeout, and shorter than the time that a shutdown may take. */
+const longMs = 65_000
+
 export class Schemas {
   /** The schemas that each job has reached, in order. */
   readonly applied = new Map<string, readonly number[]>()
 
+  /** The runs of the cron jobs that use a schema, each with its version. */
+  readonly reports: string[] = []
+
   /** Undefined for any other program. A migration fails if the database is newer than its files. */
   behaviourOf({ name, version }: Program): Behaviour | undefined {
+    if (version.endsWith('-report'))
+      return { afterMs: 200, outcome: 'completes', work: () => this.reports.push(`${name} ${version}`) > 0 }
     if (!version.startsWith('schema-')) return undefined
-    const schema = Number(version.slice('schema-'.length))
+    const schema = Number.parseInt(version.slice('schema-'.length), 10)
     const work = (): boolean => {
       const applied = this.applied.get(name) ?? []
-      if (applied.some((each) => each > schema)) return false
+      if (version.endsWith('broken') || applied.some((each) => each > schema)) return false
       this.applied.set(name, [...applied, schema])
       return true
     }
-    return { afterMs: 2_000, outcome: 'completes', work }
+    return { afterMs: version.endsWith('long') ? longMs : 2_000, outcome: 'completes', work }
   }
 }

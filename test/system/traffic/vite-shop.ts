@@ -50,11 +50,32 @@ const server = createServer(async ({ url }, response) => {
 }).listen(PORT, '127.0.0.1')
 new WebSocketServer({ server }).on('connection', (socket) => socket.on('error', () => {}).on('message', () => socket.send(VERSION)))`
 
+/** The names of the columns of the shop's table. */
+export async function columnsOf(port: number): Promise<readonly string[]> {
+  const query = "select column_name from information_schema.columns where table_name = 'items' order by ordinal_position"
+  const { stdout } = await run(join(postgresBin, 'psql'), [
+    '-h',
+    '127.0.0.1',
+    '-p',
+    String(port),
+    '-U',
+    'shop',
+    '-Atc',
+    query,
+    'postgres',
+  ])
+  return stdout.trim().split('\n')
+}
+
 export interface ShopRelease {
   readonly version: number
   /** `/api` has a service of its own. */
   readonly isSplit?: boolean
   readonly hasBug?: boolean
+  /** More SQL for the migration of a version, by that version. It runs between two changes of the schema. */
+  readonly sql?: Readonly<Record<number, string>>
+  /** The node of the database and the migration, and a node that runs nothing. */
+  readonly nodes?: { readonly data: string; readonly avoided: string }
 }
 
 export async function installShop(dir: string): Promise<void> {
@@ -91,13 +112,20 @@ export async function buildShop(dir: string, databasePort: number, release: Shop
     'compose.yaml': JSON.stringify({ services: servicesOf(dir, databasePort, release) }),
   }
   for (let each = 1; each <= version; each++)
-    files[`migrations/${each}_add.js`] = migrationOf(`alter table items add added_${each} int`)
+    files[`migrations/${each}_add.js`] = migrationOf(
+      [
+        `alter table items add begun_${each} int`,
+        release.sql?.[each] ?? 'select 1',
+        `alter table items add added_${each} int`,
+      ].join('; '),
+    )
   for (const [name, text] of Object.entries(files)) await writeFile(join(root, name), text)
   await run(process.execPath, [join(dir, 'node_modules/vite/bin/vite.js'), 'build'], { cwd: root })
   return join(root, 'compose.yaml')
 }
 
-function servicesOf(dir: string, port: number, { version, isSplit, hasBug }: ShopRelease) {
+function servicesOf(dir: string, port: number, { version, isSplit, hasBug, nodes }: ShopRelease) {
+  const placed = (constraint: string) => nodes && { placement: { constraints: [`node.name${constraint}`] } }
   const working_dir = join(dir, `v${version}`)
   const environment = { DATABASE_URL: `postgres://shop@127.0.0.1:${port}/postgres`, VERSION: String(version) }
   const app = (SERVES: string, route: object) => ({
@@ -106,7 +134,7 @@ function servicesOf(dir: string, port: number, { version, isSplit, hasBug }: Sho
     environment: { ...environment, SERVES, ...(hasBug && { BUG: '1' }) },
     healthcheck: { 'x-skein-http': { path: '/up' }, start_period: '60s' },
     depends_on: { migrate: { condition: 'service_completed_successfully' } },
-    deploy: { replicas: 2, update_config: { monitor: '2s' } },
+    deploy: { replicas: 2, update_config: { monitor: '2s' }, ...placed(`!=${nodes?.avoided}`) },
     'x-skein-routes': [{ host: 'localhost', ...route }],
     'x-skein-drain': '10m',
   })
@@ -127,6 +155,7 @@ function servicesOf(dir: string, port: number, { version, isSplit, hasBug }: Sho
       ],
       working_dir: dir,
       stop_signal: 'SIGINT',
+      deploy: { ...placed(`==${nodes?.data}`) },
       healthcheck: { test: ['CMD', join(postgresBin, 'pg_isready'), '-h', '127.0.0.1', '-p', String(port)], start_period: '60s' },
     },
     migrate: {
@@ -134,7 +163,7 @@ function servicesOf(dir: string, port: number, { version, isSplit, hasBug }: Sho
       working_dir,
       environment,
       depends_on: { db: { condition: 'service_healthy' } },
-      deploy: { mode: 'replicated-job', restart_policy: { condition: 'none' } },
+      deploy: { mode: 'replicated-job', restart_policy: { condition: 'none' }, ...placed(`==${nodes?.data}`) },
     },
     web: app(isSplit ? 'pages' : 'pages api', { assets: '/assets' }),
     ...(isSplit && { api: app('api', { path: '/api' }) }),

@@ -215,6 +215,7 @@ async function carryOut(
     } else await runInClient(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.
+    warnOfZeroReplicas(flow, prepared.stack.services, record.outcomes.services)
     await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
     await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)
     await warnOfKeptFiles(flow, record.outcomes.services).catch(() => undefined)
@@ -226,7 +227,6 @@ async function carryOut(
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   const { services } = record.outcomes
-  warnOfZeroReplicas(flow, prepared.stack.services, services)
   for (const kind of kinds)
     for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
       record.add(kind, 'remove', name)

@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import type { ClientWorld } from '../../../control/client/calls.js'
+import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
@@ -24,6 +25,7 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
   await remarkOnChange(flow, prepared)
+  warnOfZeroReplicas(flow, stack.services, [...services.update, ...services.unchanged])
   const planner = new ReleasePlanner({ ...intentOf(stack.services, services, o), sharesAddresses: true })
   for (const step of planner.steps()) if (step.type === 'warning') flow.warn(step.about, step.text)
   const changed = new Map([...services.create, ...services.update.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))

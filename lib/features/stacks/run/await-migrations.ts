@@ -24,16 +24,16 @@ export async function awaitMigrations(world: StepWorld, store: Store, step: Migr
     if (standing.state === 'failed') {
       await awaitWritten(world)
       const { reason } = standing
-      throw new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `${subject} was not updated: ${reason}`, { task: undefined })
+      throw new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `the release did not update ${subject}: ${reason}`, { task: undefined })
     }
     stuckSinceMs = standing.state === 'stuck' ? (stuckSinceMs ?? clock.now()) : undefined
     if (standing.state === 'stuck' && clock.now() >= (stuckSinceMs ?? Infinity) + standing.deadlineMs) {
       const reason = `no progress for ${standing.deadlineMs / 1000} s: ${standing.reason}`
       const code = standing.isPausing ? 'ERR_SKEIN_UPDATE_PAUSED' : 'ERR_SKEIN_ROLLED_BACK'
-      throw new SkeinError(code, `${subject} was not updated: ${reason}`, { task: undefined, reason, lines: [] })
+      throw new SkeinError(code, `the release did not update ${subject}: ${reason}`, { task: undefined, reason, lines: [] })
     }
     if (clock.now() >= endMs) {
-      const words = `${subject} was not updated, because the deploy timed out during the migration ${step.names.join(', ')}`
+      const words = `the release did not update ${subject}, because the deploy timed out during the migration ${step.names.join(', ')}`
       throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: subject, running: 0, desired: 0 })
     }
     const changed = new AbortController()

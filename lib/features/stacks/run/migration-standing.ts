@@ -21,10 +21,10 @@ export function migrationStanding(view: View, planner: ReleasePlanner, run: RunP
     const { rollout: _, ...updated } = { ...service, spec }
     return policyOf(view, updated, resolved)
   })
-  const stuck = (reason: string): MigrationStanding => ({
+  const stuck = (reason: string, limits: typeof policies): MigrationStanding => ({
     state: 'stuck',
     reason,
-    deadlineMs: Math.max(0, ...policies.map(({ progressDeadlineMs }) => progressDeadlineMs)),
+    deadlineMs: Math.max(0, ...limits.map(({ progressDeadlineMs }) => progressDeadlineMs)),
     isPausing: policies.some(({ onFailure }) => onFailure !== 'rollback'),
   })
   const standings = step.names.map((name): MigrationStanding => {
@@ -38,8 +38,9 @@ export function migrationStanding(view: View, planner: ReleasePlanner, run: RunP
     if (gate.state === 'failed') return failed(gate.reason)
     // A manual canary ends the deploy's call. The services then wait for its promotion behind their gates.
     if (gate.state === 'open' || gate.canaryOf !== undefined) return { state: 'passed' }
-    const hasDeadline = gate.previousRunOf !== undefined && policies.some(({ isDeadlineGiven }) => isDeadlineGiven)
-    return gate.isStuck || hasDeadline || service.rollout?.phase === 'paused' ? stuck(gate.reason) : { state: 'running' }
+    if (gate.isStuck || service.rollout?.phase === 'paused') return stuck(gate.reason, policies)
+    const given = gate.previousRunOf === undefined ? [] : policies.filter(({ isDeadlineGiven }) => isDeadlineGiven)
+    return given.length > 0 ? stuck(gate.reason, given) : { state: 'running' }
   })
   const [worst] = ['failed', 'stuck', 'running'].flatMap((state) => standings.filter((each) => each.state === state))
   return worst ?? { state: 'passed' }

@@ -1,0 +1,86 @@
+/** A stack on the inline driver: a migration, and a site and a cron job that wait for it. */
+import { once } from 'node:events'
+import { pause } from '../../lib/base/pause.js'
+import { inlineDriver, type Peer } from '../../lib/index.js'
+import { clock, startPeer, type Teardown } from './support.js'
+
+interface Context {
+  readonly signal: AbortSignal
+}
+
+export const job = { mode: 'replicated-job', restart_policy: { condition: 'none' } }
+export const inline = (command: string, more = {}) => ({ 'x-skein-driver': 'inline', command, ...more })
+export const depends_on = { migrate: { condition: 'service_completed_successfully' } }
+
+export class Shop {
+  /** The ends of the migrations. */
+  readonly log: string[] = []
+  readonly serving = new Set<number>()
+  /** The versions of the cron job's runs. */
+  readonly reports: number[] = []
+  /** The versions whose migration fails. */
+  readonly broken = new Set<number>()
+  readonly #takesMs: number
+  #schema = 0
+
+  /** @param takesMs The time that the migration of version 2 takes. */
+  constructor(takesMs = 100) {
+    this.#takesMs = takesMs
+  }
+
+  driver() {
+    const functions = [1, 2, 3].flatMap((version) => [
+      [`migrate${version}`, (context: Context) => this.#migrate(version, context)] as const,
+      [`serve${version}`, (context: Context) => this.#serve(version, context)] as const,
+      [`report${version}`, async () => void this.reports.push(version)] as const,
+    ])
+    return inlineDriver({ functions: Object.fromEntries(functions) })
+  }
+
+  /** Like most tools, this migration fails if the database is newer than its files. */
+  async #migrate(version: number, { signal }: Context): Promise<void> {
+    if (this.#schema > version) throw new Error('unknown migration')
+    await pause(clock, version === 2 ? this.#takesMs : 100, signal)
+    if (this.broken.has(version)) throw new Error('duplicate column')
+    this.log.push(`${version} ${signal.aborted ? 'killed' : 'done'}`)
+    if (!signal.aborted) this.#schema = version
+  }
+
+  async #serve(version: number, { signal }: Context): Promise<void> {
+    this.serving.add(version)
+    await once(signal, 'abort')
+    this.serving.delete(version)
+  }
+}
+
+/** @param more Replaces or adds services. */
+export function shopOf(version: number, settings: object = job, more: object = {}) {
+  const services = {
+    migrate: inline(`migrate${version}`, { deploy: settings }),
+    web: inline(`serve${version}`, { depends_on }),
+    report: inline(`report${version}`, { depends_on, deploy: { ...job, 'x-skein-schedule': '*/20 * * * * *' } }),
+    ...more,
+  }
+  return { name: 'shop', text: JSON.stringify({ services }, undefined, 1) }
+}
+
+export async function startShop(t: Teardown, takesMs?: number) {
+  const shop = new Shop(takesMs)
+  const peer = await startPeer(t, { drivers: [shop.driver()] })
+  const deploy = (version: number, settings: object = job, o = {}, more = {}) =>
+    peer.stacks.deploy(shopOf(version, settings, more), o)
+  const { log, serving, reports, broken } = shop
+  return { peer, deploy, log, serving, reports, broken }
+}
+
+/** Resolves with the code of the call's error. */
+export function endOf(call: Promise<unknown>): Promise<string> {
+  return call.then(
+    () => 'succeeds',
+    (error) => error.code,
+  )
+}
+
+export async function outcomesOf({ stacks }: Pick<Peer, 'stacks'>): Promise<readonly string[]> {
+  return (await stacks.history('shop')).items.map(({ outcome }) => outcome).reverse()
+}
