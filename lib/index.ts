@@ -98,6 +98,7 @@ export {
 export type { LeaveOptions, StopOptions } from './peer/stopping/stop-options.js'
 export type { ThreadOptions } from './peer/thread-options.js'
 export type { AccessKey, AccessKeySpec, AccessKeys, NewAccessKey } from './protocol/contract/access.js'
+export type { CacheSettings, CacheStatus, Caches, CacheUsage } from './protocol/contract/apps/cache.js'
 export type {
   KeyChange,
   KeyCheck,

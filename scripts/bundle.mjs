@@ -18,6 +18,8 @@ const entries = {
   'docker-api': 'lib/frontends/docker-api/index.ts',
   kubernetes: 'lib/runtime/drivers/kubernetes/index.ts',
   queue: 'lib/features/queues/index.ts',
+  cache: 'lib/features/cache/index.ts',
+  keyv: 'lib/features/cache/keyv.ts',
   'node-cron': 'lib/features/coordination/node-cron.ts',
   'socket-io': 'lib/frontends/adapters/socket-io/index.ts',
   'express-session': 'lib/frontends/adapters/express-session.ts',

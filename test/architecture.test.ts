@@ -146,7 +146,12 @@ t.test('each side of a feature is in its list', async (t) => {
 })
 
 t.test("a client's code never reaches a manager's, and loads neither Raft nor the tables", async (t) => {
-  const starts = ['features/client-list.ts', 'features/queues/index.ts', 'features/coordination/node-cron.ts']
+  const starts = [
+    'features/client-list.ts',
+    'features/queues/index.ts',
+    'features/cache/keyv.ts',
+    'features/coordination/node-cron.ts',
+  ]
   t.strictSame(
     reachedFrom(starts).filter((file) => /^control\/manager\/|\/manager\.ts$/.test(file)),
     [],

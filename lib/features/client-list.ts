@@ -4,6 +4,7 @@ import type { ClientWorld } from '../control/client/calls.js'
 import type { CoreNeeds } from '../control/client/index.js'
 import { backupClient } from './backup/client.js'
 import { blobsClient } from './blobs/client.js'
+import { cacheClient } from './cache/client.js'
 import { type Coordinated, coordinationClient } from './coordination/client.js'
 import { imagesClient } from './images/client.js'
 import { kvClient } from './kv/client.js'
@@ -25,6 +26,7 @@ export function featureMembers(world: ClientWorld & Coordinated & HandleWorld) {
     ...coordinationClient(world),
     ...kvClient(world),
     ...topicsClient(world),
+    ...cacheClient(world),
     ...queuesClient(world),
     ...machinesClient(world),
     ...blobsClient(world),

@@ -9,6 +9,7 @@ import type { Bulk } from '../protocol/contract/peers/bulk.js'
 import { autoscaleManager } from './autoscale/manager.js'
 import { backupManager } from './backup/manager.js'
 import { blobsManager } from './blobs/manager.js'
+import { cacheManager } from './cache/manager.js'
 import { coordinationManager } from './coordination/manager.js'
 import { imagesManager } from './images/manager.js'
 import { kvManager } from './kv/manager.js'
@@ -44,6 +45,7 @@ export function managerFeatures(world: FeatureWorld, supplies: ManagerSupplies) 
     .add(coordinationManager)
     .add(kvManager)
     .add(topicsManager)
+    .add(cacheManager)
     .add(queuesManager)
     .add(machinesManager)
     .add(blobsManager)

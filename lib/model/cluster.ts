@@ -22,6 +22,8 @@ export interface Cluster {
   readonly level?: number | undefined
   /** The option `expect` of the founders, for managers that were started without it. */
   readonly expect?: number
+  /** The leader's memory for the cache, if an operator has set it. From level 8 on. */
+  readonly cacheBytes?: number
   /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
   readonly restoredFrom?: readonly string[]
   /** Set if an off-site run has founded this cluster. */

@@ -10,7 +10,7 @@ export const areas = [
   ['specs', 'The types of a spec', 'ServiceSpec'],
   ['stacks', 'Stacks', 'Stacks'],
   ['coordination', 'Locks, singletons and schedules', 'Coordination Locks Duties Turn LeaseOptions Registration'],
-  ['state', 'Keys, topics, queues and state machines', 'KV Topics Queues Replication Machines StateMachine'],
+  ['state', 'Keys, topics, queues and state machines', 'KV Topics Caches Queues Replication Machines StateMachine'],
   [
     'resources',
     'Secrets, configs, networks, images and volumes',
@@ -38,6 +38,8 @@ export const titles = {
   'skein/docker-api': 'Docker’s Engine API for a cluster',
   'skein/kubernetes': 'The driver that runs tasks as pods',
   'skein/queue': 'Job queues',
+  'skein/cache': 'A shared cache',
+  'skein/keyv': 'A store for Keyv, cache-manager and NestJS',
   'skein/node-cron': 'A coordinator for node-cron',
   'skein/socket.io': 'An adapter for socket.io',
   'skein/express-session': 'A store for express-session',

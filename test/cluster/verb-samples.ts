@@ -33,6 +33,7 @@ const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
   'registries.login': () => ({ registry: `127.0.0.1:${(registry.address() as AddressInfo).port}` }),
   'webhook.set': () => ({ url: `http://127.0.0.1:${(registry.address() as AddressInfo).port}/` }),
   'queues.add': (ref) => ({ entries: [{ requestId: ref, jobs: [[ref, Buffer.from([1]), 0, 0, '', [1, 0, 0, 0]]] }] }),
+  'caches.configure': () => ({ cacheBytes: 64 * 1024 ** 2 }),
   'topics.poll': () => ({ wait: false }),
 }
 

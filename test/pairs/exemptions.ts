@@ -61,6 +61,8 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'machines.remove',
     'topics.send',
     'topics.poll',
+    'cache.batch',
+    'caches.configure',
   ],
   'They reach a service only as the length of its queue, which `busy-worker` changes.': [
     'queues.retry',

@@ -124,6 +124,7 @@ export class FoundedTables {
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw refusalOf(outcome)
     const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
+    const cacheBytes = this.#old?.cacheBytes
     const rebuild = run && {
       run: run.run,
       nodes: others.map(({ name, labels, availability }) => ({ name, labels, availability })),
@@ -132,7 +133,7 @@ export class FoundedTables {
     tables.write({
       kind: 'cluster',
       key: '',
-      record: { ...(tables.cluster as Cluster), restoredFrom, ...(rebuild && { rebuild }) },
+      record: { ...(tables.cluster as Cluster), restoredFrom, ...(rebuild && { rebuild }), ...(cacheBytes && { cacheBytes }) },
     })
     const broken = brokenInvariants(tables)
     if (broken.length === 0) return tables

@@ -12,6 +12,8 @@ export interface HolderWorld {
   readonly callClock?: Clock
   readonly random: Random
   readonly logger: Pick<Logger, 'warn'>
+  /** See `ClientWorld.busy`. */
+  readonly busy?: Set<object> | undefined
   /** A client has no epoch. */
   self(): { readonly node: string; readonly epoch?: number }
   /** The id of the task that this process is, if any. */
@@ -31,6 +33,6 @@ export interface HolderWorld {
 }
 
 /** The clock for the time limits of calls. */
-export function callClockOf(world: HolderWorld): Clock {
+export function callClockOf(world: Pick<HolderWorld, 'clock' | 'callClock'>): Clock {
   return world.callClock ?? world.clock
 }

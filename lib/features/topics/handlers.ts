@@ -6,17 +6,25 @@ import { fairCap } from '../../base/fair-cap.js'
 import { scan } from '../../base/wire/scan.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
-import { pollMs, type RelayedMessage, type TopicPage, tenantsBacklogBytesMax } from '../../model/apps/topic.js'
+import {
+  isLarge,
+  largeMessages,
+  pollMs,
+  type RelayedMessage,
+  type TopicPage,
+  tenantsBacklogBytesMax,
+} from '../../model/apps/topic.js'
 import { Backlog, heldBytesOf } from '../../model/apps/topic-backlog.js'
 import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { topicVerbs } from '../../protocol/contract/apps/topics.js'
 import type { Params } from '../../protocol/contract/control.js'
+import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import type { Store } from '../../protocol/store/store.js'
 
 interface TopicWorld extends Pick<ControlWorld, 'clock' | 'term'> {
-  readonly store: Pick<Store, 'view' | 'onWrite'>
+  readonly store: Pick<Store, 'view' | 'onWrite' | 'onChange'>
   status(): { readonly term: number }
 }
 
@@ -32,9 +40,22 @@ export function topicHandlers(world: TopicWorld): Handlers<keyof typeof topicVer
     return current
   }
   return {
-    'topics.send': async (params, { namespace }) => relays().send(namespace, params),
-    'topics.poll': (params, { namespace, signal }) => relays().poll(namespace, params, signal),
+    'topics.send': async (params, { namespace, deadlineMs }) => {
+      const ofTerm = relays()
+      if (params.messages.some(isLarge)) await levelReached(world.store, [largeMessages], world.clock, { deadlineMs })
+      return ofTerm.send(namespace, params)
+    },
+    'topics.poll': async (params, { namespace, signal }) =>
+      fitted(await relays().poll(namespace, params, signal), params['bytesMax?']),
   }
+}
+
+/** Ends a page before a message that the subscriber cannot take. The next page reports a gap in its place. */
+function fitted(page: TopicPage, bytesMax: number): TopicPage {
+  const at = page.messages.findIndex(({ data }) => data.length > bytesMax)
+  if (at === -1) return page
+  const { index } = page.messages[Math.max(0, at - 1)] as RelayedMessage
+  return { ...page, messages: page.messages.slice(0, at), next: { ...page.next, index }, hasGap: page.hasGap || at === 0 }
 }
 
 /** The relays of one term, one for each namespace that has used a topic. */

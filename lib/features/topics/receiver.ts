@@ -3,7 +3,14 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import { pollMs, type RelayedMessage, type TopicPage, type TopicPosition, topicsMax } from '../../model/apps/topic.js'
+import {
+  messageBytesMax,
+  pollMs,
+  type RelayedMessage,
+  type TopicPage,
+  type TopicPosition,
+  topicsMax,
+} from '../../model/apps/topic.js'
 import { namespaceRemoved } from '../../model/tenants/namespace.js'
 import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
@@ -64,7 +71,12 @@ export class Receiver {
       const opening = [...this.#opening]
       this.#poll = { cancel: new AbortController(), wait: opening.length === 0 }
       const { signal } = this.#poll.cancel
-      const params = { topics: [...this.#byTopic.keys()], wait: this.#poll.wait, ...(after && { after }) }
+      const params = {
+        topics: [...this.#byTopic.keys()],
+        wait: this.#poll.wait,
+        'bytesMax?': messageBytesMax,
+        ...(after && { after }),
+      }
       try {
         const page = await this.#caller.call('topics.poll', params, { requestId: nanoid(), deadlineMs: 1.5 * pollMs, signal })
         namespaceId ??= page.namespace?.id

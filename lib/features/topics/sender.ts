@@ -2,9 +2,9 @@ import { nanoid } from 'nanoid'
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
-import { backlogMax, type SentMessage } from '../../model/apps/topic.js'
+import { backlogMax, isLarge, largeMessages, type SentMessage } from '../../model/apps/topic.js'
 import { Backlog } from '../../model/apps/topic-backlog.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
@@ -57,7 +57,7 @@ export class Sender {
       await Promise.resolve() // messages sent in one turn share a batch
       const { items, last } = this.#unsent.batch(0, ({ isAbandoned }) => !isAbandoned)
       await this.#subscribed()
-      await this.#sendBatch(items.filter(({ isAbandoned }) => !isAbandoned))
+      for (const run of runsOf(items)) await this.#sendBatch(run.filter(({ isAbandoned }) => !isAbandoned))
       while (this.#unsent.gone < last) this.#unsent.shift()
     }
     this.#busy.delete(this)
@@ -72,7 +72,25 @@ export class Sender {
       await this.#caller.call('topics.send', { sender: this.#id, messages }, { requestId: nanoid(), deadlineMs })
       for (const { sent } of batch) sent.resolve()
     } catch (error) {
-      for (const { sent } of batch) sent.reject(error)
+      for (const { sent } of batch) sent.reject(batch.some(isLarge) ? explained(error) : error)
     }
   }
+}
+
+/** Separates large messages from small ones, which must not fail with them below feature level 8. */
+function runsOf(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
+  const runs: Unsent[][] = []
+  for (const message of messages) {
+    const run = runs.at(-1)
+    if (run?.[0] !== undefined && isLarge(run[0]) === isLarge(message)) run.push(message)
+    else runs.push([message])
+  }
+  return runs
+}
+
+/** A peer of an earlier release refuses a large message as an invalid parameter. */
+function explained(cause: unknown): unknown {
+  if (!isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') || !cause.detail.option.startsWith('messages.')) return cause
+  const words = `${largeMessages.what}: this needs feature level ${largeMessages.level}, and a peer runs an earlier release; upgrade it`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
 }

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import { actIn } from './command.js'
 import { addAccessCommands } from './commands/access.js'
+import { addCacheCommands } from './commands/cache.js'
 import { addCertificateCommands } from './commands/certificate.js'
 import { addClusterCommands } from './commands/cluster.js'
 import { addContextCommands } from './commands/context.js'
@@ -71,6 +72,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   if (isWanted('dashboard')) addDashboardCommand(program, act)
   if (isWanted('docker-socket')) addDockerSocketCommand(program, act)
   if (isWanted('kv')) addKvCommands(program, act)
+  if (isWanted('cache')) addCacheCommands(program, act)
   if (isWanted('secret', 'config')) addPayloadCommands(program, act)
   if (isWanted('network')) addNetworkCommands(program, act)
   if (isWanted('duty')) addDutyCommands(program, act)

@@ -1,7 +1,16 @@
 /** The messages of topics, and their limits. */
 import type { NamespaceRef } from '../tenants/namespace.js'
 
-export const messageBytesMax = 64 * 1024
+export const messageBytesMax = 1024 * 1024
+
+/** The limit before feature level 8. Subscribers of earlier releases cannot decode a larger message. */
+export const smallMessageBytesMax = 64 * 1024
+
+export const largeMessages = { what: 'a message over 64 KiB', level: 8 } as const
+
+export function isLarge({ data }: Pick<SentMessage, 'data'>): boolean {
+  return data.length > smallMessageBytesMax
+}
 
 /** The most messages in one call or answer. */
 export const batchMessagesMax = 1_000

@@ -1,7 +1,7 @@
 /** The public objects, one for each namespace. Each namespace has leases of its own, which end when the peer or client stops. */
 
 import type { Logger } from '../../base/logger.js'
-import { type ClientWorld, callsOver } from '../../control/client/calls.js'
+import { callsOver } from '../../control/client/calls.js'
 import { coreMembers } from '../../control/client/index.js'
 import { callerIn } from '../../control/client/namespaces.js'
 import { coreNeeds, featureMembers } from '../../features/client-list.js'
@@ -14,7 +14,7 @@ import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 
-export interface ApiWorld extends HolderWorld, Pick<ClientWorld, 'busy'> {
+export interface ApiWorld extends HolderWorld {
   readonly logger: Logger
   /** Undefined for a client. */
   readonly machines?: OwnMachines

@@ -9,19 +9,20 @@ import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { View } from '../../protocol/store/view.js'
 import type { Metrics } from '../types.js'
-import { backupMetrics, queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
+import { backupMetrics, cacheMetrics, queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
 
 /** Well below the 10 s after which Prometheus gives a scrape up. */
 const call = { deadlineMs: 2_000 }
 
 /** The series of the whole cluster. Only the leader reports them, so that a sum over all peers counts everything once. */
 export async function leaderMetrics(cluster: Cluster, manager: FullManager, clock: Clock): Promise<MetricValues> {
-  const [{ items: services }, { items: nodes }, usage, problems, queues] = await Promise.all([
+  const [{ items: services }, { items: nodes }, usage, problems, queues, caches] = await Promise.all([
     cluster.services.list({}, call),
     cluster.nodes.list(call),
     cluster.usage.get(call),
     cluster.problems(call).catch(() => undefined), // the other series do not depend on the list
     cluster.queues.list(call).catch(() => undefined), // refused below level 5
+    cluster.caches.status(call),
   ])
   const view = manager.store.view()
   const restartsOf = (service: string): number => manager.offers.restarts.of(service)
@@ -31,6 +32,7 @@ export async function leaderMetrics(cluster: Cluster, manager: FullManager, cloc
     ...volumeMetrics(view, clock.wallMs()),
     ...backupMetrics(view, clock.wallMs()),
     ...queueMetrics(queues?.items ?? []),
+    ...cacheMetrics(caches),
   }
 }
 

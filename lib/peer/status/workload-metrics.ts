@@ -10,6 +10,7 @@ import { nameKey } from '../../model/apps/lease.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
+import type { CacheStatus } from '../../protocol/contract/apps/cache.js'
 import type { QueueStatus } from '../../protocol/contract/apps/queues.js'
 import type { ProblemList } from '../../protocol/contract/insight/problems.js'
 import type { ClusterUsage } from '../../protocol/contract/insight/usage.js'
@@ -136,6 +137,19 @@ export function queueMetrics(queues: readonly QueueStatus[]): MetricValues {
       skein_queue_dead_jobs_total: ({ totals }) => totals.dead,
       skein_queue_failed_attempts_total: ({ totals }) => totals.failed,
       skein_queue_lost_attempts_total: ({ totals }) => totals.lost,
+    }),
+  }
+}
+
+export function cacheMetrics({ cacheBytes, items }: CacheStatus): MetricValues {
+  return {
+    skein_cache_limit_bytes: cacheBytes,
+    ...seriesOf(items, ({ namespace = 'default' }) => ({ namespace }), {
+      skein_cache_size_bytes: ({ sizeBytes }) => sizeBytes,
+      skein_cache_entries: ({ entries }) => entries,
+      skein_cache_hits_total: ({ hits }) => hits,
+      skein_cache_misses_total: ({ misses }) => misses,
+      skein_cache_evictions_total: ({ evictions }) => evictions,
     }),
   }
 }

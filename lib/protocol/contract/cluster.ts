@@ -7,6 +7,7 @@
 
 import type { NodeRole } from '../../model/nodes/node.js'
 import { type AccessKeys, accessVerbs } from './access.js'
+import { type Caches, cacheVerbs } from './apps/cache.js'
 import { type KV, kvVerbs } from './apps/kv.js'
 import { type Coordination, leaseVerbs } from './apps/leases.js'
 import { machineVerbs, type Replication } from './apps/machines.js'
@@ -96,6 +97,8 @@ export interface Cluster extends Topics, Coordination {
   namespace(name: string): Cluster & Replication
   /** The replicated key-value store. */
   readonly kv: KV
+  /** Inspects and sizes the shared cache. Apps use it through `skein/cache`. */
+  readonly caches: Caches
   /**
    * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,
    * and waits indefinitely if none is available. Ends when `signal` aborts or the peer or client stops.
@@ -202,6 +205,7 @@ export const verbs = {
   ...backupVerbs,
   ...offSiteVerbs,
   ...blobVerbs,
+  ...cacheVerbs,
   ...eventVerbs,
   ...imageVerbs,
   ...kvVerbs,

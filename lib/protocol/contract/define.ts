@@ -74,6 +74,8 @@ interface Write<Params> {
   readonly stale?: never
   /** The leader proposes it at once. Cancelling cannot undo a proposal, so the call saves the cost of a signal. */
   readonly isBrief?: true
+  /** The leader does not recognise a repeat, so only the caller may retry an attempt whose outcome is unknown. */
+  readonly isSentOnce?: true
   /** Its parameters are those of a put, and the caller's `PutGatherer` may send several in one call. */
   readonly isPut?: true
   /** The answer is a join token, which grants access to the cluster. With `replaced`, the call has changed the token. */

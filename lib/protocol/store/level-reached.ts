@@ -22,7 +22,7 @@ export function isLevelReached(view: View, ops: readonly Op[]): boolean {
  */
 export async function levelReached(
   store: { view(): View; onChange(listener: () => void): () => void },
-  ops: readonly Op[],
+  ops: readonly (Op | Need)[],
   clock: Clock,
   { deadlineMs = registeringMs, signal }: { readonly deadlineMs?: number; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {
@@ -47,7 +47,7 @@ export async function levelReached(
 export function refuseAbove(
   cluster: Cluster | undefined,
   nodes: Iterable<Node>,
-  ops: readonly Op[],
+  ops: readonly (Op | Need)[],
 ): { readonly error: SkeinError<'ERR_SKEIN_PRECONDITION'>; readonly isPassing: boolean } | undefined {
   const { what, level: needed } = ops.map(needOf).reduce((a, b) => (b.level > a.level ? b : a), { what: '', level: 1 })
   if (needed <= levelOf(cluster)) return undefined
@@ -59,7 +59,9 @@ export function refuseAbove(
   return { error, isPassing: because.every(({ why }) => why === 'unknown') }
 }
 
-function needOf(op: Op): Need {
+/** A feature that writes nothing to the log states its need itself. */
+function needOf(op: Op | Need): Need {
+  if (!('op' in op)) return op
   const { level, needs } = operationOf(op)
   const need = needs?.(op)
   return need !== undefined && need.level >= level ? need : { what: op.op, level }

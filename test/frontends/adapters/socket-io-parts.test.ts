@@ -13,7 +13,7 @@ import {
   partBytes,
   split,
 } from '../../../lib/frontends/adapters/socket-io/parts.js'
-import { messageBytesMax } from '../../../lib/model/apps/topic.js'
+import { smallMessageBytesMax } from '../../../lib/model/apps/topic.js'
 
 const runs = { numRuns: 50, seed: 1 }
 const roundTrip = (value: object) => decodeMessage(encodeMessage(value, 1e7, 'a message'))
@@ -45,7 +45,7 @@ t.test('no bytes make the decoder throw, and other values are not parts', async 
 
 t.test('a full part fits a topic', async (t) => {
   const [part] = split('x'.repeat(21), Number.MAX_SAFE_INTEGER, Buffer.alloc(partBytes))
-  t.ok(encode(part).length <= messageBytesMax)
+  t.ok(encode(part).length <= smallMessageBytesMax)
 })
 
 t.test('a lost part loses its own message, and no other', async (t) => {

@@ -14,6 +14,7 @@ const request = (key: string, requestId = 'id') => ({
 t.test('every write has a target, or a reason to have none', async (t) => {
   const onlyOneObject = [
     'ca.rotate',
+    'caches.configure',
     'backups.schedule',
     'backups.resume',
     'backups.unschedule',
@@ -22,7 +23,15 @@ t.test('every write has a target, or a reason to have none', async (t) => {
     'webhook.test',
     'webhook.remove',
   ]
-  const neverWithCallersId = ['access.used', 'audit.report', 'builds.start', 'releases.enter', 'topics.send', 'topics.poll']
+  const neverWithCallersId = [
+    'access.used',
+    'audit.report',
+    'builds.start',
+    'cache.batch',
+    'releases.enter',
+    'topics.send',
+    'topics.poll',
+  ]
   const checkedPerItem = ['kv.puts']
   const without = verbNames.filter((verb) => {
     const traits = traitsOf(verb)

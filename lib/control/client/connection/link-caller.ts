@@ -102,6 +102,7 @@ export class LinkCaller implements ControlCaller {
           : error
       }
       if (link !== undefined && isDisconnect(error)) lost = error
+      if (lost !== undefined && 'isSentOnce' in traitsOf(verb)) throw unknownOutcome(verb, head.requestId, lost)
       const waitMs = backoffMs(retries, { firstMs: 50, maxMs: 500 }, random)
       const isLast = stopping.aborted || clock.now() + waitMs >= endMs
       if (isLast) throw writes && lost !== undefined ? unknownOutcome(verb, head.requestId, lost) : error

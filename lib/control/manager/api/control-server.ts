@@ -90,6 +90,7 @@ export class ControlServer implements ControlCaller {
     checkActive()
     return retry(attempt, async (error) => {
       const kind = retryClassOf(error)
+      if (kind === 'unknown' && 'isSentOnce' in traitsOf(verb)) throw outcomeUnknown(verb, head, error)
       // If an earlier attempt may have been executed, a later refusal does not settle the outcome.
       if (kind === 'refused' && isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
       if (kind === 'refused' || kind === undefined) throw error

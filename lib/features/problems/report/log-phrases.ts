@@ -62,6 +62,7 @@ export const logPhrases: readonly string[] = [
   'task logs are not being stored',
   'the backup leaves data out',
   'the backup target is failing',
+  'the cache stores nothing until all managers are upgraded',
   'the certificate could not be renewed; trying again',
   'the first records could not be written',
   'the identity could not be saved',

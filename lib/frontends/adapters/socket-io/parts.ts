@@ -1,6 +1,6 @@
 /** Splits messages into parts that fit a topic, and joins them again. Pure. */
 
-import { messageBytesMax } from '../../../model/apps/topic.js'
+import { smallMessageBytesMax } from '../../../model/apps/topic.js'
 
 export interface Part {
   /** The sending server. */
@@ -19,8 +19,8 @@ interface Incomplete {
   readonly pieces: Buffer[]
 }
 
-/** Leaves room for the other fields of a part. */
-export const partBytes = messageBytesMax - 256
+/** Leaves room for the other fields of a part. Parts stay small, so that servers of earlier releases receive them. */
+export const partBytes = smallMessageBytesMax - 256
 /** All incomplete messages together, which is about 32 senders in the middle of 1 MiB. Beyond it, the oldest are dropped. */
 export const heldBytesMax = 32 * 1024 * 1024
 /** An incomplete message is dropped after this time, because its sender has probably died. */
@@ -46,7 +46,7 @@ export class Joiner {
 
   /** Every piece counts as a full part, so that many small pieces are bounded too. */
   get heldBytes(): number {
-    return this.#pieces * messageBytesMax
+    return this.#pieces * smallMessageBytesMax
   }
 
   /** Returns the message that this part completes. */

@@ -18,6 +18,8 @@ skein backups resume
 skein backups unschedule
 skein ca show
 skein ca rotate
+skein cache show
+skein cache resize 256M
 skein certificate ls
 skein certificate renew shop.example.com
 skein completion bash > ~/.local/share/bash-completion/completions/skein

@@ -16,7 +16,7 @@ const byJob = {
   Networking: 'network certificate docker-socket',
   Diagnose: 'why top events doctor webhook',
   Storage: 'volume backup backups restore rehearsal',
-  Apps: 'kv queue duty',
+  Apps: 'kv cache queue duty',
   Cluster: 'node invite level down fence raft',
   Security: 'namespace access context audit token ca lock unlock',
   Learn: 'demo lab completion help',

@@ -1,7 +1,7 @@
 /** Topics. See docs/guides/kv.md. */
 
 import * as v from 'valibot'
-import { batchMessagesMax, messageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
+import { batchMessagesMax, messageBytesMax, smallMessageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import { bytes, count } from '../schemas.js'
@@ -25,7 +25,8 @@ export interface Subscription<Message = unknown> extends AsyncIterable<Message>,
 export interface Topics {
   /**
    * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
-   * @param message At most 64 KiB of JSON values, dates and bytes. A class instance arrives as its fields, or as its `toJSON()`.
+   * @param message At most 1 MiB of JSON values, dates and bytes, or 64 KiB below feature level 8. A class instance arrives as its
+   * fields, or as its `toJSON()`.
    * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN
    * @example
    * await cluster.broadcast('prices', { item: 'tea', cents: 350 })
@@ -65,11 +66,17 @@ export const topicVerbs = {
    * needs a leader with a quorum but no round of Raft.
    */
   'topics.poll': verb({
-    params: v.strictObject({
-      topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
-      after: v.optional(v.strictObject({ term: count, index: count })),
-      wait: v.boolean(),
-    }),
+    params: v.pipe(
+      v.strictObject({
+        topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),
+        after: v.optional(v.strictObject({ term: count, index: count })),
+        wait: v.boolean(),
+        /** The largest message that the subscriber accepts. Earlier releases omit it. */
+        bytesMax: v.optional(count, smallMessageBytesMax),
+      }),
+      // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
+      v.transform(({ bytesMax, ...rest }) => ({ ...rest, 'bytesMax?': bytesMax })),
+    ),
     result: returns<TopicPage>(),
     effect: 'write',
     target: [],

@@ -70,6 +70,11 @@ export const clusterOps = {
       record: { ...cluster, settings: checkClusterSettings(settings), version: draft.version },
     })
   }),
+  'cache.configure': operation({ level: 8, fields: { cacheBytes: natural } }, (draft, { cacheBytes }) => {
+    const { cluster } = draft.tables
+    if (cluster !== undefined)
+      draft.write({ kind: 'cluster', key: '', record: { ...cluster, cacheBytes, version: draft.version } })
+  }),
   /** Refused if the cluster record changed since `ifVersion`, because new roots and tokens are derived from the previous ones. */
   'cluster.access': operation({ level: 1, fields: { access, ifVersion: natural } }, (draft, { access, ifVersion }) => {
     const { cluster } = draft.tables

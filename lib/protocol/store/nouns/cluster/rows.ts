@@ -77,11 +77,21 @@ export const cluster = noun({
   },
 })
 
-function settingsOf({ id, createdAtMs, settings, version, level, restoredFrom }: Cluster): Cluster {
+function settingsOf({ id, createdAtMs, settings, version, level, restoredFrom, cacheBytes }: Cluster): Cluster {
   const empty = new Uint8Array()
   const access = { roots: [], tokens: { manager: empty, worker: empty }, revoked: [], keyring: undefined }
   const lists = { removedNodes: [], removedRaftIds: [], demotedNodes: [], formerNodes: [] }
-  return { id, createdAtMs, access, settings, version, level, ...lists, ...(restoredFrom && { restoredFrom }) }
+  return {
+    id,
+    createdAtMs,
+    access,
+    settings,
+    version,
+    level,
+    ...lists,
+    ...(restoredFrom && { restoredFrom }),
+    ...(cacheBytes && { cacheBytes }),
+  }
 }
 
 function describeCluster(was: Cluster | undefined, now: Cluster | undefined, note: Note): void {

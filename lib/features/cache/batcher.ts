@@ -1,0 +1,218 @@
+/** Sends the cache operations of one peer or client in one namespace. One batch is under way at a time, which keeps their order. */
+
+import { nanoid } from 'nanoid'
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import { setImmediate } from '../../base/timers.js'
+import {
+  batchBytes,
+  batchOpsMax,
+  type CacheAnswer,
+  type CacheBatch,
+  type CacheOp,
+  type CacheResult,
+  type CacheResults,
+  cacheLevel,
+  isScan,
+} from '../../model/apps/cache.js'
+import { busyPauseMs } from '../../protocol/contract/call.js'
+import { callClockOf, type HolderWorld } from '../coordination/world.js'
+
+export type BatcherWorld = Pick<HolderWorld, 'caller' | 'clock' | 'callClock' | 'logger' | 'busy'>
+
+export interface Patience {
+  readonly requestId: string
+  readonly deadlineMs: number
+  readonly endMs: number
+  /** The operation misses early if the leader is unresponsive. Has no effect on one that cannot miss. */
+  readonly isHasty: boolean
+  readonly signal: AbortSignal | undefined
+}
+
+interface Waiting {
+  readonly op: CacheOp
+  readonly patience: Patience
+  readonly resolve: (result: CacheResult) => void
+  readonly reject: (error: unknown) => void
+  /** The tick at which it was submitted. */
+  readonly tick: number
+  isSettled: boolean
+  /** An attempt may have reached the leader, and has not been answered. */
+  isInDoubt: boolean
+}
+
+/** Silence is counted in ticks, so an app that blocks its event loop does not mistake that for an unresponsive leader. */
+const [tickMs, silentTicksMax] = [50, 5]
+const attemptMs = 5_000
+const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
+
+export class Batcher {
+  readonly clock: Clock
+  readonly #world: BatcherWorld
+  #waiting: Waiting[] = []
+  #waitingBytes = 0
+  #pass: { readonly id: string; readonly receivedMs: number } | undefined
+  #tick = 0
+  #answeredTick = 0
+  /** Why the latest attempt failed, until one succeeds. */
+  #failure: unknown
+  #isDraining = false
+  #hasWarned = false
+
+  constructor(world: BatcherWorld) {
+    this.#world = world
+    this.clock = callClockOf(world)
+  }
+
+  async send<Op extends CacheOp>(op: Op, patience: Patience): Promise<CacheResults[Op['op']]> {
+    if (this.#waiting.length >= waitingMax.ops || this.#waitingBytes + bytesOf(op) > waitingMax.bytes) {
+      await pause(this.clock, busyPauseMs)
+      if (mayMiss(op)) return null
+      const words = `cache: ${waitingMax.ops} calls or ${waitingMax.bytes} bytes are still unsent; await earlier calls first`
+      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'calls' })
+    }
+    const result = await new Promise<CacheResult>((resolve, reject) => {
+      this.#waiting.push({ op, patience, resolve, reject, tick: this.#tick, isSettled: false, isInDoubt: false })
+      this.#waitingBytes += bytesOf(op)
+      if (!this.#isDraining) void this.#drain()
+    })
+    return result as CacheResults[Op['op']]
+  }
+
+  /** Never rejects: errors go to the callers. */
+  async #drain(): Promise<void> {
+    this.#isDraining = true
+    this.#world.busy?.add(this)
+    const cancel = this.clock.every(tickMs, () => this.#onTick())
+    while (this.#waiting.length > 0) {
+      await setImmediate() // the calls of one turn share a batch
+      const batch = this.#nextBatch()
+      if (batch.length > 0) await this.#attempt(batch)
+      this.#dropSettled()
+    }
+    cancel()
+    this.#world.busy?.delete(this)
+    this.#isDraining = false
+  }
+
+  #nextBatch(): readonly Waiting[] {
+    const batch: Waiting[] = []
+    const nowMs = this.clock.now()
+    let bytes = 0
+    for (const each of this.#waiting) {
+      this.#endIfOver(each, nowMs)
+      if (each.isSettled) continue
+      bytes += bytesOf(each.op)
+      if (batch.push(each) === batchOpsMax || bytes >= batchBytes || isScan(each.op)) break
+    }
+    return batch
+  }
+
+  async #attempt(batch: readonly Waiting[]): Promise<void> {
+    const [request, wereInDoubt] = [this.#requestOf(batch), batch.map(({ isInDoubt }) => isInDoubt)]
+    const notRun = (each: Waiting, at: number): void => {
+      each.isInDoubt = wereInDoubt[at] === true
+    }
+    for (const each of batch) each.isInDoubt = true
+    try {
+      const { results, pass } = await this.#call(request)
+      this.#pass = pass === undefined ? this.#warnOfLevel() : { id: pass, receivedMs: this.clock.now() }
+      this.#answeredTick = this.#tick
+      this.#failure = undefined
+      for (const [at, each] of batch.entries()) {
+        if (at >= results.length) notRun(each, at)
+        else settle(each, each.op.op === request.ops[at]?.op ? (results[at] as CacheResult) : false)
+      }
+    } catch (error) {
+      const [kind, { stopping }] = [retryClassOf(error), this.#world.caller]
+      this.#failure = error
+      if (kind !== 'unknown') batch.forEach(notRun)
+      if (kind === undefined || stopping?.aborted) for (const each of batch) fail(each, error)
+      else await pause(this.clock, tickMs)
+    }
+  }
+
+  /** The first attempt of a `set` may have been applied and then overwritten. Repeating it would bring the old value back. */
+  #requestOf(batch: readonly Waiting[]): CacheBatch {
+    const ops = batch.map(({ op, isInDoubt }): CacheOp => (op.op === 'set' && isInDoubt ? { op: 'delete', key: op.key } : op))
+    if (this.#pass === undefined) return { ops }
+    const endMs = Math.min(...batch.filter((_, at) => ops[at]?.op === 'set').map(({ patience }) => patience.endMs))
+    return { ops, pass: { id: this.#pass.id, ageMsMax: Number.isFinite(endMs) ? endMs - this.#pass.receivedMs : 0 } }
+  }
+
+  async #call(request: CacheBatch): Promise<CacheAnswer> {
+    const { caller } = this.#world
+    const head = { requestId: nanoid(), deadlineMs: attemptMs }
+    try {
+      return await caller.call('cache.batch', request, head)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
+      // If only a relaying worker is old, the leader may hold entries, and a delete must not appear to succeed.
+      const { level = 1, stale } = await caller.call('status', {}, head)
+      if (stale || level >= cacheLevel) throw error
+      return { results: request.ops.map(() => null) }
+    }
+  }
+
+  #warnOfLevel(): undefined {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    this.#world.logger.warn({ level: cacheLevel }, 'the cache stores nothing until all managers are upgraded')
+  }
+
+  #onTick(): void {
+    const nowMs = this.clock.now()
+    this.#tick++
+    for (const each of this.#waiting) {
+      const isSilent = this.#tick - Math.max(each.tick, this.#answeredTick) >= silentTicksMax
+      if (isSilent && each.patience.isHasty && mayMiss(each.op)) settle(each, null)
+      this.#endIfOver(each, nowMs)
+    }
+    this.#dropSettled()
+  }
+
+  /** The caller of an aborted operation has been rejected already. */
+  #endIfOver(waiting: Waiting, nowMs: number): void {
+    const { signal, endMs } = waiting.patience
+    if (waiting.isSettled || (nowMs < endMs && !signal?.aborted)) return
+    if (signal?.aborted || mayMiss(waiting.op)) settle(waiting, null)
+    else fail(waiting, this.#lateError(waiting))
+  }
+
+  #lateError({ op: { op }, patience, isInDoubt }: Waiting): unknown {
+    const cause = this.#failure
+    if (isInDoubt && op !== 'keys') {
+      const words = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; the old value may still be readable, so try again`
+      return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId: patience.requestId }, { cause })
+    }
+    if (cause !== undefined && retryClassOf(cause) !== 'unknown') return cause
+    const words = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; try again`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'cache', timeoutMs: patience.deadlineMs }, { cause })
+  }
+
+  #dropSettled(): void {
+    this.#waiting = this.#waiting.filter(({ isSettled }) => !isSettled)
+    this.#waitingBytes = this.#waiting.reduce((sum, { op }) => sum + bytesOf(op), 0)
+  }
+}
+
+/** Giving these up leaves no old value readable. */
+function mayMiss({ op }: CacheOp): boolean {
+  return op === 'get' || op === 'reserve' || op === 'fill'
+}
+
+function bytesOf(op: CacheOp): number {
+  return 'value' in op ? op.value.length : 0
+}
+
+function settle(waiting: Waiting, result: CacheResult): void {
+  waiting.isSettled = true
+  waiting.resolve(result)
+}
+
+function fail(waiting: Waiting, error: unknown): void {
+  waiting.isSettled = true
+  waiting.reject(error)
+}

@@ -1,0 +1,124 @@
+/** The public `Cache` object. */
+
+import { abortable } from '../../base/async/abort.js'
+import { unpackData } from '../../base/wire/app-data.js'
+import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
+import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { holderOf } from '../coordination/holder.js'
+import { Batcher, type BatcherWorld, type Patience } from './batcher.js'
+import { checkedKey, checkedKeys, checkedName, lifetimeOf, packed } from './input.js'
+import type { Cache, CacheCall, CacheDefaults } from './types.js'
+
+/** What all caches of one peer or client share within a namespace. */
+interface Shared {
+  readonly batcher: Batcher
+  /** The loads in progress, by their tickets. Each resolves with a function that gives a caller its own copy of the value. */
+  readonly loads: Map<string, Promise<() => unknown>>
+}
+
+const sharedByWorld = new WeakMap<BatcherWorld, Shared>()
+const writeOptions = ['ttlMs']
+
+/**
+ * Makes an object for the cache with this name. Sends nothing.
+ * @param cluster A peer, a client, or one of their namespaces
+ * @param name 1 to 128 letters, digits and `_.:@-`
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createCache } from 'skein/cache'
+ *
+ * const users = createCache<{ name: string }>(cluster, 'users', { ttlMs: 60_000 })
+ * await users.set('42', { name: 'Ada' })
+ * console.log(await users.get('42'))
+ */
+export function createCache<Value = unknown>(
+  cluster: Pick<Cluster, 'duties'>,
+  name: string,
+  defaults: CacheDefaults = {},
+): Cache<Value> {
+  const world = holderOf(cluster)?.world
+  if (world === undefined) throw invalidOption('cluster', 'createCache: expected a peer or a client; await it first', undefined)
+  refuseUnknown('createCache', defaults, writeOptions)
+  const usualLifetime = lifetimeOf('createCache', defaults?.ttlMs)
+  return cacheOver(world, checkedName('createCache', name), usualLifetime)
+}
+
+export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
+  const shared: Shared = sharedByWorld.get(world) ?? { batcher: new Batcher(world), loads: new Map() }
+  sharedByWorld.set(world, shared)
+  const { batcher, loads } = shared
+  const scope = `${name}/`
+  const patienceOf = (call: string, o: CacheCall | undefined, own?: readonly string[]): Patience => {
+    const { requestId, deadlineMs, signal } = headOf(call, o, own)
+    return { requestId, deadlineMs, endMs: batcher.clock.now() + deadlineMs, isHasty: o?.deadlineMs === undefined, signal }
+  }
+  const send = <Op extends CacheOp>(op: Op, patience: Patience) => unlessAborted(batcher.send(op, patience), patience)
+  const sendEach = <Name extends 'get' | 'delete'>(op: Name, keys: readonly string[], o: CacheCall | undefined) => {
+    const call = `cache.${op}Many`
+    const patience = patienceOf(call, o)
+    const results = checkedKeys(call, keys).map((key) => batcher.send({ op, key: scope + key }, patience))
+    return unlessAborted(Promise.all(results), patience)
+  }
+  const read = (bytes: Uint8Array | null) => unpackData(bytes ?? undefined) as Value | undefined
+
+  return {
+    name,
+    get: async (key, o) => read(await send({ op: 'get', key: scope + checkedKey('cache.get', key) }, patienceOf('cache.get', o))),
+    getMany: async (keys, o) => (await sendEach('get', keys, o)).map(read),
+    async set(given, data, o) {
+      const [key, patience] = [scope + checkedKey('cache.set', given), patienceOf('cache.set', o, writeOptions)]
+      const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o?.ttlMs) }
+      const value = packed('cache.set', data)
+      if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, patience)) === true
+      await send({ op: 'delete', key }, patience)
+      return false
+    },
+    async getOrSet(given, load, o) {
+      const call = 'cache.getOrSet'
+      const [key, patience] = [scope + checkedKey(call, given), patienceOf(call, o, writeOptions)]
+      const lifetime = { ...usualLifetime, ...lifetimeOf(call, o?.ttlMs) }
+      if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
+      const ticket = await send({ op: 'reserve', key }, patience)
+      if (ticket !== null && typeof ticket !== 'string') return read(ticket) as Value
+      const loadAndFill = async (): Promise<() => unknown> => {
+        const data = await load()
+        const value = packed(call, data)
+        if (value === undefined) return () => data
+        // Other callers may share this load, so the signal does not apply. They all want the value even if it cannot be stored.
+        const forFill = { ...patienceOf(call, o, writeOptions), signal: undefined }
+        if (ticket !== null) await batcher.send({ op: 'fill', key, value, ticket, ...lifetime }, forFill).catch(() => undefined)
+        return () => read(value)
+      }
+      // A load may have read its data before a write. It is shared only if the leader has just confirmed its ticket.
+      if (ticket !== null && !loads.has(ticket))
+        loads.set(
+          ticket,
+          loadAndFill().finally(() => loads.delete(ticket)),
+        )
+      const loaded = (ticket === null ? undefined : loads.get(ticket)) ?? loadAndFill()
+      return (await unlessAborted(loaded, patience))() as Value
+    },
+    async delete(key, o) {
+      return (await send({ op: 'delete', key: scope + checkedKey('cache.delete', key) }, patienceOf('cache.delete', o))) === true
+    },
+    deleteMany: async (keys, o) => (await sendEach('delete', keys, o)).filter(Boolean).length,
+    async clear(given = '', o = undefined) {
+      const [prefix, patience] = [scope + checkedKey('cache.clear', given), patienceOf('cache.clear', o)]
+      for (let hasMore = true; hasMore; ) hasMore = (await send({ op: 'clear', prefix }, patience)) === true
+    },
+    async *keys(given = '', o = undefined) {
+      const prefix = scope + checkedKey('cache.keys', given)
+      let cursor: KeyCursor | undefined
+      do {
+        const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, patienceOf('cache.keys', o))
+        for (const key of page?.keys ?? []) yield key.slice(scope.length)
+        cursor = page?.next
+      } while (cursor !== undefined)
+    },
+  }
+}
+
+function unlessAborted<T>(work: Promise<T>, { signal }: Patience): Promise<T> {
+  return signal === undefined ? work : abortable(work, signal, 'cache')
+}

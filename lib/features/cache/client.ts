@@ -1,0 +1,13 @@
+/** The public `caches` object. */
+
+import type { Calls } from '../../control/client/calls.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+
+export function cacheClient({ call }: Calls): Pick<Cluster, 'caches'> {
+  return {
+    caches: {
+      status: (o) => call('caches.status', {}, o),
+      configure: async (settings, o) => void (await call('caches.configure', settings, o)),
+    },
+  }
+}

@@ -1,0 +1,61 @@
+/** The verbs of the cache. Its entries live in the leader's memory for one term. */
+
+import { makeId } from '../../base/ids.js'
+import type { Handlers } from '../../control/manager/api/handlers.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { cacheBytesRange, cacheLevel } from '../../model/apps/cache.js'
+import { levelOf } from '../../model/level.js'
+import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
+import type { cacheVerbs } from '../../protocol/contract/apps/cache.js'
+import { levelReached } from '../../protocol/store/level-reached.js'
+import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
+import { TermCache } from './term-cache.js'
+
+export type CacheWorld = Pick<
+  FeatureWorld,
+  'clock' | 'random' | 'store' | 'writer' | 'leading' | 'term' | 'linearizable' | 'leaderWaitMs' | 'notLeader'
+>
+
+const tidyEveryMs = 1_000
+const ofDefault: NamespaceRef = { id: '', name: defaultNamespace }
+
+export function cacheHandlers(world: CacheWorld): Handlers<keyof typeof cacheVerbs> {
+  const { clock, store } = world
+  let current: TermCache | undefined
+  const cacheBytes = (): number => store.view().cluster?.cacheBytes ?? cacheBytesRange.usual
+  const isOn = (): boolean => levelOf(store.view().cluster) >= cacheLevel
+  const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
+  const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
+  const open = (term: AbortSignal): TermCache => {
+    const cancel = clock.every(tidyEveryMs, tidy)
+    term.addEventListener('abort', () => {
+      cancel()
+      current = undefined
+    })
+    return new TermCache(makeId(world.random))
+  }
+  return {
+    'cache.batch': async (batch, { namespace, deadlineMs }) => {
+      const term = world.term()
+      // A new cluster reaches its level within moments. If it stays below, the answer says so.
+      if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
+      // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
+      await world.linearizable(Math.min(deadlineMs, world.leaderWaitMs))
+      if (term.aborted || !world.leading()) throw world.notLeader()
+      if (!isOn()) return { results: batch.ops.map(() => null) }
+      const owner =
+        namespace === defaultNamespace ? ofDefault : { id: findNamespace(store.view(), namespace).id, name: namespace }
+      current ??= open(term)
+      return current.run(owner, batch, cacheBytes(), clock.now())
+    },
+    'caches.status': async (_, { namespace, isClusterWide }) => {
+      tidy()
+      const items = current?.usage().filter((usage) => isClusterWide || namespaceOf(usage) === namespace) ?? []
+      return { cacheBytes: cacheBytes(), items }
+    },
+    'caches.configure': async (settings, context) => {
+      await world.writer.submit([{ op: 'cache.configure', ...settings }], context)
+      return null
+    },
+  }
+}

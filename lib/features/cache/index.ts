@@ -1,0 +1,6 @@
+/**
+ * cache: an app's side of the shared cache, and the entry `skein/cache`.
+ * @module
+ */
+export { createCache } from './cache.js'
+export type { Cache, CacheCall, CacheDefaults, CacheWriteOptions } from './types.js'

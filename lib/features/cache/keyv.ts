@@ -1,0 +1,132 @@
+/**
+ * skein/keyv: a store for Keyv 5 and 6, and so for cache-manager and NestJS.
+ * @module
+ */
+
+import { createHash } from 'node:crypto'
+import { ttlMsMax } from '../../model/apps/kv.js'
+import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import { holderOf } from '../coordination/holder.js'
+import { createCache } from './cache.js'
+import { checkedName, lifetimeOf } from './input.js'
+import { type Backend, cacheBackend, durableBackend } from './keyv-backends.js'
+
+/** Where a store keeps its entries, and for how long. */
+export interface KeyvStoreOptions {
+  /** True keeps entries in `kv`, for logins and tokens. False keeps them in the cache, which evicts, and which an election empties. */
+  readonly durable: boolean
+  /** Stores with the same name share their entries. 1 to 100 letters, digits and `_.:@-`. Default `default`. */
+  readonly name?: string | undefined
+  /** The lifetime of entries for which Keyv gives none. Default: no limit. */
+  readonly ttlMs?: number | undefined
+  /** How long each call waits for the cluster. Default 10,000, or 250 ms for a read from a cache without a leader. */
+  readonly deadlineMs?: number | undefined
+}
+
+/** Keyv's interface for storage adapters. Pass it as the option `store` of one Keyv instance, which calls these members. */
+export interface KeyvStore {
+  /** Set by Keyv. Each namespace has its own keys. */
+  namespace: string | undefined
+  /** Read by Keyv 5. */
+  readonly opts: Record<string, unknown>
+  /** Resolves with undefined for a miss. */
+  get(key: string): Promise<unknown>
+  /** One result for each key. */
+  getMany(keys: readonly string[]): Promise<unknown[]>
+  /** True if the key has a value. */
+  has(key: string): Promise<boolean>
+  /** One result for each key. */
+  hasMany(keys: readonly string[]): Promise<boolean[]>
+  /** Resolves with false if the old value was only deleted, as for a value over 1 MiB. */
+  set(key: string, value: unknown, ttlMs?: number): Promise<boolean>
+  /** One result for each entry. */
+  setMany(entries: readonly { readonly key: string; readonly value: unknown; readonly ttl?: number }[]): Promise<boolean[]>
+  /** True if the key had a value. */
+  delete(key: string): Promise<boolean>
+  /** True if every key had a value. */
+  deleteMany(keys: readonly string[]): Promise<boolean>
+  /** Removes the entries of the namespace. */
+  clear(): Promise<void>
+  /** Yields the keys and values of the namespace. */
+  iterator(): AsyncGenerator<[string, unknown], void>
+}
+
+/** With a name and a namespace of these lengths, a stored key stays within 512 bytes. */
+const [partCharsMax, plainKeyBytesMax] = [100, 256]
+
+/**
+ * Makes a store for one Keyv instance.
+ * @param cluster A peer, a client, or one of their namespaces
+ * @throws ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import Keyv from 'keyv'
+ * import { keyvStore } from 'skein/keyv'
+ *
+ * const pages = new Keyv({ store: keyvStore(cluster, { name: 'pages', durable: false }), throwOnErrors: true })
+ * await pages.set('/about', '<h1>About</h1>', 60_000)
+ */
+export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: KeyvStoreOptions): KeyvStore {
+  if (holderOf(cluster) === undefined)
+    throw invalidOption('cluster', 'keyvStore: expected a peer or a client; await it first', undefined)
+  refuseUnknown('keyvStore', options, ['durable', 'name', 'ttlMs', 'deadlineMs'])
+  if (typeof options?.durable !== 'boolean') {
+    const words = 'keyvStore: durable: expected true for data that must last, such as logins, or false for a cache'
+    throw invalidOption('durable', words, undefined)
+  }
+  const { durable, name = 'default', ttlMs, deadlineMs } = options
+  const call = { deadlineMs }
+  checkedName('keyvStore', name, partCharsMax)
+  headOf('keyvStore', call)
+  const backend = durable
+    ? durableBackend(cluster.kv, `keyv/${name}/`, call)
+    : cacheBackend(createCache(cluster, `keyv:${name}`), call)
+  return storeOver(backend, lifetimeOf('keyvStore', ttlMs).ttlMs)
+}
+
+/** Keys of any length must work, because they are often URLs. A long key is replaced by its digest, and stored with the value. */
+function storeOver(backend: Backend, usualTtlMs: number | undefined): KeyvStore {
+  const prefix = (): string => {
+    const namespace = store.namespace ?? ''
+    return `${namespace.length <= partCharsMax && /^[\w.:@-]*$/.test(namespace) ? namespace : digestOf(namespace)}/`
+  }
+  const keyOf = (key: string): string => prefix() + (isPlain(key) ? `=${key}` : digestOf(key))
+  const store: KeyvStore = {
+    namespace: undefined,
+    // Keyv 5 offers `iterator()` only for the dialects that it lists.
+    opts: { dialect: 'etcd', url: '' },
+    async get(key) {
+      const stored = await backend.get(keyOf(key))
+      return isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1]
+    },
+    getMany: (keys) => Promise.all(keys.map((key) => store.get(key))),
+    has: async (key) => (await store.get(key)) !== undefined,
+    hasMany: (keys) => Promise.all(keys.map((key) => store.has(key))),
+    async set(key, value, given) {
+      const ttlMs = given || usualTtlMs
+      if (ttlMs !== undefined && ttlMs < 0) return await store.delete(key).then(() => true)
+      // Keyv itself enforces a lifetime that is too long for skein.
+      const storedTtlMs = ttlMs !== undefined && ttlMs <= ttlMsMax ? ttlMs : undefined
+      return await backend.set(keyOf(key), isPlain(key) ? value : [key, value], storedTtlMs)
+    },
+    setMany: (entries) => Promise.all(entries.map(({ key, value, ttl }) => store.set(key, value, ttl))),
+    delete: async (key) => await backend.delete(keyOf(key)),
+    deleteMany: async (keys) => (await Promise.all(keys.map((key) => store.delete(key)))).every(Boolean),
+    clear: () => backend.clear(prefix()),
+    async *iterator() {
+      const own = prefix()
+      for await (const [key, stored] of backend.entries(own))
+        yield key[own.length] === '=' ? [key.slice(own.length + 1), stored] : (stored as [string, unknown])
+    },
+  }
+  return store
+}
+
+/** Keyv passes a numeric key on as it is, if it adds no prefix. */
+function isPlain(key: string): boolean {
+  return String(key).isWellFormed() && Buffer.byteLength(String(key)) <= plainKeyBytesMax
+}
+
+function digestOf(text: string): string {
+  return `#${createHash('sha256').update(text, 'utf16le').digest('base64url')}`
+}

@@ -1,0 +1,73 @@
+/** All that one leader has cached, within one limit. Pure. */
+
+import { fairCap } from '../../base/fair-cap.js'
+import type { CacheAnswer, CacheBatch } from '../../model/apps/cache.js'
+import { inNamespace, type NamespaceRef } from '../../model/tenants/namespace.js'
+import type { CacheUsage } from '../../protocol/contract/apps/cache.js'
+import { NamespaceCache } from './namespace-cache.js'
+
+/** A lowered limit is approached in steps of this size, because evicting millions of entries at once would cost an election. */
+const shrinkBytes = 16 * 1024 * 1024
+/** The entries that one `tidy` examines. */
+const sweptMax = 20_000
+
+export class TermCache {
+  readonly #epoch: string
+  /** By the namespace's id, so that a new namespace inherits nothing from an earlier one with its name. */
+  readonly #caches = new Map<string, { readonly namespace: NamespaceRef; readonly cache: NamespaceCache }>()
+  #ids = 0
+  #sizeBytes = 0
+  #nowMs = 0
+  #sweep: Iterator<void> | undefined
+
+  /** @param epoch Unique to this leader and term. */
+  constructor(epoch: string) {
+    this.#epoch = epoch
+  }
+
+  usage(): readonly CacheUsage[] {
+    return Array.from(this.#caches.values(), ({ namespace, cache }) => ({ ...inNamespace(namespace.name), ...cache.usage }))
+  }
+
+  run(namespace: NamespaceRef, batch: CacheBatch, cacheBytes: number, nowMs: number): CacheAnswer {
+    const cache = this.#caches.get(namespace.id)?.cache ?? this.#add(namespace)
+    const [bytesMax, before] = [this.#nextLimit(cacheBytes), cache.entries.sizeBytes]
+    const answer = cache.run(batch, nowMs)
+    this.#sizeBytes += cache.entries.sizeBytes - before
+    if (this.#sizeBytes > bytesMax) this.#trim(bytesMax)
+    return answer
+  }
+
+  /** Frees the memory of removed namespaces and of some expired entries, and follows a lowered limit. */
+  tidy(exists: (namespace: NamespaceRef) => boolean, cacheBytes: number, nowMs: number): void {
+    for (const [id, { namespace }] of this.#caches) if (!exists(namespace)) this.#caches.delete(id)
+    this.#nowMs = nowMs
+    this.#sweep ??= this.#sweepAll()
+    for (let count = 0; count < sweptMax && this.#sweep !== undefined; count++)
+      if (this.#sweep.next().done) this.#sweep = undefined
+    this.#trim(this.#nextLimit(cacheBytes))
+  }
+
+  #add(namespace: NamespaceRef): NamespaceCache {
+    const cache = new NamespaceCache(() => `${this.#epoch}.${++this.#ids}`)
+    this.#caches.set(namespace.id, { namespace, cache })
+    return cache
+  }
+
+  #nextLimit(cacheBytes: number): number {
+    return Math.max(cacheBytes, this.#sizeBytes - shrinkBytes)
+  }
+
+  /** Only the namespaces that use the most lose entries, and none that uses at most an equal share. */
+  #trim(bytesMax: number): void {
+    const caches = Array.from(this.#caches.values(), ({ cache }) => cache)
+    const sizes = () => caches.map(({ entries }) => entries.sizeBytes)
+    const cap = fairCap(sizes(), bytesMax)
+    for (const cache of caches) cache.trim(cap)
+    this.#sizeBytes = sizes().reduce((sum, size) => sum + size, 0)
+  }
+
+  *#sweepAll(): Generator<void> {
+    for (const { cache } of this.#caches.values()) yield* cache.entries.sweep(() => this.#nowMs)
+  }
+}

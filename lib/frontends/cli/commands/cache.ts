@@ -1,0 +1,33 @@
+import type { Command } from 'commander'
+import type { CacheUsage } from '../../../protocol/contract/apps/cache.js'
+import { type Act, addSharedOptions } from '../command.js'
+import { type ExitCode, exitCodes } from '../exit-codes.js'
+import { memoryBytes } from '../flags.js'
+import { memoryText } from '../print/print.js'
+import type { Session } from '../session.js'
+
+export function addCacheCommands(program: Command, act: Act): void {
+  const cache = program.command('cache').description("inspect and resize the apps' shared cache")
+  const add = (name: string, words: string): Command => addSharedOptions(cache.command(name).description(words))
+  add('show', "show the cache's size limit, and each namespace's memory, hits and evictions").action(act(show))
+  add('resize', "set cacheBytes, the leader's memory for all caches")
+    .argument('<size>', 'from 2M to 1G; 64M in a new cluster', memoryBytes)
+    .action(act(resize))
+}
+
+async function show(session: Session): Promise<ExitCode> {
+  const status = await (await session.cluster()).caches.status(session.call)
+  const { cacheBytes, items } = status
+  session.output.value(status, [`limit ${memoryText(cacheBytes)}`, ...items.map(usageText)], String(cacheBytes))
+  return exitCodes.done
+}
+
+async function resize(session: Session, cacheBytes: number): Promise<ExitCode> {
+  await (await session.cluster()).caches.configure({ cacheBytes }, session.call)
+  session.output.value({ cacheBytes }, `the cache may use ${memoryText(cacheBytes)}`, [])
+  return exitCodes.done
+}
+
+function usageText({ namespace = 'default', sizeBytes, entries, hits, misses, evictions }: CacheUsage): string {
+  return `${namespace}: size ${memoryText(sizeBytes)}, entries ${entries}, hits ${hits}, misses ${misses}, evictions ${evictions}`
+}

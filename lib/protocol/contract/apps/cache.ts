@@ -1,0 +1,108 @@
+/** The cache. See docs/guides/cache.md. */
+
+import * as v from 'valibot'
+import {
+  batchOpsMax,
+  type CacheAnswer,
+  cacheBytesRange,
+  keyBytesMax,
+  nameCharsMax,
+  valueBytesMax,
+} from '../../../model/apps/cache.js'
+import type { Call } from '../call.js'
+import { returns, verb } from '../define.js'
+import { bytes, count, nothing } from '../schemas.js'
+import { ttlSchema } from './kv.js'
+
+/** The caches of one namespace together. The counts begin at zero with each new leader. */
+export interface CacheUsage {
+  /** Absent in `default`. */
+  readonly namespace?: string
+  /** The number of entries, including loads in progress, and expired entries that have not been removed yet. */
+  readonly entries: number
+  /** The memory that counts towards `cacheBytes`. */
+  readonly sizeBytes: number
+  /** Reads that found a value. */
+  readonly hits: number
+  /** Reads that reached the leader and found no value. */
+  readonly misses: number
+  /** Entries that were removed to make room. */
+  readonly evictions: number
+}
+
+/** The cluster's settings for the cache. */
+export interface CacheSettings {
+  /** The leader's memory for all caches of all namespaces, from 2 MiB to 1 GiB. Default 64 MiB. */
+  readonly cacheBytes: number
+}
+
+/** The cache's size limit, and what uses it. */
+export interface CacheStatus extends CacheSettings {
+  /** The namespaces that have used the cache. The cluster's admin gets all, unless the call names one. */
+  readonly items: readonly CacheUsage[]
+}
+
+/** `cluster.caches`: inspects and sizes the cache. Apps read and write it through `skein/cache`. */
+export interface Caches {
+  /** The size limit, and each namespace's memory, hits and evictions. */
+  status(o?: Call): Promise<CacheStatus>
+  /**
+   * Changes the size limit. A lower limit evicts entries. Needs feature level 8.
+   * @throws ERR_SKEIN_FORBIDDEN unless the caller is the cluster's admin, ERR_SKEIN_INVALID_OPTION
+   * @example
+   * await cluster.caches.configure({ cacheBytes: 256 * 1024 ** 2 })
+   */
+  configure(settings: CacheSettings, o?: Call): Promise<void>
+}
+
+const key = v.pipe(v.string(), v.maxLength(nameCharsMax + 1 + keyBytesMax))
+const id = v.pipe(v.string(), v.maxLength(64))
+const entry = { key, value: v.pipe(bytes, v.maxLength(valueBytesMax)), ttlMs: ttlSchema }
+const op = v.variant('op', [
+  v.strictObject({ op: v.picklist(['get', 'reserve', 'delete']), key }),
+  v.strictObject({ op: v.literal('set'), ...entry }),
+  v.strictObject({ op: v.literal('fill'), ...entry, ticket: id }),
+  v.strictObject({ op: v.literal('clear'), prefix: key }),
+  v.strictObject({ op: v.literal('keys'), prefix: key, cursor: v.optional(v.strictObject({ after: count, until: count })) }),
+])
+const { least, most } = cacheBytesRange
+const sizeWords = `expected whole bytes from ${least} (2 MiB) to ${most} (1 GiB)`
+
+/** @internal */
+export const cacheVerbs = {
+  /** Runs the operations in order, after a majority has confirmed the leader. It writes nothing to the log. */
+  'cache.batch': verb({
+    params: v.strictObject({
+      ops: v.pipe(v.array(op), v.maxLength(batchOpsMax)),
+      pass: v.optional(v.strictObject({ id, ageMsMax: v.number() })),
+    }),
+    result: returns<CacheAnswer>(),
+    effect: 'write',
+    target: [],
+    access: 'everybody',
+    keyRole: 'coordinator',
+    level: 8,
+    isBrief: true,
+    isSentOnce: true,
+  }),
+  'caches.status': verb({
+    params: nothing,
+    result: returns<CacheStatus>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    keyRole: 'any',
+    level: 8,
+  }),
+  'caches.configure': verb({
+    params: v.strictObject({
+      cacheBytes: v.pipe(v.number(sizeWords), v.integer(sizeWords), v.minValue(least, sizeWords), v.maxValue(most, sizeWords)),
+    }),
+    result: returns<null>(),
+    effect: 'write',
+    target: [],
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: 8,
+  }),
+}
