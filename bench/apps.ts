@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
+import { cacheMemoryRows, cacheRateRows } from './apps/cache.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
 import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
 import { takeoverRows } from './apps/takeover.js'
@@ -138,6 +139,8 @@ const parts = new Map(
     kv: kvRows,
     overload: overloadRows,
     idle: idleRows,
+    'cache-rate': () => cacheRateRows(runs),
+    'cache-memory': cacheMemoryRows,
     'queue-rate': () => queueRateRows(runs),
     'queue-latency': () => queueLatencyRows(runs),
     'queue-backlog': () => queueBacklogRows(runs),
@@ -150,7 +153,7 @@ const parts = new Map(
   }),
 )
 const named = (name: string) =>
-  ['queue', 'thread'].includes(name) ? [...parts.keys()].filter((each) => each.startsWith(`${name}-`)) : name
+  ['cache', 'queue', 'thread'].includes(name) ? [...parts.keys()].filter((each) => each.startsWith(`${name}-`)) : name
 const chosen = only?.split(',').flatMap(named) ?? [...parts.keys()]
 if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
 const report = { machine: machine(), rows: [] as Row[] }
@@ -158,6 +161,7 @@ for (const name of chosen) report.rows.push(...(await rowsOrFault(name, parts.ge
 print(report, format, [
   'Three managers with directories and default timing. The rival is a three-member etcd, called over gRPC at its leader.',
   'Locks and puts are measured warm. skein uses its public client, TLS and an encrypted log; etcd has a minimal client and no encryption.',
+  'The cache is called over connect() at the leader. Its Redis has no persistence, no replica and no TLS.',
   'The rival of the queue is BullMQ on one Redis with appendfsync always. One client process adds and works on either side.',
 ])
 process.exitCode = report.rows.every(({ ok }) => ok !== false) ? 0 : 1

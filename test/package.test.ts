@@ -63,6 +63,8 @@ const loadedMax: Readonly<Record<string, number>> = {
   './docker-api': 750,
   './kubernetes': 300,
   './queue': 1_170,
+  './cache': 2,
+  './keyv': 1,
   './node-cron': 720,
   './socket.io': 310,
   './express-session': 400,

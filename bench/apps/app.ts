@@ -16,6 +16,7 @@ const peer: Peer = given && (await (await import(entry)).createPeer(options))
 const queues = (): Promise<typeof import('../../lib/features/queues/index.js')> => import(new URL('queue.js', entry).href)
 
 let target: QueueTarget | undefined
+let held: AbortSignal | undefined
 const jobTimesMs: number[] = []
 
 const commands = {
@@ -36,6 +37,10 @@ const commands = {
   },
   /** Resolves with the time of the grant. */
   acquire: (name: string) => peer.locks.acquire(name).then(hostMs),
+  async holdLock() {
+    held = (await peer.locks.acquire(peer.id)).signal
+  },
+  hasLostLock: () => held?.aborted !== false,
   /** Each block is a job, and runs while the app holds a lock. Counts lost locks and repeated jobs. */
   async lossesInBlocks(blocks: number) {
     const queue = (await queues()).createQueue(peer, 'blocks')

@@ -4,8 +4,9 @@ import { deferred } from '../../lib/base/async/deferred.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
 import { atMost, median, type Row, skipped, timesRival } from '../report.js'
 import type { Commands } from './app.js'
-import { hasRedis, startBullMq } from './bullmq.js'
+import { startBullMq } from './bullmq.js'
 import { hostMs, inFlight, jobsPerSecond, sample, targetOf } from './queue-loads.js'
+import { hasRedis } from './redis.js'
 
 const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, import.meta.url).href)
 const { connect }: typeof import('../../lib/index.js') = await published('index')

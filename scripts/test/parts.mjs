@@ -5,6 +5,7 @@ const features = {
   autoscale: ['sleepers', 'black-friday'],
   backup: ['stored-directories', 'recover'],
   blobs: ['travel'],
+  cache: ['keyv'],
   configs: ['payloads'],
   dashboard: [],
   docker: ['containers'],

@@ -25,6 +25,7 @@ const coveredInCi = [
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
   'cluster/apps/blocking-jobs', // features/queues/hand-back and virtual/work-endings
   'cluster/apps/session-redirects', // cluster/apps/adapters
+  'cluster/apps/keyv', // virtual/cache and cluster/apps/cache
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
   'virtual/elections', // features/problems/failovers
@@ -131,6 +132,7 @@ const impure = [
 const simulations = [
   'app-deploys/',
   'features/stacks/compose/source/budget',
+  'features/cache/simulation',
   'features/coordination/chaos',
   'deploys/',
   'control/dispatcher/leader-change',

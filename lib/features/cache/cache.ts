@@ -40,7 +40,7 @@ export function createCache<Value = unknown>(
   const world = holderOf(cluster)?.world
   if (world === undefined) throw invalidOption('cluster', 'createCache: expected a peer or a client; await it first', undefined)
   refuseUnknown('createCache', defaults, writeOptions)
-  const usualLifetime = lifetimeOf('createCache', defaults?.ttlMs)
+  const usualLifetime = lifetimeOf('createCache', defaults)
   return cacheOver(world, checkedName('createCache', name), usualLifetime)
 }
 
@@ -68,7 +68,7 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
     getMany: async (keys, o) => (await sendEach('get', keys, o)).map(read),
     async set(given, data, o) {
       const [key, patience] = [scope + checkedKey('cache.set', given), patienceOf('cache.set', o, writeOptions)]
-      const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o?.ttlMs) }
+      const lifetime = { ...usualLifetime, ...lifetimeOf('cache.set', o) }
       const value = packed('cache.set', data)
       if (value !== undefined) return (await send({ op: 'set', key, value, ...lifetime }, patience)) === true
       await send({ op: 'delete', key }, patience)
@@ -77,7 +77,7 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
     async getOrSet(given, load, o) {
       const call = 'cache.getOrSet'
       const [key, patience] = [scope + checkedKey(call, given), patienceOf(call, o, writeOptions)]
-      const lifetime = { ...usualLifetime, ...lifetimeOf(call, o?.ttlMs) }
+      const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const ticket = await send({ op: 'reserve', key }, patience)
       if (ticket !== null && typeof ticket !== 'string') return read(ticket) as Value

@@ -5,6 +5,7 @@ import { packData } from '../../base/wire/app-data.js'
 import { keyBytesMax, nameCharsMax, valueBytesMax } from '../../model/apps/cache.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { CacheDefaults } from './types.js'
 
 const keysMax = 10_000
 
@@ -29,7 +30,9 @@ export function checkedKeys(call: string, keys: readonly string[]): readonly str
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'keys', size: keys.length, limit: keysMax })
 }
 
-export function lifetimeOf(call: string, ttlMs: number | undefined): { readonly ttlMs?: number } {
+export function lifetimeOf(call: string, o: CacheDefaults | undefined): { readonly ttlMs?: number } {
+  if (typeof o === 'number') throw invalidOption('options', `${call}: expected options, as in { ttlMs: ${o} }`, o)
+  const ttlMs = o?.ttlMs
   if (ttlMs === undefined) return {}
   if (typeof ttlMs === 'number' && ttlMs > 0 && ttlMs <= ttlMsMax) return { ttlMs: Math.ceil(ttlMs) }
   throw invalidOption('ttlMs', `${call}: ttlMs: expected milliseconds from 1 to ${ttlMsMax} (a year)`, ttlMs)

@@ -74,14 +74,14 @@ export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: Keyv
     const words = 'keyvStore: durable: expected true for data that must last, such as logins, or false for a cache'
     throw invalidOption('durable', words, undefined)
   }
-  const { durable, name = 'default', ttlMs, deadlineMs } = options
+  const { durable, name = 'default', deadlineMs } = options
   const call = { deadlineMs }
   checkedName('keyvStore', name, partCharsMax)
   headOf('keyvStore', call)
   const backend = durable
     ? durableBackend(cluster.kv, `keyv/${name}/`, call)
     : cacheBackend(createCache(cluster, `keyv:${name}`), call)
-  return storeOver(backend, lifetimeOf('keyvStore', ttlMs).ttlMs)
+  return storeOver(backend, lifetimeOf('keyvStore', options).ttlMs)
 }
 
 /** Keys of any length must work, because they are often URLs. A long key is replaced by its digest, and stored with the value. */

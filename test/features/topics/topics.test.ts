@@ -3,16 +3,18 @@ import t from 'tap'
 import { topicsClient } from '../../../lib/features/topics/client.js'
 import { topicHandlers } from '../../../lib/features/topics/handlers.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { backlogMax } from '../../../lib/model/apps/topic.js'
+import { backlogMax, messageBytesMax } from '../../../lib/model/apps/topic.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import { readParams } from '../../../lib/protocol/contract/read-params.js'
 
 const inDefault = (head: object) => ({ ...head, namespace: 'default' }) as never
 
 /** The real client and relay, without a network. While `isFailing` is set, each send is retried on a new leader. */
-function open() {
+function open({ isEarlierSubscriber = false } = {}) {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
-  const verbs = topicHandlers({ store: undefined as never, clock, term: () => leader.over.signal, status: () => leader })
+  const store = { view: () => ({ cluster: { level: 8 }, nodes: () => [] }) } as never
+  const verbs = topicHandlers({ store, clock, term: () => leader.over.signal, status: () => leader })
   const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
     if (verb === 'topics.send' && leader.isFailing) {
       await verbs[verb](params, inDefault(head))
@@ -20,7 +22,8 @@ function open() {
       leader.over.abort()
       Object.assign(leader, { term: leader.term + 1, over: new AbortController() })
     }
-    return await verbs[verb](params, inDefault(head))
+    const { 'bytesMax?': _, ...earlier } = params as Record<string, unknown>
+    return await verbs[verb](readParams(verb, isEarlierSubscriber ? earlier : params) as never, inDefault(head))
   }
   const { broadcast, subscribe } = topicsClient({ caller: { call } as unknown as ControlCaller, clock })
   const listen = (topic: string) => {
@@ -77,4 +80,20 @@ t.test('ending an iterator releases a pending read', async (t) => {
   const pending = iterator.next()
   await iterator.return?.()
   t.equal((await pending).done, true)
+})
+
+t.test('a message may have 1 MiB, and a subscriber of an earlier release gets a gap in its place', async (t) => {
+  const [now, earlier] = [open(), open({ isEarlierSubscriber: true })]
+  const large = 'x'.repeat(messageBytesMax - 5)
+  const seen = []
+  for (const { broadcast, listen } of [now, earlier]) {
+    const read = listen('a')
+    await Promise.all([1, large, 2].map((message) => broadcast('a', message)))
+    await t.rejects(broadcast('a', `${large}x`), { code: 'ERR_SKEIN_TOO_LARGE' })
+    seen.push((await read()).map((message) => (message === large ? 'large' : message)))
+  }
+  t.strictSame(seen, [
+    [1, 'large', 2],
+    [1, 'gap', 2],
+  ])
 })

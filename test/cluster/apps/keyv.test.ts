@@ -1,0 +1,103 @@
+/** Keyv's published test suite on both stores, and the packages that build on Keyv. No case of the suite is left out. */
+import assert from 'node:assert/strict'
+import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
+import { CACHE_MANAGER, CacheModule } from '@nestjs/cache-manager'
+import { NestFactory } from '@nestjs/core'
+import { type Cache, createCache } from 'cache-manager'
+import Keyv from 'keyv'
+import Keyv6 from 'newest-keyv'
+import t, { type Test } from 'tap'
+import { keyvStore } from '../../../lib/features/cache/keyv.js'
+import { connect } from '../../../lib/index.js'
+import { eventually, startPeer } from '../support.js'
+
+type Step = (context: object) => unknown
+
+const peer = await startPeer(t, {})
+const client = await connect(await peer.invite('manager'))
+t.teardown(() => client.stop())
+
+/** The suite takes its test runner as an argument. This is the part of vitest that it uses. */
+async function runSuite(t: Test, declare: (runner: never) => void): Promise<number> {
+  const [before, after, cases]: [Step[], Step[], [string, Step][]] = [[], [], []]
+  const it = (name: string, step: Step) => cases.push([name, step])
+  declare({ it, beforeEach: (step: Step) => before.push(step), afterEach: (step: Step) => after.push(step) } as never)
+  for (const [name, step] of cases) {
+    let [made, planned]: [number, number | undefined] = [0, undefined]
+    const matchers = (found: unknown) => ({
+      toBe: (wanted: unknown) => assert.equal(found, wanted),
+      toEqual: (wanted: unknown) => assert.deepEqual(found, wanted),
+      toBeTruthy: () => assert.ok(found),
+      toBeFalsy: () => assert.ok(!found),
+      toBeNull: () => assert.equal(found, null),
+      toBeUndefined: () => assert.equal(found, undefined),
+    })
+    const expect = (found: unknown) => {
+      made++
+      return matchers(found)
+    }
+    expect.assertions = (count: number) => {
+      planned = count
+    }
+    for (const each of [...before, step, ...after]) await each({ expect })
+    t.ok(made > 0 && made === (planned ?? made), name)
+  }
+  return cases.length
+}
+
+// One after the other, because the suite freezes `Date`.
+for (const durable of [false, true]) {
+  const storeOf = (name: string, more = {}) => keyvStore(client, { durable, name, deadlineMs: 30_000, ...more })
+  await t.test(`@keyv/test-suite, durable: ${durable}`, async (t) => {
+    const store = () => storeOf('suite')
+    t.equal(await runSuite(t, (runner) => keyvTestSuite(runner, Keyv as never, store)), 38)
+    t.equal(await runSuite(t, (runner) => keyvIteratorTests(runner, Keyv as never, store)), 4)
+  })
+
+  await t.test(`Keyv 5 and 6 with any key, durable: ${durable}`, async (t) => {
+    for (const [name, Class] of [['five', Keyv] as const, ['six', Keyv6 as unknown as typeof Keyv] as const]) {
+      const open = (namespace: string) => new Class({ store: storeOf(name), namespace, throwOnErrors: true })
+      const [keyv, neighbour] = [open('a'), open('a/b')]
+      const keys = ['plain', `/search?q=${'é'.repeat(600)}`, 'b/=x']
+      await neighbour.set('x', 'kept')
+      t.strictSame(await keyv.setMany(keys.map((key) => ({ key, value: { key }, ttl: 1e12 }))), [true, true, true])
+      t.strictSame([await keyv.get(keys), await keyv.hasMany(['plain', 'x'])], [keys.map((key) => ({ key })), [true, false]])
+      const listed = new Map<string, unknown>()
+      for await (const [key, value] of keyv.iterator?.(undefined) ?? []) listed.set(key, value)
+      t.strictSame(listed, new Map(keys.map((key) => [key, { key }])))
+      t.strictSame([await keyv.set('plain', 'x'.repeat(2 ** 20)), await keyv.get('plain')], [false, undefined], 'too large')
+      t.strictSame(await keyv.set('plain', 'x'.repeat(2 ** 20 - 100), 60_000), true, 'just fits')
+      t.strictSame((await Promise.all([keyv.delete('plain'), open('a').delete('plain')])).sort(), [false, true])
+      await keyv.set('brief', 1, 20)
+      await eventually('the store itself expires the key', async () => !(await keyv.has('brief')))
+      await keyv.clear()
+      t.strictSame([await keyv.get(keys), await neighbour.get('x')], [[undefined, undefined, undefined], 'kept'])
+    }
+    const brief = storeOf('brief', { ttlMs: 20 })
+    await brief.set('k', 'v')
+    await eventually('the default lifetime ends', async () => !(await brief.has('k')))
+  })
+
+  await t.test(`cache-manager and NestJS, durable: ${durable}`, async (t) => {
+    const stores = () => [new Keyv({ store: storeOf('nest'), throwOnErrors: true })]
+    const app = await NestFactory.createApplicationContext(CacheModule.register({ stores: stores() }), { logger: false })
+    t.teardown(() => app.close())
+    const [nest, plain] = [app.get<Cache>(CACHE_MANAGER), createCache({ stores: stores() })]
+    t.strictSame(await nest.wrap('user', () => ({ id: 1 }), 60_000), { id: 1 })
+    t.strictSame(await plain.wrap('user', () => ({ id: 2 }), 60_000), { id: 1 })
+    await plain.mset([{ key: 'a', value: 1 }])
+    await plain.del('user')
+    t.strictSame(await nest.mget(['a', 'user']), [1, undefined])
+    await nest.clear()
+    t.equal(await plain.get('a'), undefined)
+  })
+}
+
+await t.test('the caller must choose, and only a durable store writes keys', async (t) => {
+  for (const options of [undefined, {}, { durable: 'yes' }])
+    t.throws(() => keyvStore(peer, options as never), { code: 'ERR_SKEIN_INVALID_OPTION', message: /durable/ })
+  for (const durable of [false, true]) await keyvStore(peer, { durable, name: `choice-${durable}` }).set('k', 'v')
+  const keys: string[] = []
+  for await (const { key } of peer.kv.list('keyv/choice')) keys.push(key)
+  t.strictSame(keys, ['keyv/choice-true//=k'])
+})
