@@ -34,7 +34,9 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],
   [/^(namespaces\.check|stacks\.(survey|move|openFiles|feedFiles))$/, [deployer, admin]],
   [/^(usage\.\w+|backups\.status)$/, [viewer, deployer, admin]],
-  [/^(invite|backup|(backups|tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
+  [/^caches\.status$/, keyRoles],
+  [/^cache\.batch$/, [coordinator, deployer, admin]],
+  [/^(invite|backup|caches\.configure|(backups|tokens|ca|webhook|nodes|hosts|namespaces)\.\w+)$/, 'the cluster’s admin'],
   [/^(machines\.remove|duties\.evict|(access|audit|registries)\.\w+)$/, [admin]],
   [/^(lease|(kv|leases|claims|runs|duties|topics|machines|queues)\.\w+)$/, [coordinator, deployer, admin]],
   [

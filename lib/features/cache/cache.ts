@@ -44,6 +44,7 @@ export function createCache<Value = unknown>(
   return cacheOver(world, checkedName('createCache', name), usualLifetime)
 }
 
+/** @internal */
 export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
   const shared: Shared = sharedByWorld.get(world) ?? { batcher: new Batcher(world), loads: new Map() }
   sharedByWorld.set(world, shared)

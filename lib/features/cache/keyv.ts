@@ -41,7 +41,9 @@ export interface KeyvStore {
   /** Resolves with false if the old value was only deleted, as for a value over 1 MiB. */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean>
   /** One result for each entry. */
-  setMany(entries: readonly { readonly key: string; readonly value: unknown; readonly ttl?: number }[]): Promise<boolean[]>
+  setMany(
+    entries: readonly { readonly key: string; readonly value: unknown; readonly ttl?: number | undefined }[],
+  ): Promise<boolean[]>
   /** True if the key had a value. */
   delete(key: string): Promise<boolean>
   /** True if every key had a value. */
