@@ -25,7 +25,7 @@ const coveredInCi = [
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
   'cluster/apps/blocking-jobs', // features/queues/hand-back and virtual/work-endings
   'cluster/apps/session-redirects', // cluster/apps/adapters
-  'cluster/apps/keyv', // virtual/cache and cluster/apps/cache
+  'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
   'virtual/elections', // features/problems/failovers

@@ -1,9 +1,10 @@
 /** The verbs of the cache. Its entries live in the leader's memory for one term. */
 
 import { makeId } from '../../base/ids.js'
+import { setImmediate } from '../../base/timers.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
-import { cacheBytesRange, cacheLevel } from '../../model/apps/cache.js'
+import { cacheBytesRange, cacheLevel, isScan } from '../../model/apps/cache.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
 import type { cacheVerbs } from '../../protocol/contract/apps/cache.js'
@@ -22,10 +23,16 @@ const ofDefault: NamespaceRef = { id: '', name: defaultNamespace }
 export function cacheHandlers(world: CacheWorld): Handlers<keyof typeof cacheVerbs> {
   const { clock, store } = world
   let current: TermCache | undefined
+  let scans = Promise.resolve()
   const cacheBytes = (): number => store.view().cluster?.cacheBytes ?? cacheBytesRange.usual
   const isOn = (): boolean => levelOf(store.view().cluster) >= cacheLevel
   const exists = ({ id, name }: NamespaceRef): boolean => name === defaultNamespace || store.view().namespace(name)?.id === id
   const tidy = (): void => current?.tidy(exists, cacheBytes(), clock.now())
+  /** One confirmation can release the scans of many callers. Run in one turn of the event loop, they would delay heartbeats. */
+  const scanTurn = (): Promise<void> => {
+    scans = scans.then(() => setImmediate())
+    return scans
+  }
   const open = (term: AbortSignal): TermCache => {
     const cancel = clock.every(tidyEveryMs, tidy)
     term.addEventListener('abort', () => {
@@ -41,6 +48,7 @@ export function cacheHandlers(world: CacheWorld): Handlers<keyof typeof cacheVer
       if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
       await world.linearizable(Math.min(deadlineMs, world.leaderWaitMs))
+      if (batch.ops.some(isScan)) await scanTurn()
       if (term.aborted || !world.leading()) throw world.notLeader()
       if (!isOn()) return { results: batch.ops.map(() => null) }
       const owner =

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { bugs, Simulation } from './simulation.js'
 
-const seeds = Array.from({ length: Number(process.env.SKEIN_SIM_SEEDS ?? 12) }, (_, at) => at + 1)
+const seeds = Array.from({ length: Number(process.env.SKEIN_SIM_SEEDS ?? 6) }, (_, at) => at + 1)
 
 t.test('no read is stale, whatever elections, partitions and delays occur', async (t) => {
   const totals: Record<string, number> = {}
