@@ -5,7 +5,7 @@ import t from 'tap'
 import { pause } from '../../../lib/base/pause.js'
 import { systemClock } from '../../../lib/base/system.js'
 import { connect } from '../../../lib/index.js'
-import { type Release, ReleaseYard } from '../../cluster/releases.js'
+import { type Release, type ReleasePeer, ReleaseYard } from '../../cluster/releases.js'
 import { eventually } from '../../cluster/support.js'
 import { lacksRelease, lastRelease } from '../../support/earlier-releases.js'
 import { freePort } from '../../support/ports.js'
@@ -20,12 +20,18 @@ t.test(
   { skip: noPostgres || lacksRelease(lastRelease), timeout },
   async (t) => {
     const yard = new ReleaseYard(lastRelease)
+    const peers: ReleasePeer[] = []
+    t.teardown(async () => {
+      await Promise.all(peers.map((peer) => peer.end('SIGTERM')))
+      await yard.close()
+    })
     const [databasePort, ports] = [await freePort(), { m1: await freePort(), m2: await freePort(), m3: await freePort() }]
     const start = (name: keyof typeof ports, ...flags: string[]) =>
       yard.start('this', name, '--http-port', String(ports[name]), ...flags)
-    const leader = await start('m1')
+    const leader = await start('m1', '--invite')
+    peers.push(leader)
     const join = leader.ready.invite?.manager ?? ''
-    const survivors = [await start('m2', '--join', join), await start('m3', '--join', join)]
+    for (const name of ['m2', 'm3'] as const) peers.push(await start(name, '--join', join))
     await eventually('three voters', async () => (await survivingLeader()).voters === 3)
     async function survivingLeader() {
       const reader = await connect(join)
@@ -35,10 +41,6 @@ t.test(
         name: items.find(({ leader }) => leader)?.name,
       }
     }
-    t.teardown(async () => {
-      await Promise.all([leader, ...survivors].map((peer) => peer.end('SIGTERM')))
-      await yard.close()
-    })
 
     await installShop(yard.dir)
     const nodes = { data: 'm2', avoided: 'm1' }
@@ -68,7 +70,7 @@ t.test(
     const [answers, left] = [[] as string[], new AbortController()]
     const visitors = [ports.m2, ports.m3].map(async (port) => {
       for (; !left.signal.aborted; await pause(systemClock, 50, left.signal))
-        answers.push(await get(`127.0.0.1:${port}`, 'http://localhost/api/items').then(({ status }) => String(status), String))
+        answers.push(await get('127.0.0.1', `http://localhost:${port}/api/items`).then(({ status }) => String(status), String))
     })
     t.teardown(() => left.abort())
 
