@@ -50,12 +50,12 @@ export function unexpected(label: string, option: string, expected: string, got:
   return invalid(label, option, `${expected}, got ${inspect(got, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })}`)
 }
 
-function checkText(label: string, option: string, text: unknown, faultOf: (text: string) => string | undefined): void {
+export function checkText(label: string, option: string, text: unknown, faultOf: (text: string) => string | undefined): void {
   if (typeof text !== 'string') throw unexpected(label, option, 'expected text', text)
   const fault = faultOf(text)
   if (fault !== undefined) throw invalid(label, option, fault)
 }
 
-function invalid(label: string, option: string, words: string): SkeinError {
+export function invalid(label: string, option: string, words: string): SkeinError {
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${label}: ${option}: ${words}`, { option })
 }

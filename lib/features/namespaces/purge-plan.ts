@@ -38,6 +38,13 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
     first(view.leases.ofTenant(namespace), 1).map(({ id }) => ({ op: 'lease.end', lease: id, namespace, wallMs })),
   tenantKey: (view, namespace) =>
     first(view.keys('', undefined, namespace)).map(({ key }) => ({ op: 'kv.delete', key, namespace })),
+  queueSchedule: (view, namespace) =>
+    first(view.queues.schedules.ofTenant(namespace)).map(({ queue, id }) => ({
+      op: 'queue.unschedule',
+      queue: view.queues.record(queue)?.name ?? queue,
+      ids: [id],
+      namespace,
+    })),
   queueJob: (view, namespace) =>
     first(
       [...view.queues.allIn(namespace)].filter((queue) => view.queues.index(nameKey(queue)).size > 0),

@@ -11,17 +11,21 @@ import { unexpected } from '../coordination/duty-options.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { LockLosses } from '../coordination/lock-losses.js'
 import { WorkSignal } from '../coordination/work-signal.js'
+import { AttemptNotes } from './activity/attempt-notes.js'
+import type { NoteSender } from './activity/note-sender.js'
 import { errorText, stackText } from './error-text.js'
 import { isFinal } from './final-error.js'
 import { type KeyChanges, keyChangesOf, tooLarge, weightOfKeys } from './input.js'
 import type { Starter } from './starter.js'
 import type { Stopwatch } from './stopwatches.js'
+import { attemptChannel, traced } from './tracing.js'
 import type { Job } from './types.js'
 
 export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
 export interface AttemptWorld {
   readonly queue: string
+  readonly namespace?: string
   readonly clock: Clock
   readonly starter: Starter
   readonly locks: LockLosses
@@ -57,11 +61,13 @@ export class Attempt {
   readonly scope: AsyncResource
   readonly #world: AttemptWorld
   readonly #lease: HeldLease
+  readonly #sender: NoteSender
   readonly #ended: (attempt: Attempt, ending: Ending) => void
   /** Made on first use, because a signal costs more than the rest of an attempt. */
   #signal: WorkSignal | undefined
   #aborted: { readonly reason: unknown; readonly cause: AbortCause } | undefined
   #keys: KeyChanges | undefined
+  #notes: AttemptNotes | undefined
   #thrown: unknown
   #watch: Stopwatch | undefined
   #timers: (() => void)[] | undefined
@@ -74,6 +80,7 @@ export class Attempt {
     taken: TakenJob,
     turn: string,
     lease: HeldLease,
+    sender: NoteSender,
     ended: (attempt: Attempt, ending: Ending) => void,
   ) {
     this.taken = taken
@@ -81,12 +88,18 @@ export class Attempt {
     this.scope = world.scope.runInAsyncScope(newScope)
     this.#world = world
     this.#lease = lease
+    this.#sender = sender
     this.#ended = ended
   }
 
   /** Why the attempt has failed. */
   get error(): unknown {
     return this.#aborted?.cause === 'timeout' ? this.#aborted.reason : this.#thrown
+  }
+
+  /** Undefined unless the handler has reported something. */
+  get notes(): AttemptNotes | undefined {
+    return this.#notes
   }
 
   start(): void {
@@ -140,7 +153,7 @@ export class Attempt {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const [{ handler, starter, locks }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    const [{ handler, starter, locks, queue, namespace }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
     const mark = locks.mark()
     this.#watch = starter.stopwatches.begin(timeoutMs)
     if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
@@ -151,9 +164,15 @@ export class Attempt {
         attempt,
         group: group === '' ? undefined : group,
         commit: (...[checks, writes]: Parameters<Job['commit']>) => this.#stage({ checks, writes }),
+        progress: (value: unknown) => this.#setProgress(value),
+        log: (line: string) => this.#openNotes()?.log(line),
         [signalOf]: () => this.#ownSignal(),
       }
-      const value = await handler(Object.defineProperty(job, 'signal', lazySignal) as typeof job & Job<never>)
+      const value = await traced(
+        attemptChannel,
+        () => ({ queue, namespace, id, data: job.data, attempt, group: job.group }),
+        () => handler(Object.defineProperty(job, 'signal', lazySignal) as typeof job & Job<never>),
+      )
       starter.stopwatches.charge(this.#watch, 'unknown')
       // A handler that blocks the event loop returns before the timer can fire.
       const isOverdue = this.#leftMs() < 0
@@ -219,6 +238,25 @@ export class Attempt {
     this.#world.warn('ignored', this.taken[0], `${words}; ${consequence}`)
   }
 
+  #setProgress(value: unknown): void {
+    const fault = this.#openNotes()?.setProgress(value)
+    if (fault !== undefined) this.#world.warn('progress', this.taken[0], `dropped its ${fault.words}`)
+  }
+
+  #openNotes(): AttemptNotes | undefined {
+    if (this.#phase === 'over') return undefined
+    // Both came with level 8.
+    if (!this.#lease.hasHandBack)
+      return void this.#world.warn(
+        'level',
+        this.taken[0],
+        'progress and logs are dropped below feature level 8; see skein level show',
+      )
+    this.#notes ??= new AttemptNotes(this.taken[0], this.turn)
+    this.#sender.add(this.#notes)
+    return this.#notes
+  }
+
   #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
     const label = `queue ${this.#world.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
@@ -260,6 +298,7 @@ export class Attempt {
     if (this.#phase === 'over' && ending.outcome !== 'completed') return
     if (this.#phase === 'running') this.#world.starter.stopwatches.end(this.#watch)
     this.#phase = 'over'
+    if (this.#notes !== undefined) this.#sender.remove(this.#notes)
     if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()
     // The job may go to another worker, and work that the handler left behind must not overlap with that.
     if (ending.outcome !== 'completed' || ending.keys !== undefined) this.#abortSignal(attemptOver, 'over')

@@ -3,7 +3,7 @@
 import { unpackData } from '../../base/wire/app-data.js'
 import type { Calls } from '../../control/client/calls.js'
 import { settingNames } from '../../model/apps/queue.js'
-import type { QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'
+import type { QueueJobSummary, QueueStatus, Queues } from '../../protocol/contract/apps/queues.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -22,14 +22,16 @@ export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
       return { ...list, items: list.items.map(withAllCounts) }
     },
     get: async (queue, o) => withAllCounts(await call('queues.get', { queue }, o)),
-    jobs(queue, o) {
+    async jobs(queue, o) {
       const { state, after, limit = 100 } = o ?? {}
       const params = { queue, limit, ...(state !== undefined && { state }), ...(after !== undefined && { after }) }
-      return call('queues.jobs', params, o, { own: ['state', 'limit', 'after'] })
+      const page = await call('queues.jobs', params, o, { own: ['state', 'limit', 'after'] })
+      return { ...page, items: page.items.map(withProgress) }
     },
     async job(queue, id, o) {
       const job = await call('queues.job', { queue, id }, o)
-      return job === null ? undefined : { ...job, data: unpackData(job.data), result: unpackData(job.result) }
+      if (job === null) return undefined
+      return { ...withProgress(job), data: unpackData(job.data), result: unpackData(job.result), logs: job.logs ?? [] }
     },
     async retry(queue, o) {
       const ids = o?.ids
@@ -64,8 +66,20 @@ export function queuesClient({ call }: Calls): Pick<Cluster, 'queues'> {
       const settings = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
       await configure('queues.configure', { queue, settings }, o)
     },
+    async schedules(queue, o) {
+      const { after, limit = 100 } = o ?? {}
+      const page = await call('queues.schedules', { queue, limit, ...(after !== undefined && { after }) }, o, {
+        own: ['limit', 'after'],
+      })
+      return { ...page, items: page.items.map((schedule) => ({ ...schedule, data: unpackData(schedule.data) })) }
+    },
+    unschedule: (queue, id, o) => call('queues.unschedule', { queue, id }, o),
   }
   return { queues }
+}
+
+function withProgress<Job extends QueueJobSummary>(job: Job): Job {
+  return job.progress === undefined ? job : { ...job, progress: unpackData(job.progress as Uint8Array) }
 }
 
 /** A manager of 0.5.0 knows no cancelled jobs. */

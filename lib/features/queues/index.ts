@@ -6,7 +6,10 @@ export { FinalError } from './final-error.js'
 export { createQueue } from './queue.js'
 export type {
   AddedJob,
+  AddedSchedule,
   AddOptions,
+  AddTrace,
+  AttemptTrace,
   FailedJob,
   Job,
   JobDefaults,
@@ -17,5 +20,6 @@ export type {
   QueueCall,
   QueueWorker,
   ResultOptions,
+  ScheduleOptions,
   WorkOptions,
 } from './types.js'

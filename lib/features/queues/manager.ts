@@ -3,13 +3,15 @@ import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.
 import { queueHandlers } from './leader/handlers.js'
 import { queueProblems } from './leader/problems.js'
 import { QueueKeeper } from './leader/queue-keeper.js'
+import { scheduleHandlers } from './schedules/handlers.js'
+import { scheduleKeeper } from './schedules/keeper.js'
 
-/** Job queues and their workers. */
+/** Job queues, their workers and their schedules. */
 export function queuesManager(world: FeatureWorld) {
   const queues = termSlot<QueueKeeper>(world)
   return managerFeature({
-    handlers: queueHandlers({ ...world, queueKeeper: queues.get }),
-    keepers: [() => queues.hold(new QueueKeeper(world))],
+    handlers: { ...queueHandlers({ ...world, queueKeeper: queues.get }), ...scheduleHandlers(world) },
+    keepers: [() => queues.hold(new QueueKeeper(world)), () => scheduleKeeper(world)],
     problems: queueProblems,
     offers: {
       workersOf: (queue: string) => queues.peek()?.workersOf(queue),

@@ -3,12 +3,15 @@ import { customAlphabet } from 'nanoid'
 import { setImmediate } from '../../base/timers.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsMax, jobsPerCommand, type NewJob } from '../../model/apps/queue.js'
-import type { QueueJob } from '../../protocol/contract/apps/queues.js'
+import type { QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
+import type { QueueEvent, QueueJob } from '../../protocol/contract/apps/queues.js'
+import type { Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { headOf, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { termsOf, unexpected } from '../coordination/duty-options.js'
 import { type Holder, holderOf } from '../coordination/holder.js'
+import { subscribeToEvents } from './activity/event-stream.js'
 import { Adder } from './adder.js'
 import { fitting } from './batch.js'
 import {
@@ -25,6 +28,8 @@ import {
   weightOfKeys,
 } from './input.js'
 import { Results } from './results.js'
+import { scheduleOf, scheduleOptions } from './schedules/request.js'
+import { addChannel, traced } from './tracing.js'
 import type { AddedJob, JobDefaults, JobKeys, Queue, QueueCall, QueueWorker, ResultOptions, WorkOptions } from './types.js'
 import { Worker, type WorkerTerms } from './worker.js'
 
@@ -81,8 +86,7 @@ export function createQueue<Data = unknown, Result = unknown>(
     return jobs.map(([id], at): AddedJob<Result> => ({ id, isNew: news[at] === true, result: (o) => result(id, o) }))
   }
 
-  return {
-    name,
+  const untraced: Pick<Queue<Data, Result>, 'add' | 'addMany'> = {
     async add(data, o) {
       const head = headFor(addLabel, o, addOptions)
       const job = newJobOf(addLabel, data, o ?? {}, defaults, head.requestId)
@@ -116,6 +120,23 @@ export function createQueue<Data = unknown, Result = unknown>(
       }
       return added
     },
+  }
+  const { namespace, caller } = holder.world
+
+  return {
+    name,
+    add: (data, o) =>
+      traced(
+        addChannel,
+        () => ({ queue: name, namespace, jobs: [{ ...o, data }] }),
+        () => untraced.add(data, o),
+      ),
+    addMany: (jobs, o) =>
+      traced(
+        addChannel,
+        () => ({ queue: name, namespace, jobs }),
+        () => untraced.addMany(jobs, o),
+      ),
     result,
     work: (handler, o) => startWorker(holder, name, handler, o),
     status: (o) => queues.get(name, o),
@@ -133,6 +154,19 @@ export function createQueue<Data = unknown, Result = unknown>(
     pause: (o) => queues.pause(name, o),
     resume: (o) => queues.resume(name, o),
     configure: (settings, o) => queues.configure(name, settings, o),
+    async schedule(id, data, o) {
+      const head = headOf(`${label}: schedule`, o, scheduleOptions)
+      const request = scheduleOf(`${label}: schedule`, id, data, o ?? {}, defaults)
+      return { id, ...(await caller.call('queues.schedule', { queue: name, ...request }, head)) }
+    },
+    unschedule: (id, o) => queues.unschedule(name, id, o),
+    schedules: (o) => queues.schedules(name, o) as Promise<QueueSchedulePage<Data>>,
+    events(o) {
+      refuseUnknown(`${label}: events`, o, ['signal', 'onGap'])
+      if (o?.onGap !== undefined && typeof o.onGap !== 'function')
+        throw unexpected(`${label}: events`, 'onGap', 'expected a function', o.onGap)
+      return subscribeToEvents(holder, name, o ?? {}) as Subscription<QueueEvent>
+    },
   }
 }
 

@@ -1,7 +1,9 @@
 /** The public types of `skein/queue`. */
 
+import type { QueueScheduleFilter, QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
 import type { KeyCheck } from '../../protocol/contract/apps/kv.js'
 import type {
+  QueueEvent,
   QueueJob,
   QueueJobFilter,
   QueueJobPage,
@@ -9,6 +11,7 @@ import type {
   QueueSettings,
   QueueStatus,
 } from '../../protocol/contract/apps/queues.js'
+import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call } from '../../protocol/contract/call.js'
 
 /** As `Call`. */
@@ -82,6 +85,52 @@ export interface AddedJob<Result = unknown> {
   result(o?: ResultOptions): Promise<Result>
 }
 
+/** When a schedule adds its jobs, and with which options. Give either `cron` or `everyMs`. */
+export interface ScheduleOptions extends Call {
+  /** Five fields like `30 3 * * MON`, six with seconds first, or a name like `@daily`. */
+  readonly cron?: string | undefined
+  /** The time zone of `cron`, such as `Europe/Berlin`. Default `UTC`. */
+  readonly timezone?: string | undefined
+  /** The interval, from a second to a year. The first job is due one interval from now. */
+  readonly everyMs?: number | undefined
+  /** The schedule finishes after it has added this many jobs. Default: no limit. */
+  readonly runsMax?: number | undefined
+  /** The options of each job. Default: the defaults of the queue object. */
+  readonly job?: (JobDefaults & Pick<JobOptions, 'group'>) | undefined
+}
+
+/** A schedule that a queue has stored. */
+export interface AddedSchedule {
+  /** The given id. */
+  readonly id: string
+  /** False if a schedule with this id was updated. */
+  readonly isNew: boolean
+  /** When its next job is due. Absent if it has finished. */
+  readonly nextAt?: Date
+}
+
+/** The context of the tracing channel `skein.queue.add`, for one call of `add` or `addMany`. */
+export interface AddTrace {
+  /** The queue's name. */
+  readonly queue: string
+  /** Undefined unless the queue was made from `namespace(name)`. */
+  readonly namespace: string | undefined
+  /** The data and the options of each job, as the app passed them. */
+  readonly jobs: readonly (JobOptions & { readonly data: unknown })[]
+  /** Node sets this once the call has resolved. */
+  readonly result?: AddedJob | readonly AddedJob[]
+  /** Node sets this once the call has rejected. */
+  readonly error?: unknown
+}
+
+/** The context of the tracing channel `skein.queue.attempt`, for one call of a handler. */
+export interface AttemptTrace extends Pick<Job, 'id' | 'data' | 'attempt' | 'group'>, Pick<AddTrace, 'queue' | 'namespace'> {
+  /** Node sets this once the handler has returned. */
+  readonly result?: unknown
+  /** Node sets this once the handler has thrown. */
+  readonly error?: unknown
+}
+
 /** One attempt, as its handler sees it. */
 export interface Job<Data = unknown> {
   /** The same in every attempt, so it serves as an idempotency key for other systems. */
@@ -99,6 +148,10 @@ export interface Job<Data = unknown> {
    * then, the attempt has failed. Several calls add up.
    */
   readonly commit: (checks: readonly KeyCheck[], writes: readonly JobWrite[]) => void
+  /** Reports how far the attempt has come, as a value of at most 4 KiB. Another value is dropped with a warning. Needs level 8. */
+  readonly progress: (value: unknown) => void
+  /** Adds a line to the job's log, which keeps its newest 16 KiB. Needs level 8. */
+  readonly log: (line: string) => void
 }
 
 /** An attempt that has failed, as `onFailed` sees it. */
@@ -179,4 +232,21 @@ export interface Queue<Data = unknown, Result = unknown> {
   resume(o?: Call): Promise<void>
   /** Changes the given settings for the whole cluster. */
   configure(settings: QueueSettings, o?: Call): Promise<void>
+  /**
+   * Stores a schedule, which adds a job with this data at each of its times until it is removed. Repeating the call updates the
+   * schedule, and keeps its next time unless the timing has changed. Needs level 8.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA
+   * @example
+   * import { createQueue } from 'skein/queue'
+   *
+   * const reports = createQueue<{ user: number }>(cluster, 'reports')
+   * await reports.schedule('user/42', { user: 42 }, { cron: '0 8 * * MON', timezone: 'Europe/Berlin' })
+   */
+  schedule(id: string, data: Data, o: ScheduleOptions): Promise<AddedSchedule>
+  /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. */
+  unschedule(id: string, o?: Call): Promise<boolean>
+  /** Lists a page of schedules. */
+  schedules(o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage<Data>>
+  /** Yields what happens to the queue's jobs, from when `ready` resolves. Events can be lost, so wait for a job with `result`. Needs level 8. */
+  events(o?: SubscribeOptions): Subscription<QueueEvent>
 }

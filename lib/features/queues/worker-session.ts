@@ -6,10 +6,11 @@ import { makeId } from '../../base/ids.js'
 import { settlesWithin } from '../../base/pause.js'
 import { marked } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
-import type { Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
+import type { JobNote, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { HeldLease } from '../coordination/held-lease.js'
 import type { HolderWorld } from '../coordination/world.js'
+import { NoteSender } from './activity/note-sender.js'
 import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
 import { fitting } from './batch.js'
 import type { Failures } from './failures.js'
@@ -31,6 +32,7 @@ export interface SessionWorld extends AttemptWorld, Pick<HolderWorld, 'random' |
 interface Report extends Weight {
   readonly attempt: Attempt
   readonly end: End
+  readonly note: JobNote | undefined
 }
 
 /** Without a leader, the next handler starts after this time. */
@@ -44,6 +46,7 @@ export class WorkerSession {
   readonly lease: HeldLease
   readonly #world: SessionWorld
   readonly #mayBlock: boolean
+  readonly #sender: NoteSender
   readonly #running = new Set<Attempt>()
   /** The revoked attempts in `#running` that ignore their signals. They keep their holds, but not their slots. */
   readonly #hung = new Set<Attempt>()
@@ -65,6 +68,7 @@ export class WorkerSession {
     this.#world = world
     this.lease = lease
     this.#mayBlock = mayBlock
+    this.#sender = new NoteSender(world, lease.id)
     this.#unlisten = lease.signal.aborted
       ? () => undefined
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
@@ -146,7 +150,8 @@ export class WorkerSession {
     const [{ queue }, turn] = [this.#world, `${this.id}.${this.#turns++}`]
     try {
       const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
-      const jobs = await this.lease.call('queues.exchange', request)
+      const notes = reports.flatMap(({ note }) => note ?? [])
+      const jobs = await this.lease.call('queues.exchange', notes.length === 0 ? request : { ...request, ...marked({ notes }) })
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
       for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end)
@@ -175,7 +180,7 @@ export class WorkerSession {
   }
 
   #start(job: TakenJob, turn: string): void {
-    const attempt = new Attempt(this.#world, job, turn, this.lease, this.#ended)
+    const attempt = new Attempt(this.#world, job, turn, this.lease, this.#sender, this.#ended)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
     if (this.#isClosing || job[5] === 0) attempt.withdraw()
@@ -196,7 +201,16 @@ export class WorkerSession {
     const own = 3 * (id.length + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0)) + (ending.result?.length ?? 0)
     this.#running.delete(attempt)
     this.#hung.delete(attempt)
-    this.#reports.push({ attempt, end: { id, turn: attempt.turn, ...ending }, items: items + 1, bytes: bytes + own })
+    // The end may reach a leader that has not heard of the progress.
+    attempt.notes?.resendProgress()
+    const [end, last] = [{ id, turn: attempt.turn, ...ending }, attempt.notes?.unconfirmed()]
+    this.#reports.push({
+      attempt,
+      end,
+      note: last?.note,
+      items: items + 1 + (last?.items ?? 0),
+      bytes: bytes + own + (last?.bytes ?? 0),
+    })
     this.#exchangeSoon()
   }
 

@@ -176,7 +176,8 @@ export class Worker {
   #warn(kind: string, id: string | undefined, words: string, stack?: string): void {
     const [{ clock, logger }, { queue }] = [this.#holder.world, this.#terms]
     const last = this.#warned.get(kind)
-    if (last !== undefined && clock.now() < last.atMs + warnEveryMs) return void last.leftOut++
+    // The level stays the same for days, so one warning about it is enough.
+    if (last !== undefined && (kind === 'level' || clock.now() < last.atMs + warnEveryMs)) return void last.leftOut++
     this.#warned.set(kind, { atMs: clock.now(), leftOut: 0 })
     const more = last?.leftOut ? ` (${last.leftOut} such warnings were left out)` : ''
     logger.warn(

@@ -136,6 +136,11 @@ export function keyIn(namespace: string | undefined, text: string): string {
   return namespace === undefined || namespace === defaultNamespace ? text : `\x01${namespace}\x01${text}`
 }
 
+/** The namespace of a `keyIn`. Undefined for `default`. */
+export function namespaceOfKey(key: string): string | undefined {
+  return key.startsWith('\x01') ? key.slice(1, key.indexOf('\x01', 1)) : undefined
+}
+
 /** The key of a queue, and of a duty's record. */
 export function nameKey({ namespace, name }: InNamespace & { readonly name: string }): string {
   return keyIn(namespace, name)

@@ -24,7 +24,7 @@ export interface QueueTotals {
 
 export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs', 'rateMax', 'rateWindowMs'] as const
 
-/** Exists while the queue has a job or a setting. */
+/** Exists while the queue has a job, a schedule or a setting. */
 export interface QueueRecord extends InNamespace, QueueTotals {
   readonly name: string
   readonly nextSeq: number
@@ -151,6 +151,8 @@ export const ranges = {
   keepMs: [0, delayMsMax],
   rateMax: [1, 2 ** 30],
   rateWindowMs: [1, delayMsMax],
+  everyMs: [1_000, delayMsMax],
+  runsMax: [1, 2 ** 30],
 } as const
 
 export function isInRange(name: keyof typeof ranges, value: unknown): value is number {
@@ -201,7 +203,7 @@ export function workerOf(id: string): string {
   return id.split('.', 1)[0] as string
 }
 
-/** The key of a job's row. */
+/** The key of a job's row, and of a schedule's. */
 export function jobKey(queue: string, id: string): string {
   return `${queue}\0${id}`
 }

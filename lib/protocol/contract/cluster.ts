@@ -8,6 +8,7 @@
 import type { NodeRole } from '../../model/nodes/node.js'
 import { type AccessKeys, accessVerbs } from './access.js'
 import { type Caches, cacheVerbs } from './apps/cache.js'
+import { jobScheduleVerbs } from './apps/job-schedules.js'
 import { type KV, kvVerbs } from './apps/kv.js'
 import { type Coordination, leaseVerbs } from './apps/leases.js'
 import { machineVerbs, type Replication } from './apps/machines.js'
@@ -219,6 +220,7 @@ export const verbs = {
   ...problemVerbs,
   ...bugReportVerbs,
   ...queueVerbs,
+  ...jobScheduleVerbs,
   ...rebuildVerbs,
   ...releaseVerbs,
   ...surveyVerbs,

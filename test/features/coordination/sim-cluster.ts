@@ -17,6 +17,8 @@ import { LeaseKeeper } from '../../../lib/features/coordination/leader/lease-kee
 import { queuesClient } from '../../../lib/features/queues/client.js'
 import { queueHandlers } from '../../../lib/features/queues/leader/handlers.js'
 import { QueueKeeper } from '../../../lib/features/queues/leader/queue-keeper.js'
+import { scheduleHandlers } from '../../../lib/features/queues/schedules/handlers.js'
+import { scheduleKeeper } from '../../../lib/features/queues/schedules/keeper.js'
 import { OptionWarnings } from '../../../lib/model/option-warnings.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
 import type { ControlCaller, StreamVerb } from '../../../lib/protocol/contract/control.js'
@@ -31,7 +33,7 @@ const linkLost = new SkeinError('ERR_SKEIN_LINK_LOST', 'link lost', { node: 'lea
 interface Leader {
   readonly keeper: LeaseKeeper
   readonly queues: QueueKeeper
-  readonly verbs: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers>
+  readonly verbs: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers> & ReturnType<typeof scheduleHandlers>
   stop(): void
 }
 
@@ -44,7 +46,10 @@ export class SimCluster {
   wallShiftMs = 0
   /** The share of answers that are lost, and of requests that arrive a second time much later. */
   lossRate = 0
+  /** How long a command that a leader has accepted takes to commit. The next leader may plan before that. */
+  commitMs = 0
   #epoch = 0
+  #term = 0
 
   static async open(seed = 1, level = 6): Promise<SimCluster> {
     const harness = await openHarness({ seed })
@@ -74,12 +79,17 @@ export class SimCluster {
       await pause(base, stepMs)
       if (this.leader.keeper !== keeper) throw notLeader
     }
-    const submit: Store['submit'] = (ops, o) => confirm().then(() => real.submit(ops, o))
-    const store = { view: () => real.view(), submit, time: real.time } as Store
+    const submit: Store['submit'] = (ops, o) =>
+      confirm().then(() =>
+        this.commitMs === 0 ? real.submit(ops, o) : pause(base, this.commitMs).then(() => real.submit(ops, o)),
+      )
+    const store = { view: () => real.view(), submit, time: real.time, onWrite: real.onWrite.bind(real) } as Store
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
     const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
     const keeper = new LeaseKeeper({ store, clock, confirm, dial, membership })
     const queues = new QueueKeeper({ store, clock, dial, membership, logger: silentLogger })
+    const [schedules, term] = [scheduleKeeper({ store, clock, logger: silentLogger }), ++this.#term]
+    schedules.start()
     keeper.start()
     queues.start()
     const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
@@ -89,9 +99,10 @@ export class SimCluster {
       leading: () => true,
       linearizable: confirm,
       queueKeeper: () => queues,
+      status: () => ({ term }),
     })
-    const stop = (): void => void Promise.all([keeper.stop(), queues.stop()])
-    this.leader = { keeper, queues, verbs: { ...verbs, ...ofQueues }, stop }
+    const stop = (): void => void Promise.all([keeper.stop(), queues.stop(), schedules.stop()])
+    this.leader = { keeper, queues, verbs: { ...verbs, ...ofQueues, ...scheduleHandlers({ store, clock }) }, stop }
     return this.leader
   }
 

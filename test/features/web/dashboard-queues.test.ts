@@ -23,7 +23,7 @@ t.test('throughput is a recent average, and unknown at first, after a reset and 
 t.test('large data is truncated with a notice, and a result of null is shown', async (t) => {
   const at = new Date(0)
   const job = { id: 'a', state: 'completed', priority: 0, attempts: 1, attemptsMax: 1, addedAt: at, at, sizeBytes: 0 } as const
-  const { data, result } = jobDetails({ ...job, errors: [], data: 'x'.repeat(1e6), result: null })
+  const { data, result } = jobDetails({ ...job, errors: [], data: 'x'.repeat(1e6), result: null, logs: [] })
   t.match(data.slice(100_000), /^\n… truncated/)
   t.equal(result, 'null')
 })

@@ -5,7 +5,7 @@ import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
-import { asBytes, jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
+import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { queueVerbs } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
@@ -15,12 +15,13 @@ import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.
 import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
 import { hasJobControl } from '../../../protocol/store/nouns/queue/queries.js'
 import { answersOf, transactionOps } from '../../kv/handlers.js'
-import { pageOfJobs, presentJob, presentQueue, takenJob, takenJobOfLevel5 } from './present.js'
+import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
 import type { QueueKeeper } from './queue-keeper.js'
 
 export interface QueueWorld extends Pick<ControlWorld, 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   queueKeeper(): QueueKeeper
+  status(): { readonly term: number }
 }
 
 type QueueOp = Extract<Op, { op: `queue.${string}` }>
@@ -83,7 +84,8 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
     'queues.add': async ({ queue, entries }, { signal: _, ...context }) =>
       answersOf('queues.add', await Promise.allSettled(entries.map((entry) => add(queue, entry, context))), context),
-    'queues.exchange': async ({ worker, ...exchange }, context) => {
+    'queues.exchange': async ({ worker, notes, ...exchange }, context) => {
+      if (notes !== undefined) keeper()?.activity.take(keyIn(context.namespace, exchange.queue), exchange.lease, notes)
       await submit({ op: 'queue.exchange', ...exchange }, context)
       const jobs = store.view().queues.takenIn(exchange.lease, exchange.turn)
       keeper()?.exchanged(keyIn(context.namespace, exchange.queue), worker, exchange.take - jobs.length)
@@ -92,6 +94,15 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     'queues.endLate': async (report, context) => {
       await submit({ op: 'queue.endLate', ...report }, context)
       return null
+    },
+    'queues.note': async ({ queue, lease, notes }, { namespace }) => {
+      world.queueKeeper().activity.take(keyIn(namespace, queue), lease, notes)
+      return world.status().term
+    },
+    async *'queues.events'({ queue }, { namespace, signal }) {
+      // A deposed leader must not tell a reader that it is listening.
+      await world.linearizable(world.leaderWaitMs)
+      yield* world.queueKeeper().events(queue, namespace, signal)
     },
     'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
     'queues.promote': async (which, context) => (await submit({ op: 'queue.promote', ...which }, context)).result ?? 0,
@@ -109,10 +120,11 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     },
     'queues.get': async ({ queue }, { namespace }) =>
       shown(store.view().queues.record(keyIn(namespace, queue)) ?? emptyQueue(queue, namespace)),
-    'queues.jobs': async ({ queue, ...filter }, { namespace }) => pageOfJobs(store, keyIn(namespace, queue), filter),
+    'queues.jobs': async ({ queue, ...filter }, { namespace }) =>
+      pageOfJobs(store, keyIn(namespace, queue), filter, keeper()?.activity.notes),
     'queues.job': async ({ queue, id }, context) => {
       const job = indexOf(queue, context).get(id)
-      return job === undefined ? null : { ...presentJob(store, job), data: asBytes(job.data), result: asBytes(job.result) }
+      return job === undefined ? null : wholeJob(store, job, keeper()?.activity.notes)
     },
     'queues.retry': (params, context) => sweep({ op: 'queue.retry', ...params, count: 0 }, ['dead'], context),
     'queues.purge': (params, context) => {

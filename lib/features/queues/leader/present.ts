@@ -1,5 +1,6 @@
 /** Turns the records of queues and jobs into what users and workers receive. Pure. */
 
+import { listedProgressBytesMax, progressBytesMax } from '../../../model/apps/job-notes.js'
 import { nameKey } from '../../../model/apps/lease.js'
 import {
   asBytes,
@@ -16,6 +17,7 @@ import {
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type {
   JobEnding,
+  QueueJob,
   QueueJobPage,
   QueueJobSummary,
   QueueStatus,
@@ -24,6 +26,7 @@ import type {
 } from '../../../protocol/contract/apps/queues.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { NoteBoard } from '../activity/note-board.js'
 
 type Source = Pick<Store, 'view' | 'time'>
 
@@ -31,6 +34,7 @@ type Source = Pick<Store, 'view' | 'time'>
 export function presentQueue(record: QueueRecord, view: View, nowMs: number, workers: number): QueueStatus {
   const { name, namespace, isPaused, settings, added, completed, failed, lost, dead } = record
   const index = view.queues.index(nameKey(record))
+  const schedules = view.queues.schedules.countOf(nameKey(record))
   return {
     name,
     ...inNamespace(namespace),
@@ -38,6 +42,7 @@ export function presentQueue(record: QueueRecord, view: View, nowMs: number, wor
     oldestWaitingMs: Math.max(0, nowMs - (index.first('waiting')?.atMs ?? nowMs)),
     sizeBytes: index.sizeBytes,
     workers,
+    ...(schedules > 0 && { schedules }),
     isPaused,
     ...defaultKeep,
     ...settings,
@@ -45,7 +50,22 @@ export function presentQueue(record: QueueRecord, view: View, nowMs: number, wor
   }
 }
 
-export function presentJob(store: Source, job: JobRecord, errors = withStacks(job.tries.errors)): QueueJobSummary {
+export function wholeJob(store: Source, job: JobRecord, notes: NoteBoard | undefined): QueueJob<Uint8Array, Uint8Array> {
+  return {
+    ...presentJob(store, job, withStacks(job.tries.errors)),
+    data: asBytes(job.data),
+    result: asBytes(job.result),
+    ...progressOf(job, notes, progressBytesMax),
+    logs: notes?.logsOf(job) ?? [],
+  }
+}
+
+function progressOf(job: JobRecord, notes: NoteBoard | undefined, bytesMax: number): { readonly progress?: Uint8Array } {
+  const progress = notes?.progressOf(job) ?? ''
+  return progress === '' || progress.length > bytesMax ? {} : { progress: asBytes(progress) }
+}
+
+function presentJob(store: Source, job: JobRecord, errors: readonly JobError[]): QueueJobSummary {
   const dateOf = (atMs: number): Date => new Date(store.time.onWallClock(atMs))
   const nameOf = (node: string): string => store.view().node(node)?.name ?? node
   return {
@@ -77,6 +97,7 @@ export function pageOfJobs(
   store: Source,
   key: string,
   { state: only, limit, after = '0:0:0' }: { readonly state?: QueueJobState; readonly limit: number; readonly after?: string },
+  notes?: NoteBoard,
 ): QueueJobPage {
   const [first = 0, atMs = 0, seq = 0] = after.replace(sixthState, '6:').split(':').map(Number)
   const index = store.view().queues.index(key)
@@ -87,13 +108,10 @@ export function pageOfJobs(
   )
   const next = jobs[limit]
   return {
-    items: jobs.slice(0, limit).map((job) =>
-      presentJob(
-        store,
-        job,
-        job.tries.errors.slice(-1).map(({ stack: _, ...error }) => error),
-      ),
-    ),
+    items: jobs.slice(0, limit).map((job) => {
+      const lastError = job.tries.errors.slice(-1).map(({ stack: _, ...error }) => error)
+      return { ...presentJob(store, job, lastError), ...progressOf(job, notes, listedProgressBytesMax) }
+    }),
     ...(next && { next: `${jobStates.indexOf(listedState(next))}:${next.atMs}:${next.seq}`.replace(/^6:/, sixthState) }),
   }
 }

@@ -1,4 +1,4 @@
-/** Finds the queues that have dead jobs, hung or blocking handlers, or jobs that no worker takes. Pure. */
+/** Finds the queues that have dead jobs, hung or blocking handlers, delayed schedules, or jobs that no worker takes. Pure. */
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
@@ -16,7 +16,9 @@ export const queueProblems = { finders: [findQueues], endings: { queue: endOfQue
 
 export function* findQueues(facts: Facts): Generator<Found> {
   for (const queue of facts.view.queues.all())
-    yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofNoWorker].flatMap((find) => find(facts, queue) ?? [])
+    yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofDelayedSchedules, ofNoWorker].flatMap(
+      (find) => find(facts, queue) ?? [],
+    )
 }
 
 function ofDeadJobs({ view }: Facts, queue: QueueRecord): Found | undefined {
@@ -52,6 +54,25 @@ function ofBlockedWorker({ hasBlockedWorker }: Facts, queue: QueueRecord): Found
   }
 }
 
+function ofDelayedSchedules({ view }: Facts, queue: QueueRecord): Found | undefined {
+  const delayed = view.queues.schedules.delayedOf(nameKey(queue))
+  const [first] = delayed ?? []
+  if (delayed === undefined || first === undefined) return undefined
+  const found = about(queue, 'schedules', `cannot add the jobs of ${counted(delayed.size, 'schedule')}`)
+  if (first.delay?.reason === 'timezone')
+    return {
+      ...found,
+      detail: "the leader's Node does not know a time zone",
+      remedy: 'run the same Node version on all managers',
+    }
+  const raise = queue.namespace === undefined ? '' : ", or ask the cluster's admin to raise the quotas queueJobs and queueBytes"
+  return {
+    ...found,
+    detail: 'the storage for jobs is full; each schedule adds one job once there is room',
+    remedy: `skein queue ls shows the jobs; add workers, or remove jobs with skein queue purge${raise}`,
+  }
+}
+
 function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | undefined {
   const key = nameKey(queue)
   const waiting = view.queues.index(key).count('waiting')
@@ -76,6 +97,7 @@ function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
   if (queue === undefined) return closed('the queue was removed')
   if (what === 'dead') return closed('its dead jobs were retried or deleted')
   if (what === 'hung') return closed('those handlers have finished, or were abandoned')
+  if (what === 'schedules') return closed('those schedules have added their jobs, or were removed')
   if (workers === undefined) return unknown('only the leader knows the workers')
   if (what === 'blocked') return closed('no connected worker has lost its lease that way for ten minutes')
   return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')

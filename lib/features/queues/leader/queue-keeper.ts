@@ -10,13 +10,14 @@ import type { Keeper } from '../../../control/manager/keepers/leadership.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { isRevoked, type JobRecord, jobsPerCommand, workerOf } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import { type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
+import { type EventPage, type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { noLease } from '../../../protocol/store/nouns/queue/job.js'
 import { nextFor, nextToDrop, startable } from '../../../protocol/store/nouns/queue/queries.js'
 import { moreStartsAtMs } from '../../../protocol/store/nouns/queue/rate.js'
 import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
+import { JobActivity } from '../activity/job-activity.js'
 import { Feed } from './feed.js'
 import { revocationsFor } from './present.js'
 import { Reservations, type ReservationWorld } from './reservations.js'
@@ -56,6 +57,7 @@ const retryMs = 500
 
 export class QueueKeeper implements Keeper {
   readonly name = 'queues'
+  readonly activity = new JobActivity(() => this.#world.store.view())
   readonly #world: QueueKeeperWorld
   /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
   readonly #followers = new Map<string, Map<string, Follower>>()
@@ -75,7 +77,8 @@ export class QueueKeeper implements Keeper {
   }
 
   start(): void {
-    this.#unobserve = this.#queues.observe((queue, id, job) => {
+    this.#unobserve = this.#queues.observe((queue, id, job, was) => {
+      if (id !== undefined) this.activity.written(queue, id, job, was)
       if (id !== undefined) this.#results.written(queue, id, job)
       if (job !== undefined && isRevoked(job))
         for (const { lease, feed } of this.#followers.get(queue)?.values() ?? []) if (lease === job.hold?.lease) feed.poke()
@@ -140,6 +143,12 @@ export class QueueKeeper implements Keeper {
     yield* this.#results.follow(find, queue, ids, signal)
   }
 
+  async *events(name: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<EventPage> {
+    if (this.#isStopped) return
+    this.#startMarks()
+    yield* this.activity.follow(namespace, name, signal)
+  }
+
   /**
    * A job without a delay or a group was proposed. On a queue at rest, a worker is woken now: its exchange follows the job in the log,
    * so the two commits overlap.
@@ -183,7 +192,7 @@ export class QueueKeeper implements Keeper {
 
   #feeds(): readonly Feed[] {
     const followers = [...this.#followers.values()].flatMap((each) => [...each.values()])
-    return [...followers.map(({ feed }) => feed), ...this.#results.feeds()]
+    return [...followers.map(({ feed }) => feed), ...this.#results.feeds(), ...this.activity.events.feeds()]
   }
 
   #startMarks(): void {
@@ -202,6 +211,7 @@ export class QueueKeeper implements Keeper {
     this.#changed.clear()
     if (this.#isStopped) return
     this.#results.flush()
+    this.activity.flush()
     this.#reservations.watch(this.#queues.reservations())
     for (const queue of queues) {
       const nowMs = this.#world.store.time.now()

@@ -2,6 +2,8 @@
 
 import * as v from 'valibot'
 import type { SkeinError } from '../../../base/errors.js'
+import { lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-notes.js'
+import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { transactionItemsMax } from '../../../model/apps/kv.js'
 import { handBackLevel } from '../../../model/apps/lease.js'
 import {
@@ -26,6 +28,7 @@ import { type Call, requestIdCharsMax } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { bytes, count, nothing, key as text } from '../schemas.js'
+import type { QueueScheduleFilter, QueueSchedulePage } from './job-schedules.js'
 import { key } from './key.js'
 import { ttlSchema } from './kv.js'
 
@@ -61,6 +64,8 @@ export interface QueueStatus {
   readonly sizeBytes: number
   /** The calls of `work` that are connected to the leader. 0 in a stale answer. */
   readonly workers: number
+  /** The number of its schedules. Absent if it has none. */
+  readonly schedules?: number
   /** A paused queue accepts jobs, and starts none. */
   readonly isPaused: boolean
   /** Absent if there is no limit. */
@@ -119,6 +124,8 @@ export interface QueueJobSummary {
   readonly sizeBytes: number
   /** Oldest first. A job keeps its last ten, and a list shows only the last. */
   readonly errors: readonly QueueJobError[]
+  /** What its latest attempt last passed to `progress`. A list leaves out a value of over 256 bytes. */
+  readonly progress?: unknown
 }
 
 /** A job with its data and its result, as `queues.job` returns it. */
@@ -127,7 +134,15 @@ export interface QueueJob<Data = unknown, Result = unknown> extends QueueJobSumm
   readonly data: Data
   /** What the handler of a completed job returned. */
   readonly result: Result | undefined
+  /** The newest lines that its attempts passed to `log`, oldest first. They are lost when the leader changes. */
+  readonly logs: readonly string[]
 }
+
+/** What has happened to a job. A state means that the job has entered it. `failed` is about one attempt, and precedes the next state. */
+export type QueueEvent =
+  | { readonly type: QueueJobState | 'removed'; readonly id: string }
+  | { readonly type: 'failed'; readonly id: string; readonly error: string }
+  | { readonly type: 'progress'; readonly id: string; readonly progress: unknown }
 
 /** One answer of `queues.jobs`. Pass `next` as `after` to read on. */
 export interface QueueJobPage {
@@ -157,7 +172,7 @@ export interface QueuePurge {
 
 /** `cluster.queues`: an operator's view of job queues. Apps add and run jobs through `skein/queue`. */
 export interface Queues {
-  /** Lists the queues that have a job or a setting. */
+  /** Lists the queues that have a job, a schedule or a setting. */
   list(o?: Call): Promise<List<QueueStatus>>
   /** An unknown queue counts as empty. */
   get(name: string, o?: Call): Promise<QueueStatus>
@@ -179,6 +194,10 @@ export interface Queues {
   resume(name: string, o?: Call): Promise<void>
   /** Changes the given settings, and leaves the others. */
   configure(name: string, settings: QueueSettings, o?: Call): Promise<void>
+  /** Lists a page of the queue's schedules. Needs level 8. */
+  schedules(name: string, o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage>
+  /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. Needs level 8. */
+  unschedule(name: string, id: string, o?: Call): Promise<boolean>
 }
 
 /** A cluster below level 6 leaves out `failuresLeft`, and takes no stacks. 0 means that the hold is already revoked. @internal */
@@ -210,6 +229,22 @@ export interface JobEnding {
   readonly result?: Uint8Array
   readonly error?: string
   readonly stack?: string
+}
+
+/** What an attempt has reported. `updates` and `logged` count its calls of `progress` and `log`, and `lines` are the newest. @internal */
+export interface JobNote {
+  readonly id: string
+  readonly turn: string
+  readonly progress?: Uint8Array
+  readonly updates: number
+  readonly lines: readonly string[]
+  readonly logged: number
+}
+
+/** Encoded `QueueEvent`s. With `hasGap`, earlier ones were dropped. @internal */
+export interface EventPage {
+  readonly events: readonly Uint8Array[]
+  readonly hasGap: boolean
 }
 
 /** The leader sends an item on each stream of a queue at least this often, so a reader notices a stream that hangs. @internal */
@@ -255,6 +290,18 @@ const end = v.strictObject({
   keys: v.optional(keyChangesSchema),
 })
 
+const notes = atMost(
+  v.strictObject({
+    id: name,
+    turn: token,
+    progress: v.optional(v.pipe(bytes, v.maxLength(progressBytesMax))),
+    updates: count,
+    lines: atMost(v.pipe(v.string(), v.maxLength(logBytesMax)), logBytesMax / lineOverheadBytes),
+    logged: count,
+  }),
+  jobsPerCommand,
+)
+
 const ofApps = { access: 'everybody', keyRole: 'coordinator', level: 5 } as const
 
 /** @internal */
@@ -298,6 +345,8 @@ export const queueVerbs = {
       take: v.pipe(count, v.maxValue(jobsPerCommand)),
       /** See `Lease.mayBlock`. */
       mayBlock: v.optional(v.boolean()),
+      /** The last notes of the attempts that end. They do not enter the log. */
+      notes: v.optional(notes),
     }),
     result: returns<readonly TakenJob[]>(),
     effect: 'write',
@@ -316,6 +365,24 @@ export const queueVerbs = {
     level: jobControlLevel,
     lane: 'claims',
     isBrief: true,
+  }),
+  /** Reports progress and log lines of running attempts. It changes only the leader's memory, and answers with the leader's term. */
+  'queues.note': verb({
+    params: v.strictObject({ queue: name, lease: token, notes }),
+    result: returns<number>(),
+    effect: 'write',
+    target: [],
+    ...ofApps,
+    level: jobSchedulesLevel,
+  }),
+  /** Ends with the leader's term. An empty page is a mark. */
+  'queues.events': verb({
+    params: v.strictObject({ queue: name }),
+    result: returns<EventPage>(),
+    effect: 'stream',
+    servedBy: 'leader',
+    ...ofApps,
+    level: jobSchedulesLevel,
   }),
   /** Wakes the worker, and names its revoked attempts. False is a mark. Ends with the leader's term. */
   'queues.follow': verb({
@@ -359,6 +426,7 @@ export const queueVerbs = {
     keyRole: 'any',
     isQueued: true,
   }),
+  /** Here and in `queues.job`, `progress` is encoded. */
   'queues.jobs': verb({
     params: v.strictObject({
       queue: name,
@@ -374,7 +442,7 @@ export const queueVerbs = {
   }),
   'queues.job': verb({
     params: v.strictObject({ queue: name, id: name }),
-    result: returns<QueueJob<Uint8Array, Uint8Array> | null>(),
+    result: returns<(Omit<QueueJob<Uint8Array, Uint8Array>, 'logs'> & Partial<Pick<QueueJob, 'logs'>>) | null>(),
     effect: 'read',
     stale: 'refused',
     ...ofApps,

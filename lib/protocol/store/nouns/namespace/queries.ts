@@ -74,6 +74,9 @@ export function contentsOf(view: View, namespace: string) {
     keys: Array.from(view.keys('', undefined, namespace), ({ key }) => JSON.stringify(key)),
     'locks and duties': [...new Set(names(view.leases.claimsIn(namespace)))],
     queues: names([...view.queues.allIn(namespace)].filter((queue) => view.queues.index(nameKey(queue)).size > 0)),
+    'queues with schedules': names(
+      [...view.queues.allIn(namespace)].filter((queue) => view.queues.schedules.countOf(nameKey(queue)) > 0),
+    ),
     'state machines': names(view.machines.allIn(namespace)).map(plainName),
   } satisfies Readonly<Record<string, readonly string[]>>
 }

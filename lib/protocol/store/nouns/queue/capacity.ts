@@ -99,7 +99,7 @@ export function admitQueue(draft: Draft, namespace: string | undefined, queue: s
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'queues', size: queuesMax + 1, limit: queuesMax })
 }
 
-/** A queue that has only completed jobs and no settings gives its place to a new queue. */
+/** A queue that has only completed jobs and no settings or schedules gives its place to a new queue. */
 function evictQueue(draft: Draft, namespace: string | undefined): void {
   const { queues } = draft.tables
   const isOwnLimit = !fitsQuota(draft.tables, namespace, 'queues', 1) || queues.use.queues.of(namespace) >= queuesMax
@@ -108,6 +108,7 @@ function evictQueue(draft: Draft, namespace: string | undefined): void {
   const ageOf = (record: QueueRecord): number => indexOf(record).firstSpent?.atMs ?? 0
   const [spent] = (isOwnLimit ? [...queues.allIn(namespace)] : [...queues.all()].filter((each) => each.namespace !== undefined))
     .filter((each) => !each.isPaused && Object.keys(each.settings).length === 0 && indexOf(each).spent === indexOf(each).size)
+    .filter((each) => queues.schedules.countOf(nameKey(each)) === 0)
     .sort((a, b) => queues.use.queues.of(b.namespace) - queues.use.queues.of(a.namespace) || ageOf(a) - ageOf(b))
   if (spent === undefined) return
   for (const state of ['completed', 'cancelled'] as const)

@@ -47,9 +47,11 @@ export function emptyQueue(name: string, namespace: string | undefined): QueueRe
   }
 }
 
-/** Every operation on a queue ends with this. It removes a record that has neither jobs nor settings. */
+/** Every operation on a queue ends with this. It removes a record that has no job, schedule or setting. */
 export function writeQueue(draft: Draft, key: string, record: QueueRecord): void {
-  const isUnused = draft.tables.queues.index(key).size === 0 && !record.isPaused && Object.keys(record.settings).length === 0
+  const { queues } = draft.tables
+  const isEmpty = queues.index(key).size === 0 && queues.schedules.countOf(key) === 0
+  const isUnused = isEmpty && !record.isPaused && Object.keys(record.settings).length === 0
   draft.write({ kind: 'queue', key, record: isUnused ? undefined : record })
 }
 

@@ -32,7 +32,7 @@ import { changeKeys, keyChanges } from './key-changes.js'
 import { freeJobsOf, releaseAll } from './lost-jobs.js'
 import { cancel, dropJob, emptyQueue, endRevoked, entryState, settle, writeJob, writeQueue } from './moves.js'
 
-const newJob: Reader<NewJob> = (value, path) => {
+export const newJob: Reader<NewJob> = (value, path) => {
   if (isNewJob(value)) return value
   throw badMessage(path, 'a job', value)
 }
@@ -156,7 +156,7 @@ export const queueOps = {
   ),
 }
 
-function recordOf(draft: Draft, name: string, namespace: string | undefined) {
+export function recordOf(draft: Draft, name: string, namespace: string | undefined) {
   const found = draft.tables.queues.record(keyIn(namespace, name))
   if (found === undefined) admitQueue(draft, namespace, name)
   return found ?? emptyQueue(name, namespace)

@@ -1,6 +1,21 @@
-/** The records of queues and jobs. No watcher receives their changes. */
+/** The records of queues, jobs and schedules. No watcher receives their changes. */
 
-import { badMessage, boolean, bytes, integer, natural, number, oneOf, record, string } from '../../../../base/wire/decode.js'
+import {
+  array,
+  badMessage,
+  boolean,
+  bytes,
+  integer,
+  natural,
+  number,
+  object,
+  oneOf,
+  type Reader,
+  record,
+  refine,
+  string,
+} from '../../../../base/wire/decode.js'
+import { delayReasons, type JobScheduleRecord, type Span, type Timing } from '../../../../model/apps/job-schedule.js'
 import {
   asBytes,
   asText,
@@ -13,7 +28,7 @@ import {
   type QueueRecord,
   type Tries,
 } from '../../../../model/apps/queue.js'
-import { unchanged } from '../../backup-rule.js'
+import { unchanged, withRaisedVersion } from '../../backup-rule.js'
 import { count, type Form, list, maybe, openFields, plain, text } from '../../forms.js'
 import { kindOfRow, noun } from '../../noun.js'
 import { moved, noLease, shared, untried, withoutLostTurn } from './job.js'
@@ -70,6 +85,32 @@ const jobForm: Form<JobRecord> = {
   },
 }
 
+const [cronTiming, interval] = [object({ cron: string, timezone: string }), object({ everyMs: natural })]
+export const timing: Reader<Timing> = (value, path) => (Object.hasOwn(value ?? {}, 'cron') ? cronTiming : interval)(value, path)
+
+const scheduleForm = openFields<JobScheduleRecord>({
+  queue: text,
+  id: text,
+  version: count,
+  timing: plain(timing),
+  data: { pack: asBytes, unpack: refine(bytes, asText) },
+  priority: plain(integer),
+  group: text,
+  policy: plain((value, path) => {
+    if (isPolicy(value)) return shared(value)
+    throw badMessage(path, 'the policy of a job', value)
+  }),
+  runsMax: maybe(count),
+  runs: count,
+  skipped: count,
+  dueMs: maybe(count),
+  plannedAtMs: count,
+  isAfterGap: plain(boolean),
+  used: list(plain(refine(array(natural), ([fromMs = 0, toMs = 0]): Span => [fromMs, toMs]))),
+  lastJob: maybe(text),
+  delay: maybe(plain(object({ reason: oneOf(...delayReasons), untilMs: natural }))),
+})
+
 /** A backup holds no leases, so an active or reserved job waits again. `queue.tidy` ends a revoked hold, which also frees its group. */
 function unheld(job: JobRecord): JobRecord {
   if (job.state === 'active') return moved(job, 'waiting', job.atMs)
@@ -86,6 +127,14 @@ export const queues = noun({
       key: string,
       form: jobForm,
       backup: { save: unheld, restore: unchanged },
+      isFlat: true,
+      keepsEveryWrite: true,
+    }),
+    queueSchedule: kindOfRow({
+      code: 43,
+      key: string,
+      form: scheduleForm,
+      backup: { save: unchanged, restore: withRaisedVersion },
       isFlat: true,
       keepsEveryWrite: true,
     }),

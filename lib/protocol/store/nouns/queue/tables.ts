@@ -1,5 +1,6 @@
 /** The tables of queues and their jobs. Pure. */
-import { keyIn } from '../../../../model/apps/lease.js'
+import type { JobScheduleRecord } from '../../../../model/apps/job-schedule.js'
+import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
 import { type JobRecord, jobKey, jobStates, type QueueRecord, type Reservation } from '../../../../model/apps/queue.js'
 import { defaultNamespace } from '../../../../model/tenants/namespace.js'
 import { SortedTable } from '../../collections/sorted-table.js'
@@ -7,16 +8,18 @@ import { Tally, type TallyView } from '../../collections/tally.js'
 import type { RowOf } from '../../noun.js'
 import { DroppedJobs } from './dropped-jobs.js'
 import { JobIndex, type JobIndexView } from './job-index.js'
+import { bytesOfSchedule, ScheduleIndex, type ScheduleIndexView } from './schedule-index.js'
 
 export type QueueView = Omit<QueueTables, 'tables'>
 /** Without `id`, the queue's own record was written. */
-export type QueueObserver = (queue: string, id?: string, job?: JobRecord) => void
+export type QueueObserver = (queue: string, id?: string, job?: JobRecord, was?: JobRecord) => void
 
 const noJobs: JobIndexView = new JobIndex('')
 
 export class QueueTables {
   readonly dropped = new DroppedJobs()
   readonly #records = new SortedTable<QueueRecord>()
+  readonly #schedules = new ScheduleIndex()
   readonly #indexes = new Map<string, JobIndex>()
   /** The active jobs of each lease, by turn. */
   readonly #held = new Map<string, { count: number; readonly turns: Map<string, Set<JobRecord>> }>()
@@ -47,9 +50,17 @@ export class QueueTables {
         return jobRows(keys.flatMap((key) => jobStates.map((state) => this.index(key).slice(state, Number.POSITIVE_INFINITY))))
       },
     },
+    queueSchedule: {
+      get: (key: string) => this.#schedules.get(key),
+      put: (key: string, schedule: JobScheduleRecord | undefined) => this.#putSchedule(key, schedule),
+      rows: () => this.#schedules.rows(),
+    },
   }
 
-  /** Running sums for each namespace. */
+  get schedules(): ScheduleIndexView {
+    return this.#schedules
+  }
+  /** Running sums for each namespace. A schedule counts as a job. */
   get use(): Readonly<Record<'queues' | 'jobs' | 'bytes', TallyView>> {
     return this.#use
   }
@@ -111,13 +122,20 @@ export class QueueTables {
     for (const observer of this.#observers) observer(key)
   }
 
+  #putSchedule(key: string, schedule: JobScheduleRecord | undefined): void {
+    const [was, namespace] = [this.#schedules.get(key), namespaceOfKey(key)]
+    this.#use.jobs.add(namespace, Number(schedule !== undefined) - Number(was !== undefined))
+    this.#use.bytes.add(namespace, (schedule ? bytesOfSchedule(schedule) : 0) - (was ? bytesOfSchedule(was) : 0))
+    this.#schedules.put(key, schedule)
+  }
+
   #putJob(queue: string, id: string, job: JobRecord | undefined): void {
     const index = this.#indexes.get(queue) ?? new JobIndex(queue)
     const [was, { size, sizeBytes, spent, spentBytes }] = [index.get(id), index]
     index.put(id, was, job)
     if (index.size === 0) this.#indexes.delete(queue)
     else if (size === 0) this.#indexes.set(queue, index)
-    const namespace = queue.startsWith('\x01') ? queue.slice(1, queue.indexOf('\x01', 1)) : undefined
+    const namespace = namespaceOfKey(queue)
     this.#use.jobs.add(namespace, index.size - size)
     this.#use.bytes.add(namespace, index.sizeBytes - sizeBytes)
     if (index.spent !== spent || index.spentBytes !== spentBytes) {
@@ -129,7 +147,7 @@ export class QueueTables {
     if (was?.tries.reservation !== undefined) this.#reserve(was.tries.reservation, was, 'delete')
     if (job?.tries.reservation !== undefined) this.#reserve(job.tries.reservation, job, 'add')
     if (was === undefined) this.dropped.forget(queue, id)
-    for (const observer of this.#observers) observer(queue, id, job)
+    for (const observer of this.#observers) observer(queue, id, job, was)
   }
 
   #reserve({ lease }: Reservation, job: JobRecord, act: 'add' | 'delete'): void {

@@ -1,0 +1,63 @@
+/** The progress and the log lines of one attempt that the leader has not confirmed yet. Pure. */
+import { inspect } from 'node:util'
+import { type DataFault, packData } from '../../../base/wire/app-data.js'
+import { LogTail, lineOverheadBytes, logBytesMax, progressBytesMax } from '../../../model/apps/job-notes.js'
+import type { JobNote } from '../../../protocol/contract/apps/queues.js'
+import type { Weight } from '../input.js'
+
+const cutMark = '…'
+/** A character that is cut in two becomes one of three bytes. */
+const lineBytesMax = logBytesMax - lineOverheadBytes - Buffer.byteLength(cutMark) - 3
+
+export class AttemptNotes {
+  readonly #id: string
+  readonly #turn: string
+  readonly #unconfirmed = new LogTail()
+  #progress: Uint8Array = new Uint8Array()
+  #updates = 0
+  #confirmedUpdates = 0
+  #logged = 0
+
+  constructor(id: string, turn: string) {
+    this.#id = id
+    this.#turn = turn
+  }
+
+  get hasNews(): boolean {
+    return this.#updates > this.#confirmedUpdates || this.#unconfirmed.lines.length > 0
+  }
+
+  /** Returns why the value is refused. */
+  setProgress(value: unknown): DataFault | undefined {
+    const packed = packData(value, 'progress', progressBytesMax)
+    if ('words' in packed) return packed
+    this.#progress = packed
+    this.#updates++
+    return undefined
+  }
+
+  log(line: unknown): void {
+    const text = typeof line === 'string' ? line : inspect(line)
+    const bytes = Buffer.from(text.slice(0, logBytesMax))
+    this.#unconfirmed.push(bytes.length > lineBytesMax ? bytes.toString('utf8', 0, lineBytesMax) + cutMark : bytes.toString())
+    this.#logged++
+  }
+
+  /** All that is not confirmed, so that no note depends on an earlier one. */
+  unconfirmed(): Weight & { readonly note: JobNote } {
+    const [id, turn, { lines, sizeBytes }] = [this.#id, this.#turn, this.#unconfirmed]
+    const progress = this.#updates > this.#confirmedUpdates ? this.#progress : undefined
+    const note = { id, turn, ...(progress && { progress }), updates: this.#updates, lines: [...lines], logged: this.#logged }
+    return { note, items: 1 + lines.length, bytes: 3 * id.length + (progress?.length ?? 0) + sizeBytes }
+  }
+
+  confirm({ progress, updates, logged }: JobNote): void {
+    if (progress !== undefined) this.#confirmedUpdates = updates
+    while (this.#unconfirmed.lines.length > this.#logged - logged) this.#unconfirmed.shift()
+  }
+
+  /** A new leader knows no progress. */
+  resendProgress(): void {
+    this.#confirmedUpdates = 0
+  }
+}

@@ -1,0 +1,74 @@
+/** An app's subscriptions to the events of a queue. Those of one peer or client share a stream. */
+import { whenAborted } from '../../../base/async/abort.js'
+import type { EventPage } from '../../../protocol/contract/apps/queues.js'
+import type { SubscribeOptions, Subscription } from '../../../protocol/contract/apps/topics.js'
+import { follow } from '../../coordination/follow.js'
+import type { Holder } from '../../coordination/holder.js'
+import { Mailbox } from '../../topics/mailbox.js'
+
+/** A stream has no positions, so every event lies after the start of every mailbox. */
+const start = { term: 0, index: 0 }
+const relayed = { topic: '', sender: '', serial: 0, index: 1 }
+
+const streams = new WeakMap<Holder, Map<string, EventStream>>()
+
+export function subscribeToEvents(holder: Holder, queue: string, options: SubscribeOptions): Subscription {
+  const ofHolder = streams.get(holder) ?? new Map<string, EventStream>()
+  const stream = ofHolder.get(queue) ?? new EventStream(holder, queue, () => ofHolder.delete(queue))
+  streams.set(holder, ofHolder.set(queue, stream))
+  return stream.subscribe(options)
+}
+
+class EventStream {
+  readonly #holder: Holder
+  readonly #queue: string
+  readonly #ended: () => void
+  readonly #mailboxes = new Set<Mailbox>()
+  readonly #over = new AbortController()
+  #state: 'new' | 'opening' | 'open' = 'new'
+
+  constructor(holder: Holder, queue: string, ended: () => void) {
+    this.#holder = holder
+    this.#queue = queue
+    this.#ended = ended
+  }
+
+  subscribe(options: SubscribeOptions): Subscription {
+    const mailbox: Mailbox = new Mailbox(options, () => {
+      this.#mailboxes.delete(mailbox)
+      if (this.#mailboxes.size > 0) return
+      this.#ended()
+      this.#over.abort('over')
+    })
+    this.#mailboxes.add(mailbox)
+    if (options.signal?.aborted || this.#holder.stopped.aborted) mailbox.close()
+    else if (this.#state === 'open') mailbox.open(start)
+    else if (this.#state === 'new') void this.#run()
+    return mailbox
+  }
+
+  /** Never rejects: a final error goes to the readers. */
+  async #run(): Promise<void> {
+    const { world, stopped } = this.#holder
+    const close = (error?: unknown): void => {
+      for (const mailbox of this.#mailboxes) mailbox.close(error)
+    }
+    const unlisten = whenAborted(stopped, () => close())
+    const open = (signal: AbortSignal) => {
+      this.#state = 'opening'
+      return world.caller.stream('queues.events', { queue: this.#queue }, signal)
+    }
+    await follow(world, this.#over.signal, open, (page) => this.#take(page)).catch(close)
+    unlisten()
+  }
+
+  #take({ events, hasGap }: EventPage): void {
+    for (const mailbox of this.#mailboxes) {
+      // A mailbox that has not been opened yet ignores a gap.
+      if (hasGap || this.#state !== 'open') mailbox.markGap()
+      mailbox.open(start)
+      for (const data of events) mailbox.deliver({ ...relayed, data }, start.term)
+    }
+    this.#state = 'open'
+  }
+}

@@ -1,0 +1,94 @@
+/** The leader's side of progress, logs and events. None of it enters the log, so it ends with the term. */
+import { SkeinError } from '../../../base/errors.js'
+import { packData, unpackData } from '../../../base/wire/app-data.js'
+import { progressBytesMax } from '../../../model/apps/job-notes.js'
+import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
+import { keyIn } from '../../../model/apps/lease.js'
+import type { JobRecord } from '../../../model/apps/queue.js'
+import { tenantsBacklogBytesMax } from '../../../model/apps/topic.js'
+import { levelOf } from '../../../model/level.js'
+import { namespaceRemoved } from '../../../model/tenants/namespace.js'
+import type { EventPage, JobNote, QueueEvent } from '../../../protocol/contract/apps/queues.js'
+import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
+import type { View } from '../../../protocol/store/view.js'
+import { EventFeeds } from './event-feeds.js'
+import { NoteBoard } from './note-board.js'
+
+interface Write {
+  readonly queue: string
+  readonly id: string
+  readonly job: JobRecord | undefined
+  readonly was: JobRecord | undefined
+  /** The index of its command. */
+  readonly version: number
+}
+
+export class JobActivity {
+  readonly notes = new NoteBoard()
+  readonly events: EventFeeds
+  readonly #view: () => View
+  /** The writes since the last flush that have not been undone. */
+  readonly #writes: Write[] = []
+
+  constructor(view: () => View) {
+    this.#view = view
+    this.events = new EventFeeds((tenant, channels) =>
+      Math.min(quotaOf(view(), tenant, 'topicBytes') ?? 0, tenantsBacklogBytesMax / channels),
+    )
+  }
+
+  /** Called during apply. A refused command restores the earlier records in reverse order. */
+  written(queue: string, id: string, job: JobRecord | undefined, was: JobRecord | undefined): void {
+    if (this.notes.isEmpty && !this.events.hasReader(queue)) return
+    const [{ version }, last] = [this.#view(), this.#writes.at(-1)]
+    if (last?.version === version && last.job === was && last.was === job) this.#writes.pop()
+    else this.#writes.push({ queue, id, job, was, version })
+  }
+
+  /** Called between commands. */
+  flush(): void {
+    for (const { queue, id, job, was } of this.#writes.splice(0)) {
+      // A running job that is replaced keeps its row, and starts again from no attempts.
+      if (job === undefined || job.tries.attempt === 0) this.notes.forget(queue, id)
+      if (this.events.hasReader(queue)) for (const event of eventsOf(id, job, was)) this.#publish(queue, event)
+    }
+  }
+
+  /** Drops the notes of an attempt that no longer holds its job. */
+  take(queue: string, lease: string, notes: readonly JobNote[]): void {
+    this.flush()
+    for (const note of notes) {
+      const job = this.#view().queues.index(queue).get(note.id)
+      if (job?.state !== 'active' || job.hold?.lease !== lease || job.hold.turn !== note.turn) continue
+      // Bytes that do not decode are refused here, before any reader can meet them.
+      const progress = unpackData(note.progress)
+      if (this.notes.write(job, note) && this.events.hasReader(queue))
+        this.#publish(queue, { type: 'progress', id: job.id, progress })
+    }
+  }
+
+  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION below the level, ERR_SKEIN_NOT_FOUND once the namespace is removed */
+  async *follow(namespace: string, name: string, signal: AbortSignal | undefined): AsyncGenerator<EventPage> {
+    if (levelOf(this.#view().cluster) < jobSchedulesLevel) {
+      const words = `queue ${name}: events need feature level ${jobSchedulesLevel}; see skein level show`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    }
+    const id = this.#view().namespace(namespace)?.id
+    for await (const page of this.events.follow(keyIn(namespace, name), signal)) {
+      // A later namespace of this name may belong to another tenant.
+      if (this.#view().namespace(namespace)?.id !== id) throw namespaceRemoved(namespace)
+      yield page
+    }
+  }
+
+  #publish(queue: string, event: QueueEvent): void {
+    const data = packData(event, 'event', 2 * progressBytesMax)
+    if (!('words' in data)) this.events.publish(queue, data)
+  }
+}
+
+function* eventsOf(id: string, job: JobRecord | undefined, was: JobRecord | undefined): Generator<QueueEvent> {
+  if (job === undefined) return yield { type: 'removed', id }
+  if (job.tries.failures > (was?.tries.failures ?? 0)) yield { type: 'failed', id, error: job.tries.errors.at(-1)?.message ?? '' }
+  if (job.state !== was?.state) yield { type: job.state, id }
+}

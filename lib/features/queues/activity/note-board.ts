@@ -1,0 +1,86 @@
+/** The progress and the logs of jobs, as the leader keeps them for its term. Pure. */
+import { LogTail, notesBytesMax } from '../../../model/apps/job-notes.js'
+import { namespaceOfKey } from '../../../model/apps/lease.js'
+import { asText, type JobRecord, jobKey } from '../../../model/apps/queue.js'
+import type { JobNote } from '../../../protocol/contract/apps/queues.js'
+import { Tally } from '../../../protocol/store/collections/tally.js'
+
+interface Entry {
+  readonly logs: LogTail
+  /** The rest belongs to this attempt. */
+  attempt: number
+  /** Like the data of a job. */
+  progress: string
+  /** How many calls of `progress` and of `log` have arrived. Notes can be repeated, and can overtake each other. */
+  updates: number
+  logged: number
+}
+
+/** What an entry costs besides its key, its progress and its lines. */
+const entryBytes = 300
+
+export class NoteBoard {
+  /** By namespace, then by `jobKey`. The entry that was written longest ago comes first. */
+  readonly #entries = new Map<string | undefined, Map<string, Entry>>()
+  readonly #bytes = new Tally()
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0
+  }
+
+  /** The progress of the latest attempt, or ''. */
+  progressOf(job: JobRecord): string {
+    const entry = this.#get(job)
+    return entry?.attempt === job.tries.attempt ? entry.progress : ''
+  }
+
+  logsOf(job: JobRecord): readonly string[] {
+    return [...(this.#get(job)?.logs.lines ?? [])]
+  }
+
+  /** Returns true if the progress is new. @param job Held by the attempt that wrote the note. */
+  write(job: JobRecord, { progress, updates, lines, logged }: JobNote): boolean {
+    const [{ attempt }, namespace, key] = [job.tries, namespaceOfKey(job.queue), jobKey(job.queue, job.id)]
+    const was = this.#remove(namespace, key)
+    const entry =
+      was?.attempt === attempt ? was : { logs: was?.logs ?? new LogTail(), attempt, progress: '', updates: 0, logged: 0 }
+    for (const line of lines.slice(Math.max(0, lines.length - (logged - entry.logged)))) entry.logs.push(line)
+    entry.logged = Math.max(entry.logged, logged)
+    const isNew = progress !== undefined && updates > entry.updates
+    if (isNew) Object.assign(entry, { progress: asText(progress), updates })
+    this.#entries.set(namespace, (this.#entries.get(namespace) ?? new Map<string, Entry>()).set(key, entry))
+    this.#bytes.add(namespace, bytesOf(key, entry))
+    while (this.#bytes.of(undefined) + this.#bytes.ofTenants > notesBytesMax) this.#evict()
+    return isNew
+  }
+
+  forget(queue: string, id: string): void {
+    this.#remove(namespaceOfKey(queue), jobKey(queue, id))
+  }
+
+  #get({ queue, id }: JobRecord): Entry | undefined {
+    return this.#entries.get(namespaceOfKey(queue))?.get(jobKey(queue, id))
+  }
+
+  /** The namespace that uses the most gives way. */
+  #evict(): void {
+    const tenant = this.#bytes.largestTenant()
+    const namespace = this.#bytes.of(tenant) > this.#bytes.of(undefined) ? tenant : undefined
+    const [oldest = ''] = this.#entries.get(namespace)?.keys() ?? []
+    this.#remove(namespace, oldest)
+  }
+
+  #remove(namespace: string | undefined, key: string): Entry | undefined {
+    const entries = this.#entries.get(namespace)
+    const entry = entries?.get(key)
+    if (entries === undefined || entry === undefined) return undefined
+    entries.delete(key)
+    if (entries.size === 0) this.#entries.delete(namespace)
+    this.#bytes.add(namespace, -bytesOf(key, entry))
+    return entry
+  }
+}
+
+function bytesOf(key: string, { logs, progress }: Entry): number {
+  return entryBytes + key.length + progress.length + logs.sizeBytes
+}

@@ -1,0 +1,57 @@
+/** Sends the notes of a session's running attempts. The last note of an attempt travels with its end instead. */
+import { makeId } from '../../../base/ids.js'
+import type { HolderWorld } from '../../coordination/world.js'
+import { fitting } from '../batch.js'
+import type { AttemptNotes } from './attempt-notes.js'
+
+type SenderWorld = Pick<HolderWorld, 'caller' | 'clock' | 'random'> & { readonly queue: string }
+
+const sendEveryMs = 100
+/** Without news, an empty batch finds out whether the leader has changed. */
+const idleTicks = 10
+const deadlineMs = 2_000
+
+export class NoteSender {
+  readonly #world: SenderWorld
+  readonly #lease: string
+  /** Those that were sent longest ago come first. */
+  readonly #running = new Set<AttemptNotes>()
+  #cancel: (() => void) | undefined
+  #isSending = false
+  #ticks = 0
+  #term: number | undefined
+
+  constructor(world: SenderWorld, lease: string) {
+    this.#world = world
+    this.#lease = lease
+  }
+
+  add(notes: AttemptNotes): void {
+    this.#running.add(notes)
+    this.#cancel ??= this.#world.clock.every(sendEveryMs, () => void this.#send())
+  }
+
+  remove(notes: AttemptNotes): void {
+    if (!this.#running.delete(notes) || this.#running.size > 0) return
+    this.#cancel?.()
+    this.#cancel = undefined
+  }
+
+  /** Never rejects. What a failed call carried stays unconfirmed. */
+  async #send(): Promise<void> {
+    if (this.#isSending) return
+    const news = [...this.#running].filter(({ hasNews }) => hasNews).map((notes) => ({ notes, ...notes.unconfirmed() }))
+    if (news.length === 0 && ++this.#ticks < idleTicks) return
+    const [{ caller, random, queue }, batch] = [this.#world, news.slice(0, fitting(news))]
+    for (const { notes } of batch) if (this.#running.delete(notes)) this.#running.add(notes)
+    this.#ticks = 0
+    this.#isSending = true
+    const request = { queue, lease: this.#lease, notes: batch.map(({ note }) => note) }
+    const term = await caller.call('queues.note', request, { requestId: makeId(random), deadlineMs }).catch(() => undefined)
+    this.#isSending = false
+    if (term === undefined) return
+    if (term !== this.#term) for (const notes of this.#running) notes.resendProgress()
+    this.#term = term
+    for (const { notes, note } of batch) notes.confirm(note)
+  }
+}

@@ -1,0 +1,75 @@
+/** Decides which schedules fire, and when they are due next. Pure. */
+import { nextCronMs } from '../../../model/apps/cron.js'
+import { type JobScheduleRecord, type Span, spanAround, type Timing, wakeMsOf } from '../../../model/apps/job-schedule.js'
+import { jobsPerCommand } from '../../../model/apps/queue.js'
+import type { ScheduleIndexView } from '../../../protocol/store/nouns/queue/schedule-index.js'
+import type { Firing } from '../../../protocol/store/nouns/queue/schedule-ops.js'
+
+type NextCron = typeof nextCronMs
+
+/** A clock that is behind by less, as that of a new leader may be, only makes jobs that much later. */
+const setBackMs = 1_000
+
+/** The first time after `nowMs` that has not had its turn. */
+export function firstDueMs(timing: Timing, used: readonly Span[], nowMs: number, next = nextCronMs): number | undefined {
+  if (!('cron' in timing)) return nowMs + timing.everyMs
+  for (let afterMs = nowMs; ; ) {
+    const dueMs = next(timing.cron, timing.timezone, afterMs)
+    const span = dueMs === undefined ? undefined : spanAround(used, dueMs)
+    if (span === undefined) return dueMs
+    afterMs = span[1]
+  }
+}
+
+/** The firings of one command. Each is computed only when it is read. */
+export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generator<Firing> {
+  const isSetBack = ({ plannedAtMs }: JobScheduleRecord): boolean => plannedAtMs > nowMs + setBackMs
+  const setBack = leading((count) => schedules.lastPlanned(count), isSetBack)
+  const isDue = (schedule: JobScheduleRecord): boolean => wakeMsOf(schedule) <= nowMs
+  const next = remembered(nextCronMs)
+  for (const schedule of setBack.length > 0 ? setBack : leading((count) => schedules.earliest(count), isDue)) {
+    const { queue, id, version } = schedule
+    yield { queue, id, version, ...stepOf(schedule, setBack.length > 0 ? 'replan' : 'fire', nowMs, next) }
+  }
+}
+
+function leading<Item>(first: (count: number) => readonly Item[], holds: (item: Item) => boolean): readonly Item[] {
+  for (let count = 1; ; count = Math.min(count * 10, jobsPerCommand)) {
+    const items = first(count).filter(holds)
+    if (items.length < count || count === jobsPerCommand) return items
+  }
+}
+
+function stepOf(
+  schedule: JobScheduleRecord,
+  act: 'fire' | 'replan',
+  nowMs: number,
+  next: NextCron,
+): Pick<Firing, 'act' | 'nextMs' | 'isAfterGap'> {
+  const { timing, used, dueMs = Number.POSITIVE_INFINITY } = schedule
+  // The job was delayed, and is due by the corrected clock too.
+  if (act === 'replan' && dueMs <= nowMs) return { act, nextMs: dueMs, isAfterGap: schedule.isAfterGap }
+  if (!('cron' in timing)) {
+    const phaseMs = (nowMs - dueMs) % timing.everyMs
+    // After the clock was set back, the old phase would lead to times that have had their turn.
+    return { act, nextMs: nowMs + timing.everyMs + (act === 'fire' ? -phaseMs : Number(phaseMs === 0)) }
+  }
+  try {
+    const nextMs = firstDueMs(timing, used, nowMs, next)
+    const isAfterGap = act === 'replan' || nextMs !== next(timing.cron, timing.timezone, dueMs)
+    return { act, ...(nextMs !== undefined && { nextMs }), ...(isAfterGap && { isAfterGap }) }
+  } catch {
+    return { act: 'postpone' } // an earlier leader's Node knew the time zone; the other schedules must go on
+  }
+}
+
+/** Many schedules share an expression, and computing a time in a zone costs more than the rest of a firing. */
+function remembered(next: NextCron): NextCron {
+  const times = new Map<string, number | undefined>()
+  return (cron, timezone, afterMs) => {
+    // Scheduled times are whole seconds.
+    const key = `${Math.floor(afterMs / 1_000)} ${timezone} ${cron}`
+    if (!times.has(key)) times.set(key, next(cron, timezone, afterMs))
+    return times.get(key)
+  }
+}

@@ -1,0 +1,39 @@
+/** Validates what an app passes to `schedule`. Pure. */
+import { defaultTimezone } from '../../../model/apps/cron.js'
+import { isScheduleId, scheduleIdWords, type Timing } from '../../../model/apps/job-schedule.js'
+import { refuseUnknown } from '../../../protocol/contract/call-options.js'
+import type { Params } from '../../../protocol/contract/control.js'
+import { invalid, unexpected } from '../../coordination/duty-options.js'
+import { defaultOptions, newJobOf, numberOf } from '../input.js'
+import type { JobDefaults, ScheduleOptions } from '../types.js'
+import { checkCron } from './timing.js'
+
+export const scheduleOptions = ['cron', 'timezone', 'everyMs', 'runsMax', 'job']
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE */
+export function scheduleOf(
+  label: string,
+  id: string,
+  data: unknown,
+  o: ScheduleOptions,
+  defaults: JobDefaults,
+): Omit<Params<'queues.schedule'>, 'queue'> {
+  if (!isScheduleId(id)) throw unexpected(label, 'id', scheduleIdWords, id)
+  refuseUnknown(`${label}: job`, o.job, ['group', ...defaultOptions])
+  return {
+    timing: timingOf(label, o),
+    job: newJobOf(label, data, o.job ?? {}, defaults, id),
+    ...(o.runsMax !== undefined && { runsMax: numberOf(label, 'runsMax', o.runsMax, 0) }),
+  }
+}
+
+function timingOf(label: string, { cron, timezone, everyMs }: ScheduleOptions): Timing {
+  if ((cron === undefined) === (everyMs === undefined)) throw invalid(label, 'cron', 'expected either cron or everyMs')
+  if (cron === undefined) {
+    if (timezone !== undefined) throw invalid(label, 'timezone', 'only a cron expression has a time zone; remove it')
+    return { everyMs: numberOf(label, 'everyMs', everyMs, 0) }
+  }
+  const timing = { cron, timezone: timezone === undefined ? defaultTimezone : timezone }
+  checkCron(label, timing)
+  return timing
+}

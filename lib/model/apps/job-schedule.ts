@@ -1,0 +1,70 @@
+/** The records of job schedules, and their limits. See docs/guides/job-schedules.md. */
+import { isName, type JobPolicy } from './queue.js'
+
+/** The level of schedules, progress, logs and events. */
+export const jobSchedulesLevel = 8
+
+/** In one namespace. */
+export const schedulesMax = 100_000
+/** Leaves room for the due time in the ids of its jobs. */
+export const scheduleIdBytesMax = 200
+export const scheduleIdWords = `expected text of 1 to ${scheduleIdBytesMax} bytes without control characters`
+
+export type Timing = { readonly cron: string; readonly timezone: string } | { readonly everyMs: number }
+
+/** The first and the last of a series of consecutive scheduled times. */
+export type Span = readonly [fromMs: number, toMs: number]
+
+/** `full`: the job does not fit. `timezone`: the leader's Node does not know the zone. */
+export const delayReasons = ['full', 'timezone'] as const
+
+/** All times are on the leader's wall clock. */
+export interface JobScheduleRecord {
+  /** `keyIn(namespace, name)`. */
+  readonly queue: string
+  readonly id: string
+  /** The index of the command that last planned it. A firing must name this, so each plan is carried out once. */
+  readonly version: number
+  readonly timing: Timing
+  /** These four go into each job, as in `JobRecord`. */
+  readonly data: string
+  readonly priority: number
+  readonly group: string
+  readonly policy: JobPolicy
+  readonly runsMax: number | undefined
+  readonly runs: number
+  readonly skipped: number
+  /** Undefined if the expression matches no further time. */
+  readonly dueMs: number | undefined
+  /** When it was last planned. A clock that shows an earlier time has been set back. */
+  readonly plannedAtMs: number
+  /** True unless `dueMs` directly follows the end of the last span in `used`. */
+  readonly isAfterGap: boolean
+  /** The times of a cron expression that have had their turn. They stay used if the clock is set back. The current span is last. */
+  readonly used: readonly Span[]
+  readonly lastJob: string | undefined
+  /** Set while the job that is due cannot be added. */
+  readonly delay: { readonly reason: (typeof delayReasons)[number]; readonly untilMs: number } | undefined
+}
+
+export function isScheduleId(value: unknown): value is string {
+  return isName(value) && Buffer.byteLength(value) <= scheduleIdBytesMax
+}
+
+/** Undefined if the schedule has finished. */
+export function nextDueMs({ dueMs, runs, runsMax }: JobScheduleRecord): number | undefined {
+  return runsMax !== undefined && runs >= runsMax ? undefined : dueMs
+}
+
+/** When the leader next has to act. */
+export function wakeMsOf(schedule: JobScheduleRecord): number {
+  return schedule.delay?.untilMs ?? nextDueMs(schedule) ?? Number.POSITIVE_INFINITY
+}
+
+export function spanAround(used: readonly Span[], atMs: number): Span | undefined {
+  return used.find(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs)
+}
+
+export function isSameTiming(a: Timing, b: Timing): boolean {
+  return 'cron' in a ? 'cron' in b && a.cron === b.cron && a.timezone === b.timezone : 'everyMs' in b && a.everyMs === b.everyMs
+}

@@ -1,0 +1,103 @@
+/** Schedules that add jobs to a queue. See docs/guides/job-schedules.md. */
+
+import * as v from 'valibot'
+import { isScheduleId, jobSchedulesLevel, scheduleIdWords } from '../../../model/apps/job-schedule.js'
+import { isInRange, isName, isNewJob, type NewJob, nameWords, rangeWords } from '../../../model/apps/queue.js'
+import { returns, verb } from '../define.js'
+import { count } from '../schemas.js'
+
+/** A schedule that adds a job to its queue at each of its times. */
+export interface QueueSchedule<Data = unknown> {
+  /** Unique within its queue. Its jobs have the ids `ID@MILLISECONDS`. */
+  readonly id: string
+  /** The data of each job. */
+  readonly data: Data
+  /** Absent with `everyMs`. */
+  readonly cron?: string
+  /** Absent with `everyMs`. */
+  readonly timezone?: string
+  /** Absent with `cron`. */
+  readonly everyMs?: number
+  /** Absent if there is no limit. */
+  readonly runsMax?: number
+  /** The options of each job, in the form that `schedule` takes. */
+  readonly job: {
+    readonly priority: number
+    readonly attemptsMax: number
+    readonly backoffMs: number
+    readonly backoffMaxMs: number
+    readonly timeoutMs?: number
+    readonly group?: string
+  }
+  /** How many jobs it has added since its timing was set. */
+  readonly runs: number
+  /** How many times it has skipped since then, because the previous job had not finished. */
+  readonly skipped: number
+  /** When the next job is due. Absent if the schedule has finished. */
+  readonly nextAt?: Date
+  /** True while the job that is due cannot be added, because a limit or a quota on jobs is reached. */
+  readonly isDelayed: boolean
+  /** The id of the last job that it added. */
+  readonly lastJob?: string
+}
+
+/** One answer of `queues.schedules`. Pass `next` as `after` to read on. */
+export interface QueueSchedulePage<Data = unknown> {
+  /** Ordered by id. */
+  readonly items: readonly QueueSchedule<Data>[]
+  /** Set if there are more schedules. Pass it as `after`. */
+  readonly next?: string
+}
+
+/** Chooses the page that `queues.schedules` lists. */
+export interface QueueScheduleFilter {
+  /** From 1 to 500. Default 100. A page also ends after 1 MiB of data. */
+  readonly limit?: number | undefined
+  /** Lists the schedules whose ids sort after this one. */
+  readonly after?: string | undefined
+}
+
+const queue = v.custom<string>(isName, nameWords)
+const id = v.custom<string>(isScheduleId, scheduleIdWords)
+const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => isInRange(option, value), rangeWords(option))
+
+const ofApps = { access: 'everybody', keyRole: 'coordinator', level: jobSchedulesLevel } as const
+
+/** @internal */
+export const jobScheduleVerbs = {
+  /** `job` has the schedule's id. Its delay is ignored. */
+  'queues.schedule': verb({
+    params: v.strictObject({
+      queue,
+      job: v.custom<NewJob>((value) => isNewJob(value) && isScheduleId(value[0]), 'expected a job'),
+      timing: v.union([
+        v.strictObject({ cron: v.string(), timezone: v.string() }),
+        v.strictObject({ everyMs: within('everyMs') }),
+      ]),
+      runsMax: v.optional(within('runsMax')),
+    }),
+    result: returns<{ readonly isNew: boolean; readonly nextAt?: Date }>(),
+    effect: 'write',
+    target: { of: ({ queue, job }) => [queue, job[0]] },
+    ...ofApps,
+    audit: 'refusals',
+    isQueued: true,
+  }),
+  'queues.unschedule': verb({
+    params: v.strictObject({ queue, id }),
+    result: returns<boolean>(),
+    effect: 'write',
+    target: ['queue', 'id'],
+    ...ofApps,
+    audit: 'refusals',
+    isQueued: true,
+  }),
+  'queues.schedules': verb({
+    params: v.strictObject({ queue, limit: v.pipe(count, v.minValue(1), v.maxValue(500)), after: v.optional(id) }),
+    result: returns<QueueSchedulePage<Uint8Array>>(),
+    effect: 'read',
+    stale: 'refused',
+    ...ofApps,
+    isList: true,
+  }),
+}

@@ -1,0 +1,88 @@
+/** The job schedules of all queues, in the orders that the leader needs. No query visits more schedules than it returns. Pure. */
+import { type JobScheduleRecord, wakeMsOf } from '../../../../model/apps/job-schedule.js'
+import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
+import { jobKey } from '../../../../model/apps/queue.js'
+import { OrderedList } from '../../collections/ordered-list.js'
+import { SortedTable } from '../../collections/sorted-table.js'
+import { Tally, type TallyView } from '../../collections/tally.js'
+
+export type ScheduleIndexView = Omit<ScheduleIndex, 'put'>
+type Order = (a: JobScheduleRecord, b: JobScheduleRecord) => number
+
+const byText = (a: string, b: string): number => (a === b ? 0 : a < b ? -1 : 1)
+const byKey: Order = (a, b) => byText(a.queue, b.queue) || byText(a.id, b.id)
+/** The difference of two finished schedules is NaN, which counts as a tie. */
+const byWake: Order = (a, b) => wakeMsOf(a) - wakeMsOf(b) || byKey(a, b)
+const byLatestPlan: Order = (a, b) => b.plannedAtMs - a.plannedAtMs || byKey(a, b)
+
+export class ScheduleIndex {
+  /** By `jobKey`. */
+  readonly #records = new SortedTable<JobScheduleRecord>()
+  readonly #byWake = new OrderedList(byWake)
+  readonly #byLatestPlan = new OrderedList(byLatestPlan)
+  readonly #ofNamespaces = new Tally()
+  /** By the queue's key. */
+  readonly #ofQueues = new Map<string, { count: number; readonly delayed: Set<JobScheduleRecord> }>()
+
+  get counts(): TallyView {
+    return this.#ofNamespaces
+  }
+  /** @param key `jobKey(queue, id)` */
+  get(key: string): JobScheduleRecord | undefined {
+    return this.#records.get(key)
+  }
+  countOf(queue: string): number {
+    return this.#ofQueues.get(queue)?.count ?? 0
+  }
+  /** In no fixed order. */
+  delayedOf(queue: string): ReadonlySet<JobScheduleRecord> | undefined {
+    return this.#ofQueues.get(queue)?.delayed
+  }
+  /** Ordered by id. */
+  ofQueue(queue: string, after?: string): Iterable<JobScheduleRecord> {
+    return this.#records.valuesWithPrefix(jobKey(queue, ''), after === undefined ? '' : jobKey(queue, after))
+  }
+  ofTenant(namespace: string): Iterable<JobScheduleRecord> {
+    return this.#records.valuesWithPrefix(keyIn(namespace, ''))
+  }
+  /** Ordered by `wakeMsOf`. */
+  earliest(count: number): readonly JobScheduleRecord[] {
+    return this.#byWake.slice(count)
+  }
+  /** The highest `plannedAtMs` comes first. */
+  lastPlanned(count: number): readonly JobScheduleRecord[] {
+    return this.#byLatestPlan.slice(count)
+  }
+  rows() {
+    return this.#records.rows('queueSchedule' as const)
+  }
+
+  put(key: string, schedule: JobScheduleRecord | undefined): void {
+    const was = this.#records.get(key)
+    this.#records.put(key, schedule)
+    if (was !== undefined) this.#list(was, 'delete')
+    if (schedule !== undefined) this.#list(schedule, 'add')
+  }
+
+  #list(schedule: JobScheduleRecord, act: 'add' | 'delete'): void {
+    const by = act === 'add' ? 1 : -1
+    const ofQueue = this.#ofQueues.get(schedule.queue) ?? { count: 0, delayed: new Set() }
+    this.#byWake[act](schedule)
+    this.#byLatestPlan[act](schedule)
+    this.#ofNamespaces.add(namespaceOfKey(schedule.queue), by)
+    if (schedule.delay !== undefined) ofQueue.delayed[act](schedule)
+    ofQueue.count += by
+    if (ofQueue.count === 0) this.#ofQueues.delete(schedule.queue)
+    else this.#ofQueues.set(schedule.queue, ofQueue)
+  }
+}
+
+/** What counts against the limit on bytes. */
+export function bytesOfSchedule({
+  id,
+  group,
+  data,
+  timing,
+}: Pick<JobScheduleRecord, 'id' | 'group' | 'data' | 'timing'>): number {
+  return id.length + group.length + data.length + ('cron' in timing ? timing.cron.length : 0)
+}

@@ -1,0 +1,155 @@
+/** The operations on job schedules. The leader computes every time, because the managers' time zone data can differ. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { array, boolean, natural, object, oneOf, optional, type Read, string } from '../../../../base/wire/decode.js'
+import {
+  isSameTiming,
+  type JobScheduleRecord,
+  jobSchedulesLevel,
+  nextDueMs,
+  type Span,
+  schedulesMax,
+  spanAround,
+} from '../../../../model/apps/job-schedule.js'
+import { keyIn, namespaceOfKey } from '../../../../model/apps/lease.js'
+import { asText, isFinished, jobKey } from '../../../../model/apps/queue.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { operationInNamespace } from '../namespace/operation.js'
+import { evict, hasRoom, makeRoom } from './capacity.js'
+import { shared, untried } from './job.js'
+import { entryState, settle, writeJob, writeQueue } from './moves.js'
+import { newJob, recordOf } from './ops.js'
+import { timing } from './rows.js'
+import { bytesOfSchedule } from './schedule-index.js'
+
+/**
+ * - `fire`: adds the job that is due, and moves on to `nextMs`.
+ * - `replan`: the clock was set back, so the schedule only moves to `nextMs`.
+ * - `postpone`: the leader does not know the time zone.
+ */
+const firing = object({
+  queue: string,
+  id: string,
+  version: natural,
+  act: oneOf('fire', 'replan', 'postpone'),
+  nextMs: optional(natural),
+  isAfterGap: optional(boolean),
+})
+export type Firing = Read<typeof firing>
+
+/** An outage starts one span, and a jump of the clock with its correction two. */
+const spansKept = 8
+/** A delayed job is tried again after half of its delay, within these bounds. */
+const [retryMsMin, retryMsMax] = [1_000, 30_000]
+
+export const scheduleOps = {
+  /** `job` has the schedule's id. `dueMs` counts only if the schedule is new, has finished, or changes its timing. The result is 1 if it is new. */
+  'queue.schedule': operationInNamespace(
+    {
+      level: jobSchedulesLevel,
+      isAnonymous: true,
+      fields: { queue: string, job: newJob, timing, runsMax: optional(natural), dueMs: optional(natural), wallMs: natural },
+    },
+    (draft, { queue: name, job: [id, packed, , priority, group, policy], timing, runsMax, dueMs, wallMs, namespace }) => {
+      const queue = keyIn(namespace, name)
+      const was = draft.tables.queues.schedules.get(jobKey(queue, id))
+      const given = { queue, id, timing, data: asText(packed), priority, group, policy: shared(policy), runsMax }
+      if (was === undefined) admitSchedule(draft, namespace, name)
+      const bytes = bytesOfSchedule(given) - (was === undefined ? 0 : bytesOfSchedule(was))
+      if (was === undefined || bytes > 0) makeRoom(draft, namespace, name, { jobs: Number(was === undefined), bytes })
+      const record = recordOf(draft, name, namespace)
+      const plan = { version: draft.version, dueMs, plannedAtMs: wallMs, isAfterGap: true, delay: undefined }
+      if (was === undefined || !isSameTiming(was.timing, timing))
+        write(draft, { ...given, ...plan, runs: 0, skipped: 0, used: was?.used ?? [], lastJob: was?.lastJob })
+      else {
+        const goesOn = nextDueMs(was) !== undefined && nextDueMs({ ...was, runsMax }) !== undefined
+        write(draft, goesOn ? { ...was, ...given } : { ...was, ...given, ...plan })
+      }
+      writeQueue(draft, queue, record)
+      draft.result = Number(was === undefined)
+    },
+  ),
+  /** Leaves the jobs that were added. The result is the number of removed schedules. */
+  'queue.unschedule': operationInNamespace(
+    { level: jobSchedulesLevel, isAnonymous: true, fields: { queue: string, ids: array(string) } },
+    (draft, { queue: name, ids, namespace }) => {
+      const queue = keyIn(namespace, name)
+      const keys = [...new Set(ids)].map((id) => jobKey(queue, id)).filter((key) => draft.tables.queues.schedules.get(key))
+      for (const key of keys) draft.write({ kind: 'queueSchedule', key, record: undefined })
+      settle(draft, queue, 0)
+      draft.result = keys.length
+    },
+  ),
+  /** Ignores a firing whose schedule has been planned again, by an earlier leader's command for example. Is never refused. */
+  'queue.fire': operation(
+    { level: jobSchedulesLevel, isAnonymous: true, fields: { firings: array(firing), wallMs: natural } },
+    (draft, { firings, wallMs }) => {
+      const full = new Set<string | undefined>()
+      for (const { queue, id, version, act, nextMs, isAfterGap = false } of firings) {
+        const was = draft.tables.queues.schedules.get(jobKey(queue, id))
+        if (was?.version !== version) continue
+        const schedule = { ...was, version: draft.version, plannedAtMs: wallMs }
+        const next = { dueMs: nextMs, isAfterGap, delay: undefined }
+        const dueMs = nextDueMs(was)
+        if (act === 'replan' || dueMs === undefined) write(draft, { ...schedule, ...next })
+        else if (act === 'postpone') write(draft, delayed(schedule, dueMs, 'timezone'))
+        else {
+          const fired = fire(draft, schedule, dueMs, full)
+          write(draft, fired === undefined ? delayed(schedule, dueMs, 'full') : { ...fired, ...next, used: withUsed(was, dueMs) })
+        }
+      }
+    },
+  ),
+}
+
+function write(draft: Draft, schedule: JobScheduleRecord): void {
+  draft.write({ kind: 'queueSchedule', key: jobKey(schedule.queue, schedule.id), record: schedule })
+}
+
+function admitSchedule({ tables }: Draft, namespace: string | undefined, queue: string): void {
+  if (tables.queues.schedules.counts.of(namespace) < schedulesMax) return
+  const words = `queue ${queue}: a namespace has at most ${schedulesMax} schedules; remove unused ones with unschedule`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'schedules', size: schedulesMax + 1, limit: schedulesMax })
+}
+
+/**
+ * Adds the job for this time, or skips the time. Undefined if the job does not fit.
+ * @param full The namespaces in which this command has searched in vain for completed jobs to evict.
+ */
+function fire(
+  draft: Draft,
+  schedule: JobScheduleRecord,
+  dueMs: number,
+  full: Set<string | undefined>,
+): JobScheduleRecord | undefined {
+  const [{ tables, atMs }, { queue, data, priority, group, policy, lastJob }] = [draft, schedule]
+  const [id, namespace, index] = [`${schedule.id}@${dueMs}`, namespaceOfKey(queue), tables.queues.index(queue)]
+  const last = lastJob === undefined ? undefined : index.get(lastJob)
+  const hasHadTurn = index.get(id) !== undefined || ('cron' in schedule.timing && spanAround(schedule.used, dueMs) !== undefined)
+  const isPurging = namespace !== undefined && tables.namespace(namespace)?.isPurging
+  if (hasHadTurn || isPurging || (last !== undefined && (!isFinished(last) || last.hold !== undefined)))
+    return { ...schedule, skipped: schedule.skipped + 1 }
+  const more = { jobs: 1, bytes: id.length + group.length + data.length }
+  if (!full.has(namespace)) evict(draft, namespace, more)
+  const record = tables.queues.record(queue)
+  if (record === undefined || !hasRoom(tables, namespace, more)) return void full.add(namespace)
+  const [seq, state] = [record.nextSeq, entryState(draft, queue, group, atMs)]
+  const fresh = { tries: untried, hold: undefined, result: '' }
+  writeJob(draft, { queue, id, seq, data, priority, group, policy, addedAtMs: atMs, state, atMs, ...fresh })
+  writeQueue(draft, queue, { ...record, nextSeq: seq + 1, added: record.added + 1 })
+  return { ...schedule, runs: schedule.runs + 1, lastJob: id }
+}
+
+function delayed(schedule: JobScheduleRecord, dueMs: number, reason: 'full' | 'timezone'): JobScheduleRecord {
+  const waitMs = Math.min(Math.max(Math.floor((schedule.plannedAtMs - dueMs) / 2), retryMsMin), retryMsMax)
+  return { ...schedule, delay: { reason, untilMs: schedule.plannedAtMs + waitMs } }
+}
+
+/** The earliest span is forgotten first, because the clock is least likely to return there. */
+function withUsed({ timing, used, isAfterGap }: JobScheduleRecord, dueMs: number): readonly Span[] {
+  if (!('cron' in timing)) return used
+  const current = isAfterGap ? undefined : used.at(-1)
+  if (current !== undefined) return used.with(-1, [current[0], dueMs])
+  return [...used.toSorted((a, b) => a[1] - b[1]).slice(1 - spansKept), [dueMs, dueMs]]
+}
