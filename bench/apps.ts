@@ -6,6 +6,7 @@ import type { Commands } from './apps/app.js'
 import { cacheMemoryRows, cacheRateRows } from './apps/cache.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
 import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
+import { scheduleRows } from './apps/schedules.js'
 import { takeoverRows } from './apps/takeover.js'
 import { blockRows, jobRows, killRows, memoryRows, putRows } from './apps/thread.js'
 import { EtcdCluster, etcdVersion } from './raft/etcd-cluster.js'
@@ -145,6 +146,7 @@ const parts = new Map(
     'queue-latency': () => queueLatencyRows(runs),
     'queue-backlog': () => queueBacklogRows(runs),
     'queue-idle': () => queueIdleRows(runs),
+    schedules: () => scheduleRows(runs),
     'thread-blocks': () => blockRows(runs),
     'thread-kill': () => killRows(runs),
     'thread-memory': memoryRows,

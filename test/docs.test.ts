@@ -56,6 +56,13 @@ t.test('the code of deploy-from-code.md prints what the page shows', { timeout: 
   t.equal(stdout, blocks(guide, 'text')[0])
 })
 
+t.test('the OpenTelemetry recipe of job-progress.md prints what the page shows', { timeout: 60_000 }, async (t) => {
+  const guide = page('guides/job-progress')
+  const { status, stdout, stderr } = runBlock(t, 'job-progress', blocks(guide, 'js').at(-1) as string)
+  t.equal(status, 0, stderr)
+  t.equal(stdout, blocks(guide, 'text')[0])
+})
+
 t.test('every JavaScript block parses', async (t) => {
   for (const path of documents) {
     for (const input of blocks(read(path), 'js')) {

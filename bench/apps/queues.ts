@@ -14,7 +14,7 @@ const { createQueue }: typeof import('../../lib/features/queues/index.js') = awa
 export const rounded = (value: number): number => Math.round(value * 100) / 100
 const dayMs = 24 * 3_600_000
 
-async function startCluster() {
+export async function startCluster() {
   const processes = new AppProcesses<Commands>(new URL('./app.js', import.meta.url))
   try {
     await processes.startManagers()

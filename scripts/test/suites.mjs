@@ -24,6 +24,7 @@ const coveredInCi = [
   'cluster/second-release', // cluster/mixed-releases and cluster/old-managers
   'cluster/apps/coordination-chaos', // cluster/apps/coordination and features/coordination/chaos
   'cluster/apps/blocking-jobs', // features/queues/hand-back and virtual/work-endings
+  'features/coordination/chaos-schedules-mutants', // features/coordination/chaos-schedules
   'cluster/apps/session-redirects', // cluster/apps/adapters
   'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters

@@ -59,6 +59,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'duties.evict',
     'machines.propose',
     'machines.remove',
+    'queues.note',
     'topics.send',
     'topics.poll',
     'cache.batch',
@@ -72,6 +73,8 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'queues.endLate',
     'queues.purge',
     'queues.configure',
+    'queues.schedule',
+    'queues.unschedule',
   ],
   'They prepare a release, and change no service.': ['releases.announce', 'releases.stage', 'releases.warn'],
   'They remove by name what the promises are about.': [

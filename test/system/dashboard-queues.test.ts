@@ -35,6 +35,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
   await manager.namespaces.create({ name: 'shop', allow: ['all'] })
   const [shop, odd] = [manager.namespace('shop'), `../a+b?c=%2F&d#é ${markup}`]
   await createQueue(shop, odd).add('private', { id: odd })
+  await createQueue(shop, odd).schedule(odd, null, { everyMs: 86_400_000 })
 
   const browser = await launchBrowser()
   undo.push(() => browser.close())
@@ -111,7 +112,9 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
     await mail.configure({ rateMax: 40 })
     let aborted: AbortSignal | undefined
     const worker = mail.work(
-      async ({ id, signal }) => {
+      async ({ id, signal, progress, log }) => {
+        progress(id === 'news/0' ? 42 : { step: markup })
+        log(`sending ${markup}`)
         if (id !== 'news/0') return 'sent'
         aborted = signal
         return await once(signal, 'abort')
@@ -121,11 +124,22 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
     await page.getByRole('img', { name: /^Completed since .* at most [1-9]/ }).waitFor()
     await linkTo(/^active/i).click()
     await page.getByRole('region', { name: 'active jobs' }).waitFor()
+    await page.getByRole('cell', { name: '42', exact: true }).waitFor()
+    await mail.schedule(markup, null, { cron: '0 8 1 1 *', timezone: 'Europe/Berlin' })
+    await page
+      .getByRole('region', { name: 'Schedules' })
+      .getByRole('row', { name: `${markup} 0 8 1 1 * (Europe/Berlin)` })
+      .waitFor()
+    await linkTo('news/0').click()
+    await job.getByText(`sending ${markup}`).waitFor()
+    await photograph(page, 'progress')
     await confirm(page, 'Cancel job news/0')
     await linkTo(/^cancelled 2$/i).waitFor()
     t.match(aborted?.reason, { code: 'ERR_SKEIN_JOB_CANCELLED' })
     await find('news/1')
     await job.getByText("'sent'").waitFor()
+    await job.getByText(`step: '${markup}'`).waitFor()
+    t.equal(await page.locator('img').count(), 0)
     await linkTo(/^dead 25$/i).click()
     await linkTo('bounce/3').click()
     await job.getByText('Attempt 2').waitFor()
@@ -151,6 +165,7 @@ t.test('in a browser', { skip: noBrowser, timeout: 300_000 }, async (t) => {
       else {
         await page.locator('.jobs a').click()
         await page.getByText("'private'").waitFor()
+        await page.getByText('every 86,400 s').waitFor()
         await photograph(page, 'phone')
         await confirm(page, `Cancel job ${odd}`)
         t.equal((await shop.queues.job(odd, odd))?.state, 'cancelled')

@@ -46,6 +46,23 @@ t.test('an operator finds, retries, cancels and purges a dead job', async (t) =>
   await t.rejects(skein('queue retry mail'), { code: 1, stderr: /no queue named mail/ })
 })
 
+t.test('an operator lists and removes schedules, and reads progress and logs as text', async (t) => {
+  const [reports, text] = [createQueue(peer, 'reports'), 'a\x1b[2J\x9b\u202e\nb']
+  await reports.schedule('new-year', null, { cron: '0 8 1 1 *', timezone: 'Asia/Tokyo' })
+  await reports.schedule('poll', null, { everyMs: 5_400_000, runsMax: 3 })
+  await using _ = reports.work(({ progress, log }) => void [progress(text), log(text)])
+  await (await reports.add(null, { id: 'one' })).result()
+  const [table, job] = await Promise.all([skein('queue schedules reports'), skein('queue inspect reports one')])
+  t.match(table, /^new-year +0 8 1 1 \* \(Asia\/Tokyo\) +scheduled +\d+-12-31T23:00.*\npoll +every 1h30m .* 0\/3 /m)
+  t.hasStrict(JSON.parse(job), { progress: text, logs: [text] })
+  t.match(job, /^[ -~\n]+$/)
+  await t.rejects(skein('queue unschedule reports poll other'), {
+    code: 1,
+    stdout: /removed 1 schedule\n/,
+    stderr: /1 of .* unknown/,
+  })
+})
+
 t.test('a service without jobs sleeps, and a delayed job wakes it when it falls due', async (t) => {
   const autoscale = { min: 0, max: 2, queue: { name: 'scaled' }, downAfterMs: 1_000 }
   await peer.services.create({

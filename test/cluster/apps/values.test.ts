@@ -30,6 +30,18 @@ for (const [name, cluster] of Object.entries({ peer, threaded, client })) {
     await t.rejects(cluster.broadcast(name, lossy), { code, message: /message\.users\[0\]: .*Map/ })
   })
 
+  t.test(`${name}: a scheduled job reports its progress, logs and events`, async (t) => {
+    const [queue, types] = [createQueue(cluster, `${name}-scheduled`), [] as string[]]
+    using events = queue.events()
+    await events.ready
+    queue.work(({ data, progress, log }) => void [progress(data), log('done')])
+    const { nextAt } = await queue.schedule('once', sentValues, { cron: '* * * * * *', runsMax: 1 })
+    for await (const { type } of events) if (types.push(type) === 4) break
+    t.strictSame(types, ['waiting', 'active', 'progress', 'completed'])
+    const { progress, logs } = (await queue.get(`once@${nextAt?.getTime()}`))!
+    t.strictSame([progress, logs, (await queue.schedules()).items[0]?.data], [receivedValues, ['done'], receivedValues])
+  })
+
   t.test(`${name}: a foreign error keeps its stack, and a toJSON that throws repeats no job`, async (t) => {
     const queue = createQueue(cluster, `${name}-errors`, { backoffMs: 0 })
     const fail = () => runInNewContext('throw new RangeError("far")', {}, 'far.js')

@@ -147,11 +147,14 @@ t.test('jobs follow the roles and namespaces of skein queue, and a read-only lin
     [await byLink(confined.link({ operate: true })), other],
     [app, other],
   ] as const) {
-    for (const path of [jobOf(target), `jobs/${target}?state=waiting`]) t.equal((await session.get(path)).status, 403)
+    for (const path of [jobOf(target), `jobs/${target}?state=waiting`, `schedules/${target}`])
+      t.equal((await session.get(path)).status, 403)
     for (const action of [{ verb: 'cancelJob', id }, { verb: 'retryJob', id }, { verb: 'promoteJob', id }, { verb: 'retryAll' }])
       t.equal(await session.act({ ...action, target }), 403)
   }
   t.match(await (await app.get(jobOf(own))).json(), { job: { data: "'of the tenant'" } })
+  await createQueue(shop, 'mail').schedule('daily', null, { cron: '@daily' })
+  t.match(await (await app.get(`schedules/${own}`)).json(), { rows: [{ id: 'daily', timing: '@daily (UTC)' }] })
   for (const query of ['', 'state=lost', 'state=dead&after=x']) t.equal((await app.get(`jobs/${own}?${query}`)).status, 400)
   t.equal(await app.act({ verb: 'retryJob', target: own }), 400)
   t.equal(await app.act({ verb: 'retryJob', target: own, id }), 409)

@@ -23,14 +23,20 @@ export function firstDueMs(timing: Timing, used: readonly Span[], nowMs: number,
 
 /** The firings of one command. Each is computed only when it is read. */
 export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generator<Firing> {
-  const isSetBack = ({ plannedAtMs }: JobScheduleRecord): boolean => plannedAtMs > nowMs + setBackMs
-  const setBack = leading((count) => schedules.lastPlanned(count), isSetBack)
+  const setBack = leading(
+    (count) => schedules.lastPlanned(count),
+    (schedule) => isSetBack(schedule, nowMs),
+  )
   const isDue = (schedule: JobScheduleRecord): boolean => wakeMsOf(schedule) <= nowMs
   const next = remembered(nextCronMs)
   for (const schedule of setBack.length > 0 ? setBack : leading((count) => schedules.earliest(count), isDue)) {
     const { queue, id, version } = schedule
     yield { queue, id, version, ...stepOf(schedule, setBack.length > 0 ? 'replan' : 'fire', nowMs, next) }
   }
+}
+
+function isSetBack({ plannedAtMs }: JobScheduleRecord, nowMs: number): boolean {
+  return plannedAtMs > nowMs + setBackMs
 }
 
 function leading<Item>(first: (count: number) => readonly Item[], holds: (item: Item) => boolean): readonly Item[] {

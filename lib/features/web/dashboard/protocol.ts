@@ -162,6 +162,7 @@ export interface QueueRow {
   readonly state: string
   readonly tone: Tone
   readonly counts: Readonly<Record<JobState, number>>
+  readonly schedules: number
   readonly oldestWaitingMs: number
   /** Only a leader knows them. */
   readonly workers: number | undefined
@@ -175,9 +176,23 @@ export interface JobRow {
   readonly attempts: number
   readonly atMs: number
   readonly error: string | undefined
+  /** `percent` is set for a number from 0 to 100. */
+  readonly progress: { readonly text: string; readonly percent: number | undefined } | undefined
+}
+
+export interface ScheduleRow {
+  readonly id: string
+  readonly timing: string
+  /** Undefined if it has finished. */
+  readonly nextAtMs: number | undefined
+  readonly isDelayed: boolean
+  readonly runs: string
+  readonly skipped: number
+  readonly lastJob: string | undefined
 }
 
 export interface JobDetails extends JobRow {
+  readonly logs: readonly string[]
   readonly priority: number
   readonly attemptsMax: number
   readonly node: string | undefined
@@ -282,6 +297,11 @@ export interface Reads {
   /** `after` is this page's cursor, and `next` that of the next page. */
   readonly jobs: { readonly rows: readonly JobRow[]; readonly after: string | undefined; readonly next: string | undefined }
   readonly job: { readonly job: JobDetails | undefined }
+  readonly schedules: {
+    readonly rows: readonly ScheduleRow[]
+    readonly after: string | undefined
+    readonly next: string | undefined
+  }
   readonly stackRollback: readonly Line[]
   readonly drain: readonly Line[]
   /** Empty if the cluster keeps no hour, or the session may not see it. */

@@ -1,8 +1,9 @@
 /** Turns queues and jobs into what the page shows. Pure. */
 import { inspect } from 'node:util'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
+import type { QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
 import type { QueueJob, QueueJobSummary, QueueStatus, QueueTotals } from '../../../protocol/contract/apps/queues.js'
-import type { JobDetails, JobRow, QueueRow, Throughput } from './protocol.js'
+import type { JobDetails, JobRow, QueueRow, ScheduleRow, Throughput } from './protocol.js'
 
 /** Throughput is the average over this time. */
 const windowMs = 10_000
@@ -22,6 +23,7 @@ export class QueueMeter {
       name: qualifiedName(queue, queue.name),
       ...stateOf(queue, stale),
       counts: queue.counts,
+      schedules: queue.schedules ?? 0,
       oldestWaitingMs: queue.oldestWaitingMs,
       workers: stale ? undefined : queue.workers,
       throughput: first && throughputOf(first.totals.get(idOf(queue)), queue.totals, atMs - first.atMs),
@@ -29,14 +31,28 @@ export class QueueMeter {
   }
 }
 
-export function jobRow({ id, state, group, attempts, at, errors }: QueueJobSummary): JobRow {
-  return { id, state, group, attempts, atMs: at.getTime(), error: errors.at(-1)?.message }
+export function jobRow({ id, state, group, attempts, at, errors, progress }: QueueJobSummary): JobRow {
+  return { id, state, group, attempts, atMs: at.getTime(), error: errors.at(-1)?.message, progress: progressOf(progress) }
+}
+
+export function scheduleRow(schedule: QueueSchedule): ScheduleRow {
+  const { id, cron, timezone, everyMs = 0, nextAt, isDelayed, runs, runsMax, skipped, lastJob } = schedule
+  return {
+    id,
+    timing: cron === undefined ? `every ${(everyMs / 1_000).toLocaleString('en')} s` : `${cron} (${timezone})`,
+    nextAtMs: nextAt?.getTime(),
+    isDelayed,
+    runs: runsMax === undefined ? String(runs) : `${runs} of ${runsMax}`,
+    skipped,
+    lastJob,
+  }
 }
 
 export function jobDetails(job: QueueJob): JobDetails {
-  const { priority, attemptsMax, node, addedAt, data, result, errors } = job
+  const { priority, attemptsMax, node, addedAt, data, result, errors, logs } = job
   return {
     ...jobRow(job),
+    logs,
     priority,
     attemptsMax,
     node,
@@ -45,6 +61,12 @@ export function jobDetails(job: QueueJob): JobDetails {
     result: result === undefined ? undefined : textOf(result),
     errors: errors.map(({ at, ...error }) => ({ ...error, atMs: at.getTime() })).reverse(),
   }
+}
+
+function progressOf(value: unknown): JobRow['progress'] {
+  if (value === undefined) return undefined
+  const percent = typeof value === 'number' && value >= 0 && value <= 100 ? value : undefined
+  return { text: percent === undefined ? textOf(value) : String(Math.round(percent * 10) / 10), percent }
 }
 
 function idOf(queue: QueueStatus): string {

@@ -12,7 +12,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import { scopeOf } from './actions.js'
 import { drainLines, releaseRow, routeUrls, runRow, specRows, versionRow, volumeRow } from './detail-rows.js'
 import type { JobState, Reads } from './protocol.js'
-import { jobDetails, jobRow } from './queue-rows.js'
+import { jobDetails, jobRow, scheduleRow } from './queue-rows.js'
 import { usageRow } from './rows.js'
 
 interface Request {
@@ -62,6 +62,11 @@ const readers: { readonly [Name in keyof Reads]: (request: Request) => Promise<R
     const { queues, name } = scopeOf(cluster, ref)
     const job = await queues.job(name, query.get('id') ?? '', { signal })
     return { job: job && jobDetails(job) }
+  },
+  async schedules({ cluster, ref, query, signal }) {
+    const [{ queues, name }, after] = [scopeOf(cluster, ref), query.get('after') ?? undefined]
+    const { items, next } = await queues.schedules(name, { after, limit: jobsPerPage, signal })
+    return { rows: items.map(scheduleRow), after, next }
   },
   async stackRollback({ cluster, ref, query, signal }) {
     const { stacks, name } = scopeOf(cluster, ref)

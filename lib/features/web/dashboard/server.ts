@@ -108,7 +108,7 @@ class Api {
     if (route === 'GET /api/state') return await this.#stream(session, response, stop, viewer.patches(signal))
     if (name === 'logs') return await this.#stream(session, response, stop, logRows(cluster, ref, query, signal))
     // A link borrows the server's rights, so the cluster cannot tell that it is a reader's.
-    if ((name === 'jobs' || name === 'job') && session.signedIn === undefined && session.access === 'read')
+    if (['jobs', 'job', 'schedules'].includes(name) && session.signedIn === undefined && session.access === 'read')
       throw forbidden('A read-only link shows no jobs. Sign in with an access key.')
     const read = readerOf(name)
     if (read) return sendJson(response, 200, await read({ cluster, ref, query, signal, httpPorts: this.#world.httpPorts }))

@@ -1,11 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { jobStates } from '../../../model/apps/queue.js'
+import type { QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
 import type { QueueJobState, QueueJobSummary, QueueStatus } from '../../../protocol/contract/apps/queues.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { count } from '../flags.js'
-import { age, type Column } from '../print/print.js'
+import { age, type Column, durationText } from '../print/print.js'
 import type { Session } from '../session.js'
 
 type Removable = Exclude<QueueJobState, 'active'>
@@ -20,7 +21,9 @@ export function addQueueCommands(program: Command, act: Act): void {
   const queue = program.command('queue').description('manage job queues')
   const add = (usage: string, words: string): Command => addSharedOptions(queue.command(usage).description(words))
   add('ls', 'list queues and their job counts').addOption(allNamespacesOption()).action(act(list))
-  add('inspect <queue> [id]', 'show a queue and its oldest dead-letter jobs, or a job and its data').action(act(inspect))
+  add('inspect <queue> [id]', 'show a queue and its oldest dead-letter jobs, or a job with its data, progress and logs').action(
+    act(inspect),
+  )
   add('jobs <queue>', 'list the jobs in a queue')
     .addOption(new Option('--state <state>', 'only list jobs in this state').choices(jobStates))
     .option('--limit <n>', 'maximum number of jobs to list (default 100)', count)
@@ -34,6 +37,10 @@ export function addQueueCommands(program: Command, act: Act): void {
     .option('--state <state>', 'remove the jobs in this state; may be repeated', states)
     .addOption(new Option('--all', 'remove all jobs that are not active').conflicts('state'))
     .action(act(purge))
+  add('schedules <queue>', 'list the job schedules of a queue')
+    .option('--limit <n>', 'maximum number of schedules to list (default 100)', count)
+    .action(act(schedules))
+  add('unschedule <queue> <id...>', 'remove job schedules; jobs that they have added remain').action(act(unschedule))
   add('pause <queue>', 'pause a queue; active jobs keep running').action(act(pause))
   add('resume <queue>', 'resume a paused queue').action(act(resume))
 }
@@ -72,13 +79,7 @@ async function jobs(
   o: { readonly state?: QueueJobState; readonly limit?: number },
 ): Promise<ExitCode> {
   const [{ queues, version }, { state, limit = 100 }] = [await find(session, name), o]
-  const items: QueueJobSummary[] = []
-  let after: string | undefined
-  do {
-    const page = await queues.jobs(name, { ...session.call, state, after, limit: Math.min(limit - items.length, pageMax) })
-    items.push(...page.items)
-    after = page.next
-  } while (after !== undefined && items.length < limit)
+  const { items, hasMore } = await firstItems(limit, (page) => queues.jobs(name, { ...session.call, state, ...page }))
   const columns: readonly Column<QueueJobSummary>[] = [
     { head: 'ID', text: ({ id }) => id },
     { head: 'STATE', text: (job) => job.state },
@@ -89,8 +90,52 @@ async function jobs(
     { head: 'LAST ERROR', text: ({ errors }) => errors.at(-1)?.message ?? '-' },
   ]
   session.output.list({ items, version, stale: false }, columns, ({ id }) => id)
-  if (after !== undefined) session.output.say('there are more jobs; raise --limit, or choose a --state')
+  if (hasMore) session.output.say('there are more jobs; raise --limit, or choose a --state')
   return exitCodes.done
+}
+
+async function schedules(session: Session, name: string, { limit = 100 }: { readonly limit?: number }): Promise<ExitCode> {
+  const { queues, version } = await find(session, name)
+  const { items, hasMore } = await firstItems(limit, (page) => queues.schedules(name, { ...session.call, ...page }))
+  const columns: readonly Column<QueueSchedule>[] = [
+    { head: 'ID', text: ({ id }) => id },
+    {
+      head: 'TIMING',
+      text: ({ cron, timezone, everyMs = 0 }) => (cron ? `${cron} (${timezone})` : `every ${durationText(everyMs)}`),
+    },
+    { head: 'STATE', text: ({ nextAt, isDelayed }) => (nextAt === undefined ? 'finished' : isDelayed ? 'delayed' : 'scheduled') },
+    { head: 'NEXT', text: ({ nextAt }) => nextAt?.toISOString() ?? '-' },
+    { head: 'RUNS', text: ({ runs, runsMax }) => (runsMax === undefined ? String(runs) : `${runs}/${runsMax}`) },
+    { head: 'SKIPPED', text: ({ skipped }) => String(skipped) },
+    { head: 'LAST JOB', text: ({ lastJob }) => lastJob ?? '-' },
+  ]
+  session.output.list({ items, version, stale: false }, columns, ({ id }) => id)
+  if (hasMore) session.output.say('there are more schedules; raise --limit')
+  return exitCodes.done
+}
+
+async function firstItems<Item>(
+  limit: number,
+  read: (page: {
+    after: string | undefined
+    limit: number
+  }) => Promise<{ readonly items: readonly Item[]; readonly next?: string }>,
+) {
+  const items: Item[] = []
+  let after: string | undefined
+  do {
+    const page = await read({ after, limit: Math.min(limit - items.length, pageMax) })
+    items.push(...page.items)
+    after = page.next
+  } while (after !== undefined && items.length < limit)
+  return { items, hasMore: after !== undefined }
+}
+
+async function unschedule(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
+  const { queues } = await find(session, name)
+  let removed = 0
+  for (const id of new Set(ids)) removed += Number(await queues.unschedule(name, id, session.call))
+  return report(session, name, ids, ['removed', removed, 'schedule'], 'unknown')
 }
 
 async function retry(session: Session, name: string, ids: readonly string[]): Promise<ExitCode> {
@@ -151,7 +196,8 @@ async function find(session: Session, name: string) {
   const { queues } = await session.cluster()
   const { items, version } = await queues.list(session.call)
   const status = items.find((each) => each.name === name)
-  if (status === undefined) throw notFound('queue', name, `no queue named ${name} has a job or a setting; see skein queue ls`)
+  if (status === undefined)
+    throw notFound('queue', name, `no queue named ${name} has a job, a schedule or a setting; see skein queue ls`)
   return { queues, status, version }
 }
 
@@ -159,13 +205,13 @@ function report(
   { output }: Session,
   name: string,
   ids: readonly string[],
-  [verb, done]: readonly [string, number],
+  [verb, done, noun = 'job']: readonly [string, number, string?],
   whyNot: string,
 ): ExitCode {
-  output.value({ name, [verb]: done }, `queue ${name}: ${verb} ${done} ${done === 1 ? 'job' : 'jobs'}`, String(done))
+  output.value({ name, [verb]: done }, `queue ${name}: ${verb} ${done} ${noun}${done === 1 ? '' : 's'}`, String(done))
   const missed = new Set(ids).size - done
   if (missed <= 0) return exitCodes.done
-  output.say(`${missed} of the named jobs ${missed === 1 ? 'is' : 'are'} ${whyNot}`)
+  output.say(`${missed} of the named ${noun}s ${missed === 1 ? 'is' : 'are'} ${whyNot}`)
   return exitCodes.failed
 }
 

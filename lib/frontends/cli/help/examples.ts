@@ -93,6 +93,8 @@ skein queue inspect mail order-7
 skein queue promote mail order-7
 skein queue cancel mail order-7
 skein queue purge mail --state completed
+skein queue schedules mail
+skein queue unschedule mail digest-7
 skein queue pause mail
 skein queue resume mail
 skein raft verify .skein

@@ -88,7 +88,7 @@ export const scheduleOps = {
       const full = new Set<string | undefined>()
       for (const { queue, id, version, act, nextMs, isAfterGap = false } of firings) {
         const was = draft.tables.queues.schedules.get(jobKey(queue, id))
-        if (was?.version !== version) continue
+        if (!isCurrent(was, version)) continue
         const schedule = { ...was, version: draft.version, plannedAtMs: wallMs }
         const next = { dueMs: nextMs, isAfterGap, delay: undefined }
         const dueMs = nextDueMs(was)
@@ -101,6 +101,10 @@ export const scheduleOps = {
       }
     },
   ),
+}
+
+function isCurrent(schedule: JobScheduleRecord | undefined, version: number): schedule is JobScheduleRecord {
+  return schedule?.version === version
 }
 
 function write(draft: Draft, schedule: JobScheduleRecord): void {

@@ -2,7 +2,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { JobDetails, JobRow } from '../../protocol.js'
 import { queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
-import { Badge, Facts, Fault, Panel, Time } from '../parts.js'
+import { Badge, Bar, Facts, Fault, Panel, Time } from '../parts.js'
 import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
 import { looks } from './states.js'
@@ -17,6 +17,15 @@ export function JobButtons({ queue, job: { id, state } }: { queue: string; job: 
       {state === 'delayed' && <ActionButton name={id} action={{ verb: 'promoteJob', target: queue, id }} />}{' '}
       <ActionButton name={id} action={{ verb: state === 'dead' ? 'retryJob' : 'cancelJob', target: queue, id }} />
     </>
+  )
+}
+
+export function Progress({ text, percent }: NonNullable<JobRow['progress']>) {
+  if (percent === undefined) return <code>{text}</code>
+  return (
+    <span class="row percent">
+      <Bar total={100} parts={{ ok: percent }} /> {text}
+    </span>
   )
 }
 
@@ -43,7 +52,8 @@ export function Job({ queue, id, backHref }: { queue: string; id: string; backHr
   )
 }
 
-function Details({ state, atMs, addedAtMs, attempts, attemptsMax, priority, group, node, data, result, errors }: JobDetails) {
+function Details(job: JobDetails) {
+  const { state, atMs, addedAtMs, attempts, attemptsMax, priority, group, node, data, result, errors, progress, logs } = job
   const facts = {
     Added: <Time atMs={addedAtMs} />,
     [looks[state].time]: <Time atMs={atMs} />,
@@ -51,6 +61,8 @@ function Details({ state, atMs, addedAtMs, attempts, attemptsMax, priority, grou
     Priority: priority,
     Group: group,
     Worker: node,
+    Progress: progress && <Progress {...progress} />,
+    Logs: logs.length > 0 && <pre>{logs.join('\n')}</pre>,
     Data: <pre>{data}</pre>,
     Result: result && <pre>{result}</pre>,
   }

@@ -3,11 +3,11 @@ import { useRef, useState } from 'preact/hooks'
 import type { JobState, QueueRow } from '../../protocol.js'
 import { hrefOf, queryOf } from '../address.js'
 import { ActionButton } from '../confirm.js'
-import { whole } from '../format.js'
 import { Fault, Panel, Time } from '../parts.js'
 import { useSite } from '../site.js'
 import { useRead } from '../use-cluster.js'
-import { JobButtons } from './job.js'
+import { JobButtons, Progress } from './job.js'
+import { Pager } from './pager.js'
 import { looks } from './states.js'
 
 const everyMs = 2_000
@@ -18,9 +18,8 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
   const search = useRef<HTMLInputElement>(null)
   const after = cursors.at(-1)
   const { answer, fault } = useRead('jobs', encodeURIComponent(queue.id) + queryOf({ state, after }), { everyMs, revision })
-  const { rows = [], next } = answer ?? {}
-  // The last page stays on show until the requested one arrives.
-  const hasNext = next !== undefined && answer?.after === after
+  const rows = answer?.rows ?? []
+  const hasProgress = rows.some(({ progress }) => progress)
   const hrefTo = (job: string | undefined): string => hrefOf('queues', queue.id, { state, job })
   const find = (event: Event): void => {
     event.preventDefault()
@@ -44,6 +43,7 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
               <th>Job</th>
               <th>{looks[state].time}</th>
               <th class="figure">Attempts</th>
+              {hasProgress && <th>Progress</th>}
               <th colSpan={2}>{rows.some(({ error }) => error) && 'Last error'}</th>
             </tr>
           </thead>
@@ -60,6 +60,7 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
                 <td class="figure" data-label="Attempts">
                   {job.attempts}
                 </td>
+                {hasProgress && <td class="progress">{job.progress && <Progress {...job.progress} />}</td>}
                 <td class="last-error">{job.error}</td>
                 <td class="figure">
                   <JobButtons queue={queue.id} job={job} />
@@ -71,22 +72,7 @@ export function Jobs({ queue, state, chosen }: { queue: QueueRow; state: JobStat
       ) : (
         !fault && <p class="muted">{answer ? `No ${after ? 'further ' : ''}${state} jobs.` : 'Loading the jobs…'}</p>
       )}
-      {(after ?? next) !== undefined && (
-        <div class="row pager">
-          <small>
-            Page {cursors.length + 1} · {whole(queue.counts[state])} in all, earliest first
-          </small>
-          <button type="button" class="small end" aria-disabled={!after} onClick={() => setCursors([])}>
-            First
-          </button>
-          <button type="button" class="small" aria-disabled={!after} onClick={() => setCursors(cursors.slice(0, -1))}>
-            Previous
-          </button>
-          <button type="button" class="small" aria-disabled={!hasNext} onClick={() => hasNext && setCursors([...cursors, next])}>
-            Next
-          </button>
-        </div>
-      )}
+      <Pager cursors={cursors} setCursors={setCursors} shown={answer} total={queue.counts[state]} order="earliest first" />
     </Panel>
   )
 }

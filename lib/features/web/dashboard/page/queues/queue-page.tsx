@@ -8,6 +8,7 @@ import { Problems } from '../problems.js'
 import { useSite } from '../site.js'
 import { Job } from './job.js'
 import { Jobs } from './jobs.js'
+import { Schedules } from './schedules.js'
 import { looks, states } from './states.js'
 
 const stepMs = 1_000
@@ -35,7 +36,13 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
         <Title kind="Queue" name={name}>
           <Badge tone={queue.tone}>{queue.state}</Badge>
         </Title>
-        <Facts facts={{ Workers: workers?.toString() ?? 'unknown', Backlog: backlog || 'none' }} />
+        <Facts
+          facts={{
+            Workers: workers?.toString() ?? 'unknown',
+            Backlog: backlog || 'none',
+            Schedules: queue.schedules > 0 && whole(queue.schedules),
+          }}
+        />
       </div>
       <Problems about={[id]} here={id} />
       <Rates throughput={queue.throughput} />
@@ -62,6 +69,7 @@ export function QueuePage({ queue, query }: { queue: QueueRow; query: string }) 
           Jobs can hold private data. To see them, use an operator’s link, or a key with the role coordinator, deployer or admin.
         </p>
       )}
+      {mayReadJobs && queue.schedules > 0 && <Schedules queue={queue} />}
     </>
   )
 }

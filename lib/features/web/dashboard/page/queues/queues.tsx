@@ -24,7 +24,7 @@ export function Queues({ queues }: { queues: readonly QueueRow[] }) {
   if (shown.length === 0)
     return (
       <Panel title="Queues">
-        <p class="muted">No queues. A queue appears with its first job.</p>
+        <p class="muted">No queues. A queue appears with its first job or schedule.</p>
       </Panel>
     )
   return (

@@ -1,0 +1,53 @@
+/** One page of a queue's schedules. */
+import { useState } from 'preact/hooks'
+import type { QueueRow } from '../../protocol.js'
+import { hrefOf, queryOf } from '../address.js'
+import { Badge, Fault, Panel, Time } from '../parts.js'
+import { useSite } from '../site.js'
+import { useRead } from '../use-cluster.js'
+import { Pager } from './pager.js'
+
+const everyMs = 4_000
+
+export function Schedules({ queue }: { queue: QueueRow }) {
+  const [cursors, setCursors] = useState<readonly string[]>([])
+  const after = cursors.at(-1)
+  const { revision } = useSite()
+  const { answer, fault } = useRead('schedules', encodeURIComponent(queue.id) + queryOf({ after }), { everyMs, revision })
+  return (
+    <Panel title="Schedules">
+      <Fault text={fault} />
+      <table class="schedules">
+        <thead>
+          <tr>
+            <th>Schedule</th>
+            <th>Timing</th>
+            <th>Next job</th>
+            <th class="figure">Jobs added</th>
+            <th class="figure">Skipped</th>
+          </tr>
+        </thead>
+        <tbody>
+          {answer?.rows.map(({ id, timing, nextAtMs, isDelayed, runs, skipped, lastJob }) => (
+            <tr key={id}>
+              <td class="name">
+                {id} {lastJob && <a href={hrefOf('queues', queue.id, { job: lastJob })}>last job</a>}
+              </td>
+              <td>{timing}</td>
+              <td data-label="Next job">
+                {nextAtMs === undefined ? 'finished' : <Time atMs={nextAtMs} />} {isDelayed && <Badge tone="warn">delayed</Badge>}
+              </td>
+              <td class="figure" data-label="Jobs added">
+                {runs}
+              </td>
+              <td class="figure" data-label="Skipped">
+                {skipped}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <Pager cursors={cursors} setCursors={setCursors} shown={answer} total={queue.schedules} order="by id" />
+    </Panel>
+  )
+}

@@ -1,0 +1,21 @@
+// The simulation of job schedules must find each of these bugs.
+import { spawnSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { mutantArguments } from '../../support/mutant.js'
+
+const simulation = fileURLToPath(new URL('chaos-schedules.test.js', import.meta.url))
+const ops = 'protocol/store/nouns/queue/schedule-ops'
+
+t.setTimeout(600_000)
+
+for (const [bug, file, returns, finding] of [
+  ["a deposed leader's firing counts", ops, ['isCurrent', 'schedule !== undefined'], 'no time adds two jobs'],
+  ['used times are forgotten', ops, ['withUsed', '[]'], 'no time adds two jobs'],
+  ['a corrected clock goes unnoticed', 'features/queues/schedules/plan', ['isSetBack', 'false'], 'the schedules go on'],
+] as const)
+  t.test(bug, { timeout: 200_000 }, async (t) => {
+    const env = { SKEIN_SEEDS: '10', TAP_BAIL: '1' }
+    const { stdout } = spawnSync(process.execPath, [...mutantArguments({ file, returns }), simulation], { env, encoding: 'utf8' })
+    t.match(stdout, new RegExp(`not ok \\d+ - seed \\d+: ${finding}`))
+  })
