@@ -56,9 +56,9 @@ export interface Quota {
   readonly locks?: number
   /** Names of singletons and schedules. The history of unused names fills the rest. */
   readonly duties?: number
-  /** Queues that have a job or a setting. */
+  /** Queues that have a job, a schedule or a setting. */
   readonly queues?: number
-  /** The jobs of all queues. Completed jobs make room. */
+  /** The jobs and schedules of all queues. Completed jobs make room. */
   readonly queueJobs?: number
   /** Those jobs with their data, results and errors. */
   readonly queueBytes?: number

@@ -24,6 +24,10 @@ async function simulate(seed: number) {
     cluster.leader.stop()
     cluster.elect()
   })
+  const jump = harness.clock.after(5_000 + random() * 30_000, () => {
+    cluster.wallShiftMs = 3_600_000
+    harness.clock.after(2_500, () => Object.assign(cluster, { wallShiftMs: 0 }))
+  })
   // Without retention, a job's id does not hide a second job for its time.
   await harness.submit({ op: 'queue.configure', queue: 'q', settings: { keepCompleted: 0 } })
   await playFaults(cluster, ({ app }) => {
@@ -31,8 +35,7 @@ async function simulate(seed: number) {
     queue.work(() => undefined, { concurrency: 3, leaseMs: 2_000 })
     return Promise.allSettled(Object.entries(timings).map(([id, timing]) => queue.schedule(id, app.id, timing)))
   })
-  slowCommits()
-  elections()
+  for (const cancel of [slowCommits, elections, jump]) cancel()
   cluster.commitMs = 0
   await cluster.run(30_000)
   const before = addedBy(harness.log).length

@@ -30,8 +30,10 @@ export function* firingsAt(schedules: ScheduleIndexView, nowMs: number): Generat
   const isDue = (schedule: JobScheduleRecord): boolean => wakeMsOf(schedule) <= nowMs
   const next = remembered(nextCronMs)
   for (const schedule of setBack.length > 0 ? setBack : leading((count) => schedules.earliest(count), isDue)) {
-    const { queue, id, version } = schedule
-    yield { queue, id, version, ...stepOf(schedule, setBack.length > 0 ? 'replan' : 'fire', nowMs, next) }
+    const { queue, id, version, dueMs = nowMs } = schedule
+    // A postponed schedule wakes before its time if the clock was set back meanwhile.
+    const act = setBack.length > 0 || dueMs > nowMs ? 'replan' : 'fire'
+    yield { queue, id, version, ...stepOf(schedule, act, nowMs, next) }
   }
 }
 
