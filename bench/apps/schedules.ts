@@ -7,12 +7,26 @@ import { inTurns, rounded, startCluster } from './queues.js'
 
 type Cluster = Awaited<ReturnType<typeof startCluster>>
 
-/** These are due together, in both clusters. Their ids lie evenly among those of the others, which are due in a day. */
+/** These are due together, every six seconds. Their ids lie evenly among those of the others, which are due in a day. */
 const firings = 5_000
-const dayMs = 24 * 3_600_000
+const resting = { everyMs: 24 * 3_600_000 }
+const patient = { deadlineMs: 120_000 }
 
-async function inBatches(count: number, act: (at: number) => Promise<unknown>): Promise<void> {
-  for (let from = 0; from < count; from += 500) await Promise.all(Array.from({ length: 500 }, (_, at) => act(from + at)))
+/** @param second The clusters fire in turn. */
+async function fill({ queue }: Cluster, schedules: number, second: number): Promise<void> {
+  const [ids, step] = [Array.from({ length: schedules }, (_, at) => at), schedules / firings]
+  const store = async (chosen: number[], timing: object): Promise<void> => {
+    while (chosen.length > 0)
+      await Promise.all(chosen.splice(0, 500).map((at) => queue.schedule(`user/${at}`, sample, { ...timing, ...patient })))
+  }
+  await store(
+    ids.filter((at) => at % step !== 0),
+    resting,
+  )
+  await store(
+    ids.filter((at) => at % step === 0),
+    { cron: `${second}-59/6 * * * * *` },
+  )
 }
 
 async function cpuMs({ processes }: Cluster): Promise<number> {
@@ -21,38 +35,32 @@ async function cpuMs({ processes }: Cluster): Promise<number> {
 }
 
 /** The CPU time of all managers, in microseconds for each firing. */
-async function costOfFiring(cluster: Cluster, schedules: number): Promise<number> {
+async function costOfFiring(cluster: Cluster): Promise<number> {
   const { queue } = cluster
-  const scheduleAll = async (dueMs: number): Promise<number> => {
-    const [due, beganMs] = [new Date(dueMs), Date.now()]
-    const cron = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`
-    await inBatches(firings, (at) => queue.schedule(`user/${(at * schedules) / firings}`, sample, { cron }))
-    return Date.now() - beganMs
+  const waiting = async () => (await queue.status(patient)).counts.waiting
+  // A schedule skips its time while its last job waits. A time that passes during the purge is not measured.
+  for (let tries = 0; tries < 20; tries++) {
+    const dueMs = (await queue.schedules({ limit: 1, ...patient })).items[0]!.nextAt!.getTime()
+    await queue.purge({ states: ['waiting'] })
+    await setTimeout(Math.max(0, dueMs - 200 - Date.now()))
+    const [left, before] = [await waiting(), await cpuMs(cluster)]
+    if (left > 0 || Date.now() >= dueMs) continue
+    await setTimeout(dueMs - Date.now())
+    await eventually('all have fired', async () => (await waiting()) === firings)
+    return (1_000 * ((await cpuMs(cluster)) - before)) / firings
   }
-  // The first pass tells how far ahead the time must lie.
-  const dueMs = 1_000 * Math.ceil((2 * (await scheduleAll(Date.now() + dayMs / 2)) + Date.now() + 1_000) / 1_000)
-  await scheduleAll(dueMs)
-  if (Date.now() > dueMs - 200) throw new Error('the schedules were stored too slowly; use an idle machine')
-  await setTimeout(dueMs - 100 - Date.now())
-  const before = await cpuMs(cluster)
-  await setTimeout(dueMs - Date.now())
-  await eventually('all have fired', async () => (await queue.status()).counts.waiting === firings)
-  const spentMs = (await cpuMs(cluster)) - before
-  await queue.purge({ states: ['waiting'] })
-  return (1_000 * spentMs) / firings
+  throw new Error('the managers do not keep up with the schedules; use an idle machine')
 }
 
 /** The mean counts, because snapshots and collections come in bursts. */
 export async function scheduleRows(runs: number): Promise<readonly Row[]> {
   await using few = await startCluster()
   await using many = await startCluster()
-  const sides = []
-  for (const [cluster, schedules] of [[few, 10_000] as const, [many, 100_000] as const]) {
-    await inBatches(schedules, (at) => cluster.queue.schedule(`user/${at}`, sample, { everyMs: dayMs }))
-    sides.push(() => costOfFiring(cluster, schedules))
-  }
+  await fill(many, 100_000, 0)
+  await fill(few, 10_000, 3)
+  const sides = [few, many].map((cluster) => () => costOfFiring(cluster))
   await inTurns(1, ...sides) // V8 compiles the hot code
-  const [fewUs, manyUs] = (await inTurns(2 * runs, ...sides)).map((all) => all.reduce((sum, each) => sum + each) / all.length)
+  const [fewUs, manyUs] = (await inTurns(4 * runs, ...sides)).map((all) => all.reduce((sum, each) => sum + each) / all.length)
   return [
     toTell("one firing among 10,000 schedules, µs of the managers' CPU time", rounded(fewUs!), null, 'less'),
     toTell("one firing among 100,000 schedules, µs of the managers' CPU time", rounded(manyUs!), null, 'less'),

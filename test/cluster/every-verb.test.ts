@@ -67,6 +67,7 @@ async function populate(cluster: Cluster, name: string): Promise<readonly string
   await cluster.kv.put(name, data)
   await cluster.locks.acquire(name)
   await createQueue(cluster, name).add(data, { id: name })
+  await createQueue(cluster, name).schedule(name, data, { everyMs: 86_400_000 })
   return [...made.map((each) => each.id), id, `${id}.1.1`]
 }
 
@@ -122,7 +123,7 @@ async function stateOf(cluster: Cluster): Promise<unknown> {
   return [
     ...(await Promise.all(lists)).map(({ items }) => items.map(facts)),
     [await cluster.kv.get('rival'), await cluster.kv.get('olden')],
-    (await cluster.queues.list()).items.map(({ counts, isPaused }) => [counts, isPaused]),
+    (await cluster.queues.list()).items.map(({ counts, isPaused, schedules }) => [counts, isPaused, schedules]),
     (await cluster.access.list()).items.map(({ id }) => id),
   ]
 }

@@ -34,6 +34,10 @@ const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
   'webhook.set': () => ({ url: `http://127.0.0.1:${(registry.address() as AddressInfo).port}/` }),
   'queues.add': (ref) => ({ entries: [{ requestId: ref, jobs: [[ref, Buffer.from([1]), 0, 0, '', [1, 0, 0, 0]]] }] }),
   'caches.configure': () => ({ cacheBytes: 64 * 1024 ** 2 }),
+  'queues.schedule': (ref) => ({
+    job: [ref, Buffer.from([1]), 0, 0, '', [1, 0, 0, 0]],
+    timing: { cron: '@yearly', timezone: 'UTC' },
+  }),
   'topics.poll': () => ({ wait: false }),
 }
 
