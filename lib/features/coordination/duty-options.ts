@@ -34,9 +34,18 @@ export function timetableOf(label: string, expression: string, o: CronOptions | 
   checkText(label, 'expression', expression, cronFault)
   checkText(label, 'timezone', timezone, timezoneFault)
   if (missed !== 'skip' && missed !== 'run-once') throw unexpected(label, 'missed', "expected 'skip' or 'run-once'", missed)
-  if (nextCronMs(expression, timezone, nowMs) === undefined)
-    throw invalid(label, 'expression', `"${expression}" never fires again; check its day, month and year`)
+  if (nextCronMs(expression, timezone, nowMs) === undefined) throw neverFires(label, 'expression', expression)
   return { expression, timezone, missed }
+}
+
+/** For a queue's schedule. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkCron(label: string, { cron, timezone }: { readonly cron: unknown; readonly timezone: unknown }): void {
+  checkText(label, 'cron', cron, cronFault)
+  checkText(label, 'timezone', timezone, timezoneFault)
+}
+
+export function neverFires(label: string, option: string, expression: string): SkeinError {
+  return invalid(label, option, `"${expression}" never fires again; check its day, month and year`)
 }
 
 export function timeLimitOf(label: string, o: CronOptions | undefined): number | undefined {
@@ -50,7 +59,7 @@ export function unexpected(label: string, option: string, expected: string, got:
   return invalid(label, option, `${expected}, got ${inspect(got, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })}`)
 }
 
-export function checkText(label: string, option: string, text: unknown, faultOf: (text: string) => string | undefined): void {
+function checkText(label: string, option: string, text: unknown, faultOf: (text: string) => string | undefined): void {
   if (typeof text !== 'string') throw unexpected(label, option, 'expected text', text)
   const fault = faultOf(text)
   if (fault !== undefined) throw invalid(label, option, fault)

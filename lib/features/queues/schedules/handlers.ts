@@ -7,8 +7,8 @@ import { keyIn } from '../../../model/apps/lease.js'
 import { asBytes, dataBytesMax, jobKey } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { jobScheduleVerbs, QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
+import { checkCron, neverFires } from '../../coordination/duty-options.js'
 import { firstDueMs } from './plan.js'
-import { checkCron, neverFires } from './timing.js'
 
 export function scheduleHandlers({
   store,
@@ -23,7 +23,7 @@ export function scheduleHandlers({
       if ('cron' in timing) checkCron(label, timing)
       const was = schedules().get(key)
       const dueMs = firstDueMs(timing, was?.used ?? [], wallMs)
-      if (dueMs === undefined && 'cron' in timing) throw neverFires(label, timing.cron)
+      if (dueMs === undefined && 'cron' in timing) throw neverFires(label, 'cron', timing.cron)
       const op = {
         op: 'queue.schedule',
         ...request,

@@ -3,10 +3,9 @@ import { defaultTimezone } from '../../../model/apps/cron.js'
 import { isScheduleId, scheduleIdWords, type Timing } from '../../../model/apps/job-schedule.js'
 import { refuseUnknown } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
-import { invalid, unexpected } from '../../coordination/duty-options.js'
+import { checkCron, invalid, unexpected } from '../../coordination/duty-options.js'
 import { defaultOptions, newJobOf, numberOf } from '../input.js'
 import type { JobDefaults, ScheduleOptions } from '../types.js'
-import { checkCron } from './timing.js'
 
 export const scheduleOptions = ['cron', 'timezone', 'everyMs', 'runsMax', 'job']
 
