@@ -66,6 +66,7 @@ const named = {
     'system/dashboard-many-logs',
     'system/dashboard-queues',
     'system/docs-site',
+    'system/reports-example',
     'system/server-upgrade/',
     'system/servers/long-',
     'system/platforms/',

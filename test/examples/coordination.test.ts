@@ -1,30 +1,12 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { connect, makeFoundingToken } from '../../lib/index.js'
-import { eventually, freshDir, type Teardown } from '../cluster/support.js'
+import { eventually, freshDir } from '../cluster/support.js'
 import { freePorts } from '../support/ports.js'
+import { start } from './start.js'
 
 t.setTimeout(240_000)
-
-function start(t: Teardown, file: string, cwd: string, env: Record<string, string> = {}) {
-  const path = fileURLToPath(new URL(`../../../examples/${file}`, import.meta.url))
-  const child = spawn(process.execPath, [path], { cwd, env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'inherit'] })
-  const exitCode = once(child, 'close').then(([code]) => code as number | null)
-  const end = (signal: NodeJS.Signals) => {
-    child.kill(signal)
-    return exitCode
-  }
-  const app = { text: '', exitCode, end }
-  child.stdout.on('data', (data) => {
-    app.text += data
-  })
-  t.teardown(() => end('SIGKILL'))
-  return app
-}
 
 t.test('express-app: sessions, a rate limit, a queue and the leader’s work outlive a kill', async (t) => {
   const [dir, ports] = [freshDir(t), await freePorts(6)]
