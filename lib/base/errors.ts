@@ -235,7 +235,7 @@ Object.defineProperty(SkeinError, Symbol.hasInstance, {
 })
 
 /**
- * True for an error of this code, also when two copies of skein are loaded.
+ * True for an error of this code, or without a code for any error of skein, also when two copies of skein are loaded.
  * @example
  * import { isSkeinError } from 'skein'
  *
@@ -245,7 +245,8 @@ Object.defineProperty(SkeinError, Symbol.hasInstance, {
  *   if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
  * }
  */
-export function isSkeinError<Code extends ErrorCode>(error: unknown, code: Code): error is SkeinError<Code> {
+export function isSkeinError<Code extends ErrorCode = ErrorCode>(error: unknown, code?: Code): error is SkeinError<Code> {
+  if (code === undefined) return error instanceof SkeinError
   return error instanceof Error && 'code' in error && error.code === code
 }
 

@@ -41,6 +41,11 @@ export class OptionWarnings {
       this.#warn(call, 'mode.replicas', `${call}: ${ignoredReplicasText(String(spec.name))}`)
   }
 
+  /** For a call that has no `onProgress` to take the warning. Each such call warns. */
+  ofResult(words: string): void {
+    this.#logger.warn({}, words)
+  }
+
   #warn(call: string, option: string, words: string): void {
     const key = `${call} ${option}`
     if (this.#reported.has(key)) return

@@ -264,12 +264,6 @@ export const exceptions: readonly Rule[] = [
       time.nowMs - sinceMs > noticeMs &&
       outages.hosts.some((outage) => outage.cause !== 'drain' && outage.sinceMs >= sinceMs),
   },
-  {
-    name: 'a canary is blamed for the outage of its engine',
-    knownIssue: 'An engine outage can roll back a good canary',
-    kinds: ['failure'],
-    covers: ({ reason, version = '' }, { ledger }) => reason === 'ROLLED_BACK' && ledger.canariesWithoutEngine.has(version),
-  },
 ]
 
 function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {

@@ -30,16 +30,16 @@ const stemLengthMax = 50
 const suffix = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 8)
 
 export function jobsOver(world: JobsWorld): Jobs {
-  return {
-    run(spec, o = {}) {
-      const started = start(world, spec, o)
-      return Object.assign(started, {
-        async *[Symbol.asyncIterator]() {
-          yield* await started
-        },
-      })
+  return { run: (spec, o = {}) => iterableRun(start(world, spec, o)) }
+}
+
+/** Lets the caller iterate over a run without awaiting its start first. */
+export function iterableRun(started: Promise<JobRun>): Promise<JobRun> & AsyncIterable<JobEvent> {
+  return Object.assign(started, {
+    async *[Symbol.asyncIterator]() {
+      yield* await started
     },
-  }
+  })
 }
 
 async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise<JobRun> {

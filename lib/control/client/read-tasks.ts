@@ -1,6 +1,7 @@
 /** Reads task lists of any length page by page, or in one answer if the manager does not support paging. */
 
 import { isSkeinError } from '../../base/errors.js'
+import { type Gap, instantReports, type Reports } from '../../model/tasks/reports.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { ControlCaller, Params, Result } from '../../protocol/contract/control.js'
 import type { List } from '../../protocol/contract/objects.js'
@@ -11,8 +12,8 @@ type Filter = Omit<Params<'tasks.list'>, 'after'>
 export interface TaskReading extends List<Task> {
   /** The manager's wall clock at the last page, if the manager sent it. */
   readonly atMs: number | undefined
-  /** By node, as far as the manager has sent it. See `TaskPage`. */
-  readonly reportedUntilMs?: ReadonlyMap<string, number>
+  /** What the nodes have observed. A node of which the manager says nothing counts as having reported. */
+  readonly reports: Reports
 }
 
 /**
@@ -30,15 +31,22 @@ export async function readTasks(
   let version: number | undefined
   let isStale = false
   const reportedUntilMs = new Map<string, number>()
+  const gaps = new Map<string, Gap>()
+  const reports: Reports = {
+    ...instantReports,
+    reportedUntilMs: (node) => reportedUntilMs.get(node) ?? Number.POSITIVE_INFINITY,
+    gapsOn: () => gaps,
+  }
   for (let after = ''; ; ) {
     const page = await pageAfter(caller, filter, after, head())
-    if (page === undefined) return { ...(await caller.call('tasks.list', unpaged, head())), atMs: undefined, reportedUntilMs }
+    if (page === undefined) return { ...(await caller.call('tasks.list', unpaged, head())), atMs: undefined, reports }
     pages.push(page.items)
     // A later page's time says nothing about the tasks of an earlier page.
     for (const [node, atMs] of page.reportedUntilMs ?? []) if (!reportedUntilMs.has(node)) reportedUntilMs.set(node, atMs)
+    for (const [task, gap] of page.gaps ?? []) gaps.set(task, gap)
     version ??= page.version
     isStale ||= page.stale
-    if (page.next === undefined) return { items: pages.flat(), version, stale: isStale, atMs: page.atMs, reportedUntilMs }
+    if (page.next === undefined) return { items: pages.flat(), version, stale: isStale, atMs: page.atMs, reports }
     after = page.next
   }
 }

@@ -14,6 +14,7 @@ import { converge } from './follow/converge.js'
 import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
 import { updateService } from './update-service.js'
+import { unconfirmedRoutes } from './waiting/routes.js'
 
 /** `workflowsOver` adds the rest. */
 export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses'>
@@ -52,10 +53,17 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
       ),
     }))
   }
-  /** Like `done`, but reads the service again after waiting. */
+  /** Like `done`, but reads the service again after waiting, and waits for its routes. */
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
-    const service = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
-    return o?.wait === true ? await services.get(service.id, signalOf(o)) : service
+    const beganMs = clock.now()
+    const written = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
+    if (o?.wait !== true) return written
+    const service = await services.get(written.id, signalOf(o))
+    if (kind === 'scale' || kind === 'restart') return service
+    const left = o.deadlineMs !== undefined && { deadlineMs: Math.max(1, beganMs + o.deadlineMs - clock.now()) }
+    const warning = await unconfirmedRoutes(calls, [service], { ...signalOf(o), ...left })
+    if (warning !== undefined) warnings.ofResult(warning)
+    return service
   }
   const services: PlainServices = {
     create: (spec, o) => changed(o, () => writing(spec, o, (sent) => call('services.create', { spec: sent }, o, waiting))),

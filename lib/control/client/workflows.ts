@@ -4,8 +4,11 @@ import { oneOffSpec } from '../../model/spec/one-off.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { JobRun } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
+import type { ServiceRunOptions } from '../../protocol/contract/services.js'
 import type { ClientWorld } from './calls.js'
+import { iterableRun } from './jobs.js'
 import { levelOver } from './level.js'
 import type { PlainServices } from './services.js'
 import { addressesOf } from './waiting/addresses.js'
@@ -15,6 +18,14 @@ import { waitForServices } from './waiting/services.js'
 export function workflowsOver(world: ClientWorld, services: PlainServices): Pick<Cluster, 'services' | 'level' | 'waitFor'> {
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
     typeof service === 'object' && service !== null ? service : await services.get(service, withoutRequestId(o))
+  const startRun = async (service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun> => {
+    headOf('services.run', o, ['env'])
+    const { env, ...call } = o ?? {}
+    // Without a command, the task would start the service's image a second time.
+    if (!Array.isArray(command) || command.length === 0)
+      throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
+    return await world.cluster.jobs.run(oneOffSpec(await serviceOf(service, o), command, env), call)
+  }
   return {
     services: {
       ...services,
@@ -23,14 +34,7 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
         headOf('services.addresses', o)
         return await addressesOf({ cluster: world.cluster, call: withoutRequestId(o) }, await serviceOf(service, o))
       },
-      async run(service, command, o) {
-        headOf('services.run', o, ['env'])
-        const { env, ...call } = o ?? {}
-        // Without a command, the task would start the service's image a second time.
-        if (!Array.isArray(command) || command.length === 0)
-          throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
-        return await world.cluster.jobs.run(oneOffSpec(await serviceOf(service, o), command, env), call)
-      },
+      run: (service, command, o) => iterableRun(startRun(service, command, o)),
     },
     level: levelOver(world),
     waitFor: (goals, o) => waitForGoals(world, goals, o),

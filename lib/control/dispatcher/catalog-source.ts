@@ -69,6 +69,10 @@ export class CatalogSource {
     return this.#services.size === 0
   }
 
+  service(id: string): CatalogService | undefined {
+    return this.#services.get(id)
+  }
+
   /** Takes the ports that a task's node has chosen. They are not in the tables. Returns whether an entry changed. */
   setPorts({ task, node, ports }: Pick<Endpoint, 'task' | 'node' | 'ports'>): boolean {
     const [entry, before] = [this.#tasks.get(task), this.#version]

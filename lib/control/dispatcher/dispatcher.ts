@@ -1,9 +1,12 @@
 /** Implements SessionApi on the store while this manager is the leader. */
 
+import { type Gaps, noGaps } from '../../model/tasks/reports.js'
+import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type {
   Assignments,
   BeatAnswer,
+  Observation,
   SessionApi,
   SessionHello,
   SessionOpened,
@@ -38,8 +41,8 @@ export class Dispatcher implements SessionApi {
     return await this.#leading().open(node, hello)
   }
 
-  async beat(node: string, session: string, agoMs?: number): Promise<BeatAnswer> {
-    return this.#leading().beat(node, session, agoMs)
+  async beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatAnswer> {
+    return this.#leading().beat(node, session, agoMs, observation)
   }
 
   /** Errors are thrown when the first item is requested. */
@@ -68,6 +71,21 @@ export class Dispatcher implements SessionApi {
   /** The leader time up to which the failures of the node's tasks are in the tables; 0 while this manager does not lead. */
   reportedUntilMs(node: string): number {
     return this.#term?.watermarks.untilMs(node) ?? 0
+  }
+
+  /** See `Reports`. */
+  get assumedUntilMs(): number {
+    return this.#term?.watermarks.assumedUntilMs ?? 0
+  }
+
+  /** The tasks that the node cannot observe, or recently could not. */
+  gapsOn(node: string): Gaps {
+    return this.#term?.watermarks.gapsOn(node) ?? noGaps
+  }
+
+  /** A service, by id, as the proxies are told of it. */
+  catalogEntry(service: string): CatalogService | undefined {
+    return this.#leading().catalogEntry(service)
   }
 
   /** Times the node's heartbeats so that `reportedUntilMs` passes `atMs` as soon as it can. */

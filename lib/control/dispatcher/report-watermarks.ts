@@ -5,8 +5,13 @@
  * timer fires before the worker sees that a task has exited. But a worker sends the next heartbeat only after it has received the
  * reply and has run for the period that the reply names. Each heartbeat therefore vouches for the time of the one before it.
  * Workers of all releases obey that period, so the leader can place two heartbeats right after the end of a monitor period.
+ *
+ * From level 8, a heartbeat also says which tasks the worker cannot observe. It vouches for the other tasks only up to the last ping
+ * that their drivers have answered.
  */
 import { containerWaitMs } from '../../model/tasks/outliving.js'
+import { type Gap, type Gaps, noGaps } from '../../model/tasks/reports.js'
+import type { Observation } from '../../protocol/contract/peers/session.js'
 import type { View } from '../../protocol/store/view.js'
 
 /** A worker reports an exit within 100 ms. Each monitor period takes this much longer. */
@@ -23,8 +28,9 @@ interface Watermark {
   /** Becomes `untilMs` once no earlier report can still be on its way into the tables. */
   vouchedMs: number
   reportsInFlight: number
-  /** Earlier heartbeats vouch for nothing, because the worker may not see its tasks. */
+  /** Earlier heartbeats without an `Observation` vouch for nothing, because the worker may not see its tasks. */
   blindUntilMs?: number
+  gaps?: Gaps
   lastReply: { readonly atMs: number; readonly periodMs: number; readonly isRegistration?: true } | undefined
 }
 
@@ -40,20 +46,29 @@ export function hasTroubledTasks(view: View, node: string): boolean {
 
 /** Lives for one term. */
 export class ReportWatermarks {
+  readonly assumedUntilMs: number
   readonly #nodes = new Map<string, Watermark>()
   /** The times that planners wait for, by node. */
   readonly #requested = new Map<string, Set<number>>()
-  readonly #initialMs: number
   readonly #onReached: () => void
 
-  /** @param onReached Called when a node's watermark passes a requested time. */
+  /** @param onReached Called when a node's watermark passes a requested time, and when a gap opens or closes. */
   constructor(nowMs: number, onReached: () => void) {
-    this.#initialMs = nowMs - inheritedMs
+    this.assumedUntilMs = nowMs - inheritedMs
     this.#onReached = onReached
   }
 
   untilMs(node: string): number {
-    return this.#nodes.get(node)?.untilMs ?? this.#initialMs
+    return this.#nodes.get(node)?.untilMs ?? this.assumedUntilMs
+  }
+
+  gapsOn(node: string): Gaps {
+    return this.#nodes.get(node)?.gaps ?? noGaps
+  }
+
+  /** True while a planner waits for a report of the node. */
+  isAwaited(node: string): boolean {
+    return this.#requested.has(node)
   }
 
   request(node: string, atMs: number): void {
@@ -74,10 +89,15 @@ export class ReportWatermarks {
   }
 
   /** Records a heartbeat. Returns the period until the next one, which is at most `usualMs`. */
-  beat(node: string, nowMs: number, usualMs: number): number {
+  beat(node: string, nowMs: number, usualMs: number, observation?: Observation): number {
     const mark = this.#of(node)
     const { lastReply, blindUntilMs = 0 } = mark
-    if (lastReply !== undefined && !lastReply.isRegistration && lastReply.atMs >= blindUntilMs) mark.vouchedMs = lastReply.atMs
+    const isFirst = lastReply === undefined || lastReply.isRegistration === true
+    // A session's first heartbeat has not been asked for an observation. If a later one has none, the worker is of an earlier release.
+    if (observation !== undefined) this.#noteGaps(mark, gapsOf(observation, lastReply?.atMs ?? nowMs, nowMs))
+    else if (!isFirst) this.#noteGaps(mark, noGaps)
+    if (!isFirst && (observation !== undefined || lastReply.atMs >= blindUntilMs))
+      mark.vouchedMs = lastReply.atMs - (observation?.lagMs ?? 0)
     if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
     const isLate = lastReply === undefined || nowMs > lastReply.atMs + lastReply.periodMs + lateMs
     const periodMs = isLate ? usualMs : Math.min(usualMs, this.#dueInMs(node, nowMs))
@@ -105,6 +125,12 @@ export class ReportWatermarks {
     this.#requested.delete(node)
   }
 
+  #noteGaps(mark: Watermark, gaps: Gaps): void {
+    const { gaps: was = noGaps } = mark
+    mark.gaps = gaps
+    if (gaps.size !== was.size || [...gaps].some(([task, gap]) => isNews(was.get(task), gap))) this.#onReached()
+  }
+
   #dueInMs(node: string, nowMs: number): number {
     let firstMs = Number.POSITIVE_INFINITY
     for (const atMs of this.#requested.get(node) ?? []) firstMs = Math.min(firstMs, atMs)
@@ -123,9 +149,26 @@ export class ReportWatermarks {
   }
 
   #of(node: string): Watermark {
-    const untilMs = this.#initialMs
+    const untilMs = this.assumedUntilMs
     const mark = this.#nodes.get(node) ?? { untilMs, vouchedMs: untilMs, reportsInFlight: 0, lastReply: undefined }
     this.#nodes.set(node, mark)
     return mark
   }
+}
+
+/** The worker has measured the ages at some time between the leader's last reply and now. Each gap gets the wider bounds. */
+function gapsOf({ gaps }: Observation, repliedAtMs: number, nowMs: number): Gaps {
+  if (gaps.length === 0) return noGaps
+  return new Map(
+    gaps.flatMap(({ tasks, beganAgoMs, endedAgoMs, why }) => {
+      const gap = { sinceMs: repliedAtMs - beganAgoMs, ...(endedAgoMs !== undefined && { untilMs: nowMs - endedAgoMs }), why }
+      return tasks.map((task) => [task, gap] as const)
+    }),
+  )
+}
+
+/** The end of one gap varies a little from heartbeat to heartbeat, with the time in transit. */
+function isNews(was: Gap | undefined, { untilMs }: Gap): boolean {
+  if (was === undefined) return true
+  return was.untilMs === undefined || untilMs === undefined ? was.untilMs !== untilMs : untilMs > was.untilMs + lateMs
 }

@@ -12,12 +12,14 @@ import { checkNodeDescription } from '../../model/nodes/check-node.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
 import { changesHealth, isDelayed } from '../../model/spec/health.js'
 import { canAdvance, type TaskState, taskId } from '../../model/tasks/task.js'
+import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import {
   type Assignments,
   type BeatAnswer,
   type ManagerAddress,
+  type Observation,
   reportedStates,
   type SessionHello,
   type SessionOpened,
@@ -265,12 +267,20 @@ export class Term {
     }
   }
 
-  beat(node: string, session: string, agoMs = 0): BeatAnswer {
+  beat(node: string, session: string, agoMs = 0, observation?: Observation): BeatAnswer {
     this.#signOfLife(node, session, agoMs)
     this.#contacts.answer(node)
-    const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), beatPeriodMs(this.#world.settings(), this.#world.random))
+    const usualMs = beatPeriodMs(this.#world.settings(), this.#world.random)
+    // Below level 8 the heartbeat may pass a manager that refuses the field.
+    const asks = levelOf(this.#world.store.view().cluster) >= 8
+    const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), usualMs, observation)
+    const observe = this.watermarks.isAwaited(node) ? 'fresh' : 'recent'
     const ledAgoMs = this.#confirmation?.agoMs()
-    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }) }
+    return { heartbeatMs, ...(ledAgoMs !== undefined && { ledAgoMs }), ...(asks && { observe }) }
+  }
+
+  catalogEntry(service: string): CatalogService | undefined {
+    return this.#catalog.service(service)
   }
 
   /** Milliseconds during which no leader can have replied to the node. */

@@ -547,7 +547,8 @@ export class Manager<Offers extends Hooks = Hooks> {
       checkDemotable: (node) => checkDemotable(node, this.#quorumView()),
       placement: (task) => this.#placement(task),
       turn: (task) => this.#led?.reconciler.why(task.handle)?.turn,
-      reportedUntilMs: (node) => this.#led?.dispatcher.reportedUntilMs(node) || undefined,
+      reports: () => this.#led?.dispatcher,
+      catalogEntry: (service) => this.#led?.dispatcher.catalogEntry(service),
       waitsFor: ({ handle }) => this.#led?.reconciler.waitsFor(handle),
       agentLogs: (node, task, request, signal) =>
         node === o.node ? o.localLogs(task, request, signal) : o.remoteLogs(node, task, request, signal),

@@ -3,9 +3,9 @@
  * `selfFenceAfterMs`, plus the stop grace period, plus margins for clock drift and the kill. Pure.
  */
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import type { Reports } from '../../model/tasks/reports.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import type { Reports } from './reports.js'
 
 /**
  * Milliseconds since this leader last replied to the node, or since its term began.

@@ -9,7 +9,8 @@ import { levelOf } from '../../model/level.js'
 import { migrationStepsLevel } from '../../model/spec/migration.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
-import { isUnderWay } from '../../model/tasks/rollout.js'
+import { instantReports, withoutAssumptions } from '../../model/tasks/reports.js'
+import { isUnderWay, wasUnobserved } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { portWaitOf } from '../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../protocol/store/view.js'
@@ -19,7 +20,6 @@ import { SlotFiller } from './fill.js'
 import { planJob } from './jobs/plan-job.js'
 import { type Layout, layoutOf } from './layout.js'
 import { inSteps, leftoversOf, type PlanStep } from './plan.js'
-import { instantReports } from './reports.js'
 import { canariesOf } from './rollout/canary-tasks.js'
 import { canaryVerdict, type Traffic, type TrafficOf } from './rollout/canary-verdict.js'
 import type { RolloutContext } from './rollout/context.js'
@@ -27,6 +27,7 @@ import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
 import { Tally } from './rollout/tally.js'
+import { unobservedOps } from './rollout/unobserved.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
 import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
 import { Standings } from './stops/standing.js'
@@ -78,7 +79,8 @@ export function* planService(
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
-  const { reports = instantReports } = silence
+  const { reports: given = instantReports } = silence
+  const reports = wasUnobserved(service) ? withoutAssumptions(given) : given
   const standings = new Standings(view, service, nowMs, reports)
   const gate = gateAt(gateOf(view, service, spec), nowMs)
   const context: RolloutContext = {
@@ -109,6 +111,7 @@ export function* planService(
   const gateOps = (gate.state === 'wait' && service.rollout?.phase !== 'paused' && gate.ops) || []
   yield {
     ops: [
+      ...unobservedOps(context),
       ...verdict.ops,
       ...gateOps,
       ...parkingOps(context, layout.surplus),

@@ -3,7 +3,14 @@ import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from
 import type { Proxies } from '../../control/manager/proxies.js'
 import type { Traffic } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
-import { type CanaryReport, openCanaryOf, periodOf, promotionAtMs, type RequestCount } from '../../model/tasks/canary.js'
+import {
+  type CanaryReport,
+  openCanaryOf,
+  periodOf,
+  promotionAtMs,
+  type RequestCount,
+  type VersionCounts,
+} from '../../model/tasks/canary.js'
 import { trafficFault } from '../../model/tasks/canary-traffic.js'
 import { isUnderWay } from '../../model/tasks/rollout.js'
 import type { Store } from '../../protocol/store/store.js'
@@ -67,7 +74,9 @@ export class CanaryWatch {
         if (report?.period === period) reports.set(`${node.id} ${report.counter}`, report)
       }
       const [canary, old] = [sumOf(reports.values(), 'canary'), sumOf(reports.values(), 'old')]
-      return [service.id, { reports, traffic: { period, askedAtMs, canary, old } }]
+      const earlierMs = last?.traffic.period === period ? last.traffic.faultAtMs : undefined
+      const fault = hasFault(service, { canary, old }) && { faultAtMs: earlierMs ?? store.time.now() }
+      return [service.id, { reports, traffic: { period, askedAtMs, canary, old, ...fault } }]
     })
     return new Map(counted)
   }
@@ -82,7 +91,12 @@ function isDecisive(service: Service, traffic: Traffic | undefined): boolean {
   const canary = openCanaryOf(service)
   if (canary === undefined || traffic === undefined) return false
   const atMs = promotionAtMs(service, canary) ?? Number.POSITIVE_INFINITY
-  return traffic.askedAtMs >= atMs || trafficFault(traffic, canary.maxErrorRate) !== undefined
+  return traffic.askedAtMs >= atMs || traffic.faultAtMs !== undefined
+}
+
+function hasFault(service: Service, counts: VersionCounts): boolean {
+  const canary = openCanaryOf(service)
+  return canary !== undefined && trafficFault(counts, canary.maxErrorRate) !== undefined
 }
 
 function sumOf(reports: Iterable<CanaryReport>, version: 'canary' | 'old'): RequestCount {

@@ -11,6 +11,7 @@ import type { routeVerbs } from '../../protocol/contract/routes.js'
 import { findService } from '../../protocol/store/index.js'
 import { within } from '../../protocol/store/within.js'
 import { certificateWorld } from './certificates.js'
+import { confirmRoutes } from './confirm.js'
 
 export function routeHandlers(
   world: ControlWorld,
@@ -32,6 +33,14 @@ export function routeHandlers(
       const answers = await proxies.askAll({ type: 'hold', service: id, forMs })
       const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')
       return { service: spec.name, unconfirmed: missed.map(({ node }) => node.name) }
+    },
+    'routes.confirm': async ({ services, withinMs }, context) => {
+      const view = store.view()
+      // A service that was removed meanwhile has no routes to confirm.
+      const routed = services.filter((id) => within(view, context).service(id) !== undefined && world.catalogEntry(id)?.routes)
+      const nodes = routed.length === 0 ? [] : [...view.nodes()]
+      const node = (id: string) => store.view().node(id)
+      return { problems: await confirmRoutes({ ...world, node }, nodes, { services: routed, withinMs }) }
     },
     'routes.why': async ({ url, addresses }, given) => {
       // A URL names no namespace, so the cluster's admin follows it into any.

@@ -59,6 +59,8 @@ export interface DriverSuite {
 
 const longMs = 60_000
 const shortMs = 50
+/** See `UnitEnd.code`. */
+const forcedCode = 137
 const never = new AbortController().signal
 
 /**
@@ -105,13 +107,13 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
     await driver.close?.()
   })
 
-  await check('prepare rejects a command that cannot run, and names it', async (t, make) => {
+  await check('prepare rejects a command that cannot run, and says why', async (t, make) => {
     const error = await make(commands.missing).then(
       () => undefined,
       (error: unknown) => error,
     )
     t.ok(error instanceof Error, 'prepare rejects')
-    t.ok(error instanceof Error && error.message.includes(commands.missing[0] ?? ''), 'the message names what is missing')
+    t.ok(error instanceof Error && error.message !== '', 'the error has a message')
   })
 
   for (const code of [0, 1, 42]) {
@@ -145,15 +147,15 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
     const unit = await running(make, commands.sleep)
     await unit.stop(longMs)
     const end = await unit.wait()
-    t.ok(!(end.why ?? '').includes('did not stop within'), 'it was not forced')
+    t.ok(end.code !== forcedCode, `it was not forced, so its code is not ${forcedCode}`)
   })
 
   await check('forces a unit that ignores the stop signal, and says so', async (t, make) => {
     const unit = await running(make, commands.ignoreStop)
     await unit.stop(shortMs)
     const end = await unit.wait()
-    t.equal(end.code, 137)
-    t.ok((end.why ?? '').includes('did not stop within'), `the reason is reported, got: ${end.why}`)
+    t.equal(end.code, forcedCode, 'the code of a forced stop')
+    t.ok(end.why, '`why` gives a reason, in any words')
   })
 
   await check('may be stopped and removed any number of times, in any order', async (t, make) => {
@@ -271,6 +273,11 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
   await check('does what it declares, and declares what it does', async (t, make, driver) => {
     if (driver.abilities === undefined) return void t.ok(true, 'it declares nothing')
     await checkAbilities(t, suite, make, driver)
+  })
+
+  await check('answers a ping while a unit runs, if it has this method', async (t, make, driver) => {
+    await running(make, commands.sleep)
+    t.equal(await driver.ping?.(never), undefined)
   })
 
   await check('runs many units side by side', async (t, make) => {

@@ -281,6 +281,8 @@ export interface Service extends InNamespace {
   readonly scaledVersion?: number
   /** The spec version that the leader saw run for `monitorMs` where no rollout records that. Needs level 5. */
   readonly provenVersion?: number
+  /** A node could not observe a task of this spec version before the version was proven, at the latest at `atMs`. Needs level 8. */
+  readonly unobserved?: { readonly specVersion: number; readonly atMs: number }
   /** Tasks up to this spec version may have data in their image's own VOLUME. Needs level 5. */
   readonly imageVolumesVersion?: number
   /** The VOLUME paths that this image declares. Recorded only with `imageVolumesVersion`. Needs level 7. */

@@ -35,6 +35,7 @@ interface WithCanary {
     readonly phaseAtMs: number
     readonly canary?: CanaryRecord
   }
+  readonly unobserved?: { readonly atMs: number }
 }
 
 /** Undefined unless a canary holds the rollout back. */
@@ -44,18 +45,22 @@ export function openCanaryOf({ spec, rollout }: WithCanary): OpenCanary | undefi
   return { ...canaryDefaults, ...policy, ...record }
 }
 
-/** When a timed canary is promoted. After a pause its time begins again. */
-export function promotionAtMs({ rollout }: WithCanary, { promote, sinceMs }: OpenCanary): number | undefined {
-  return promote === 'manual' || sinceMs === undefined ? undefined : Math.max(sinceMs, rollout?.phaseAtMs ?? 0) + promote
+/** When a timed canary is promoted. After a pause or an outage its time begins again. */
+export function promotionAtMs(service: WithCanary, { promote, sinceMs }: OpenCanary): number | undefined {
+  return promote === 'manual' || sinceMs === undefined ? undefined : Math.max(sinceMs, countedFromMs(service)) + promote
 }
 
 export function canaryCountOf({ replicas = canaryDefaults.replicas }: CanaryPolicy, slots: number): number {
   return replicas === 'all' ? slots : Math.min(replicas, slots)
 }
 
-/** Names the period over which requests are counted. A further deploy begins a new period, and so does a resumed rollout. */
-export function periodOf({ rollout }: WithCanary): string {
-  return `${rollout?.specVersion}@${rollout?.phaseAtMs}`
+/** Names the period over which requests are counted. A further deploy begins a new period, and so do a resume and an outage. */
+export function periodOf(service: WithCanary): string {
+  return `${service.rollout?.specVersion}@${countedFromMs(service)}`
+}
+
+function countedFromMs({ rollout, unobserved }: WithCanary): number {
+  return Math.max(rollout?.phaseAtMs ?? 0, unobserved?.atMs ?? 0)
 }
 
 /** How many requests one version of a service got, and how many of them failed. */

@@ -101,6 +101,13 @@ export function isReverted(service: {
   return (service.reverted?.specVersion ?? 0) >= (service.rollout ?? service).specVersion
 }
 
+/** True if the current version has had unobserved time, and has not been proven since. The age of its tasks then says nothing. */
+export function wasUnobserved(
+  service: Parameters<typeof isProven>[0] & { readonly unobserved?: { readonly specVersion: number } },
+): boolean {
+  return (service.unobserved?.specVersion ?? 0) >= (service.rollout?.specVersion ?? 1) && !isProven(service)
+}
+
 export const portStates = ['accepted', 'waiting', 'failed'] as const
 
 /** What the leader found when it connected to the routed ports of a version. Needs level 6. */

@@ -8,8 +8,9 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { errorFromWire, errorToWire, type LinkPool } from '../../overlay/transport/index.js'
-import type { SessionApi } from '../../protocol/contract/peers/session.js'
+import type { Observation, SessionApi } from '../../protocol/contract/peers/session.js'
 import { read } from '../rpc/read-parameters.js'
+import { observationSchema } from './observation-schema.js'
 
 export interface BeatRelayWorld {
   readonly clock: Clock
@@ -22,6 +23,7 @@ interface Beat {
   readonly node: string
   readonly session: string
   readonly heardMs: number
+  readonly observation: Observation | undefined
   readonly answer: Deferred<Answer>
 }
 
@@ -39,12 +41,19 @@ const relayMs = 5_000
 const short = v.pipe(v.string(), v.maxLength(255))
 const age = v.pipe(v.number(), v.minValue(0), v.maxValue(60_000))
 const beatsSchema = v.object({
-  beats: v.pipe(v.array(v.object({ node: short, session: short, agoMs: age })), v.maxLength(beatsMax)),
+  beats: v.pipe(
+    v.array(v.object({ node: short, session: short, agoMs: age, observation: observationSchema })),
+    v.maxLength(beatsMax),
+  ),
 })
 const refusalSchema = v.object({ code: v.string(), message: v.string(), detail: v.unknown() })
 const answersSchema = v.array(
   v.union([
-    v.object({ heartbeatMs: v.number(), ledAgoMs: v.optional(v.pipe(v.number(), v.minValue(0))) }),
+    v.object({
+      heartbeatMs: v.number(),
+      ledAgoMs: v.optional(v.pipe(v.number(), v.minValue(0))),
+      observe: v.exactOptional(v.picklist(['fresh', 'recent'])),
+    }),
     v.object({ refusal: refusalSchema }),
   ]),
 )
@@ -60,11 +69,12 @@ export class BeatRelay {
   }
 
   /** Resolves with what the leader answers. @throws as `SessionApi.beat` and `LinkPool.call` */
-  async beat(leader: string, node: string, session: string): Promise<Answer> {
+  async beat(leader: string, node: string, session: string, observation?: Observation): Promise<Answer> {
     const gathered = this.#gathered.get(leader) ?? this.#begin(leader)
     const answer = deferred<Answer>()
-    gathered.beats.push({ node, session, heardMs: this.#world.clock.now(), answer })
-    if (gathered.beats.length >= beatsMax) this.#passOn(leader)
+    gathered.beats.push({ node, session, heardMs: this.#world.clock.now(), observation, answer })
+    // A batch of many lists of tasks could exceed the size of a message.
+    if (gathered.beats.length >= beatsMax || observation?.gaps.length) this.#passOn(leader)
     return await answer.promise
   }
 
@@ -92,7 +102,12 @@ export class BeatRelay {
   /** Never rejects. */
   async #ask(leader: string, beats: readonly Beat[]): Promise<void> {
     const nowMs = this.#world.clock.now()
-    const told = beats.map(({ node, session, heardMs }) => ({ node, session, agoMs: nowMs - heardMs }))
+    const told = beats.map(({ node, session, heardMs, observation }) => ({
+      node,
+      session,
+      agoMs: nowMs - heardMs,
+      ...(observation && { observation }),
+    }))
     try {
       const options = { deadlineMs: relayMs, channel: 'session' } as const
       const answers = read(answersSchema, await this.#world.pool().call(leader, 'relay.beats', { beats: told }, options))
@@ -102,8 +117,10 @@ export class BeatRelay {
         else if ('refusal' in given) {
           const { code, message, detail } = given.refusal
           answer.reject(errorFromWire(code, message, detail, 'relay.beats'))
-        } else
-          answer.resolve({ heartbeatMs: given.heartbeatMs, ...(given.ledAgoMs !== undefined && { ledAgoMs: given.ledAgoMs }) })
+        } else {
+          const { ledAgoMs, ...rest } = given
+          answer.resolve({ ...rest, ...(ledAgoMs !== undefined && { ledAgoMs }) })
+        }
       }
     } catch (error) {
       for (const { answer } of beats) answer.reject(error)
@@ -115,9 +132,9 @@ export class BeatRelay {
 export async function answerBeats(api: Pick<SessionApi, 'beat'>, value: unknown): Promise<readonly unknown[]> {
   const { beats } = read(beatsSchema, value)
   return await Promise.all(
-    beats.map(async ({ node, session, agoMs }) => {
+    beats.map(async ({ node, session, agoMs, observation }) => {
       try {
-        return await api.beat(node, session, agoMs)
+        return await api.beat(node, session, agoMs, observation)
       } catch (error) {
         if (error instanceof SkeinBug) throw error
         return { refusal: errorToWire(error, 'relay.beats') }

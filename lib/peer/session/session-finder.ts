@@ -311,8 +311,8 @@ export class SessionFinder {
   }
 
   /** Heartbeats use their own channel, so that large messages cannot make this node look silent. */
-  async #beat(manager: string, session: string): Promise<unknown> {
-    return await this.#world.pool.call(manager, 'session.beat', { session }, { deadlineMs: callMs, channel: 'session' })
+  async #beat(manager: string, params: unknown): Promise<unknown> {
+    return await this.#world.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
   }
 
   #remoteSession(way: Way): SessionApi {
@@ -341,7 +341,8 @@ export class SessionFinder {
           throw error
         }
       },
-      beat: async (_node, session) => (await counted(this.#beat(way.manager.node, session))) as BeatAnswer,
+      beat: async (_node, session, _agoMs, observation) =>
+        (await counted(this.#beat(way.manager.node, { session, ...(observation && { observation }) }))) as BeatAnswer,
       assignments: (_node, session, signal) => this.#assignments(way, session, signal),
       report: async (_node, session, reports: readonly TaskReport[]) =>
         (await call('session.report', { session, reports })) as { forget: readonly string[] },
@@ -384,7 +385,7 @@ function addressOf(manager: KnownManager, node: string): ManagerAddress {
 function localSession(manager: Pick<Manager, 'sessions'>): SessionApi {
   return {
     open: async (node, hello) => await manager.sessions().open(node, hello),
-    beat: async (node, session) => await manager.sessions().beat(node, session),
+    beat: async (...given) => await manager.sessions().beat(...given),
     assignments: (node, session, signal) => manager.sessions().assignments(node, session, signal),
     report: async (node, session, reports) => await manager.sessions().report(node, session, reports),
     leave: async (node, session, tasks) => await manager.sessions().leave(node, session, tasks),

@@ -23,6 +23,7 @@ import {
 } from '../../protocol/contract/peers/session.js'
 import { read } from '../rpc/read-parameters.js'
 import { answerBeats, BeatRelay } from './heartbeat-relay.js'
+import { observationSchema } from './observation-schema.js'
 import { leaderWaitMs } from './session-finder.js'
 
 export interface SessionHandlerWorld {
@@ -73,7 +74,7 @@ const helloSchema = v.object({
     software: v.optional(v.object({ version: short, level: v.number() })),
   }),
 })
-const sessionSchema = v.object({ session: short })
+const beatSchema = v.object({ session: short, observation: observationSchema })
 const listenSchema = v.object({ session: short, takesPieces: v.exactOptional(v.boolean()) })
 const leaveSchema = v.object({ session: short, tasks: v.exactOptional(v.literal('keep')) })
 const reportsSchema = v.object({ session: short, reports: v.pipe(v.array(report), v.maxLength(10_000)) })
@@ -128,10 +129,10 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, world:
   }
   // Do not read `signal` here: heartbeats are the most frequent call, and creating a signal costs more than handling one.
   handlers.set('session.beat', async (params, { identity }) => {
-    const { session } = read(sessionSchema, params)
+    const { session, observation } = read(beatSchema, params)
     const leader = relayTo(manager())
-    if (leader === undefined) return await manager().sessions().beat(identity.node, session)
-    return await passedOn(beats.beat(leader, identity.node, session))
+    if (leader === undefined) return await manager().sessions().beat(identity.node, session, undefined, observation)
+    return await passedOn(beats.beat(leader, identity.node, session, observation))
   })
   handlers.set('relay.beats', async (value) => await answerBeats(manager().sessions(), value))
   handlers.set('session.assignments', (given, { identity, signal }) => {

@@ -87,6 +87,10 @@ export interface Certificates {
 const short = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
 const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
 
+/** How long a deploy waits for the proxies to confirm its routes. @internal */
+export const routesWaitMs = 10_000
+const confirmedServicesMax = 10_000
+
 /** @internal */
 export const routeVerbs = {
   /** A `forMs` of 0 ends the hold. */
@@ -102,6 +106,19 @@ export const routeVerbs = {
     keyRole: 'deployer',
     audit: 'always',
     level: 3,
+  }),
+  /** Waits until every proxy serves the present routes of these services, by id. `problems` is empty if they all do. */
+  'routes.confirm': verb({
+    params: v.strictObject({
+      services: v.pipe(v.array(short), v.maxLength(confirmedServicesMax)),
+      withinMs: v.pipe(v.number(), v.minValue(0), v.maxValue(routesWaitMs)),
+    }),
+    result: returns<{ readonly problems: string }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'viewer',
+    level: 8,
   }),
   /** `addresses` are those of the URL's host, as the caller resolves it. */
   'routes.why': verb({

@@ -6,7 +6,7 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
-import type { JobRun } from './jobs.js'
+import type { JobEvent, JobRun } from './jobs.js'
 import type { Endpoint } from './networks.js'
 import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
@@ -134,11 +134,13 @@ export interface Services extends ServiceRollouts {
   wait(changed: readonly Service[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
   /**
    * Runs a command once, as `jobs.run` does, in a fresh task with the service's image, variables, secrets and networks. The task
-   * receives none of the service's traffic.
+   * receives none of the service's traffic. Iterate over the result, or await it for the created job.
    * @example
-   * const { exitCode } = await (await cluster.services.run('web', ['node', 'migrate.mjs'])).wait()
+   * for await (const event of cluster.services.run('web', ['node', 'migrate.mjs'])) {
+   *   console.log(event.type === 'output' ? event.text : `exit code ${event.exitCode}`)
+   * }
    */
-  run(service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun>
+  run(service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun> & AsyncIterable<JobEvent>
   /** One URL for each published port, on a node that runs a task of the service. Empty while no task runs. */
   addresses(service: string | Service, o?: Call): Promise<readonly string[]>
   /**

@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
+import type { Gap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
@@ -133,6 +134,8 @@ export interface TaskPage extends List<Task> {
   readonly atMs?: number
   /** The time up to which each node of these tasks has reported their failures. Absent before release 0.7.0. */
   readonly reportedUntilMs?: readonly (readonly [node: string, atMs: number])[]
+  /** The tasks that their nodes cannot observe, or recently could not. Absent if there are none, and below level 8. */
+  readonly gaps?: readonly (readonly [task: string, gap: Gap])[]
 }
 
 /** @internal */

@@ -15,6 +15,8 @@ export interface HealthWatch extends ProbeTarget {
   readonly probeTroubles?: ProbeTroubles | undefined
   /** Called after each probe, with the reason if it failed. */
   readonly onProbe: (fault: string | undefined) => void
+  /** Called after every probe, with the reason if it has no result. */
+  readonly onReach?: ((kind: 'health' | 'ready', sentMs: number, why: string | undefined) => void) | undefined
   /** Called once, when unreached probes have held up the start for as long as the check allows a start to take. */
   readonly onHeldUp?: (why: string) => void
 }
@@ -95,6 +97,13 @@ interface Inconclusive {
 }
 
 async function probeTask(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
+  const probedAtMs = watch.clock.now()
+  const result = await resultOf(watch, timeoutMs, signal)
+  if (!signal.aborted) watch.onReach?.(watch.kind ?? 'health', probedAtMs, typeof result === 'object' ? result.why : undefined)
+  return result
+}
+
+async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSignal): Promise<string | undefined | Inconclusive> {
   const probedAtMs = watch.clock.now()
   let obstacle: string | undefined
   const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)

@@ -10,7 +10,7 @@ import type { Worker } from './worker.js'
 interface BeatParts {
   readonly node: string
   readonly api: Pick<SessionApi, 'beat'>
-  readonly worker: Pick<Worker, 'confirmContact'>
+  readonly worker: Pick<Worker, 'confirmContact' | 'observer'>
   readonly reporter: Pick<Reporter, 'onStarted'>
   readonly clock: Clock
 }
@@ -33,6 +33,7 @@ export async function beat(
   const failed = deferred<never>()
   let isOver = false
   let dueMs = 0
+  let isAsked = false
   const sendAfter = (periodMs: number): (() => void) => {
     dueMs = clock.now() + periodMs
     // An early heartbeat has as long for its reply as any other.
@@ -43,10 +44,12 @@ export async function beat(
     if (signal.aborted) return
     const sent = momentOf(clock)
     cancel = afterFairly(clock, timeoutMs, () => failed.reject(noAnswer('heartbeat', timeoutMs)))
-    const answer = await api.beat(node, opened.session)
+    const answer = await api.beat(node, opened.session, undefined, isAsked ? worker.observer.observation() : undefined)
     if (isOver || signal.aborted) return
     cancel()
     if (answer.ledAgoMs !== undefined) worker.confirmContact(sent, answer.ledAgoMs)
+    isAsked = answer.observe !== undefined
+    if (answer.observe !== undefined) worker.observer.replied(answer.observe, signal)
     cancel = sendAfter(answer.heartbeatMs)
   }
   let cancel = sendAfter(opened.heartbeatMs)

@@ -18,9 +18,10 @@ import { taskReason, taskStatus, withStatus } from '../../model/tasks/task-statu
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
 import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd } from '../drivers/driver.js'
 import type { GenericPool } from './generic-pool.js'
-import { type HealthResult, watchHealth, watchReadiness } from './health-check.js'
+import { type HealthResult, type HealthWatch, watchHealth, watchReadiness } from './health-check.js'
 import { earlyExitReason } from './health-rules.js'
 import type { LogCollector } from './kept-logs/collector.js'
+import type { Observer } from './observer.js'
 import type { ProbeTroubles } from './probe-troubles.js'
 import {
   endsFromOutside,
@@ -61,6 +62,7 @@ export interface TaskRunnerOptions {
   readonly ending: AbortSignal
   readonly traffic?: TaskTraffic | undefined
   readonly probeTroubles?: ProbeTroubles | undefined
+  readonly observer?: Pick<Observer, 'probed'> | undefined
   readonly generic: GenericPool
   readonly logs?: Pick<LogCollector, 'prepared' | 'remove'> | undefined
   readonly clock: Clock
@@ -381,7 +383,7 @@ export class TaskRunner {
     const { node, clock, probeTroubles } = this.#options
     const check = this.#check
     if (check === undefined) return undefined
-    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles }
+    const watch = { unit, spec: assignedOf(this.task, node).spec, check, clock, probeTroubles, onReach: this.#onReach }
     const onHeldUp = (detail: string): void => this.#reportReason({ code: 'not-ready', detail })
     const onProbe = (detail: string | undefined): void =>
       this.#probed(detail === undefined ? undefined : { code: 'health-check-failing', detail })
@@ -413,10 +415,23 @@ export class TaskRunner {
       if (fault === undefined) onReady?.()
     }
     return watchReadiness(
-      { unit, spec: assignedOf(this.task, node).spec, check: task.spec.ready ?? {}, clock, probeTroubles, onProbe },
+      {
+        unit,
+        spec: assignedOf(this.task, node).spec,
+        check: task.spec.ready ?? {},
+        clock,
+        probeTroubles,
+        onProbe,
+        onReach: this.#onReach,
+      },
       why,
       signal,
     )
+  }
+
+  /** Probes that never reach a starting task end at the rollout's deadline, so only a running task gets a gap. */
+  readonly #onReach: HealthWatch['onReach'] = (...probe) => {
+    if (this.#report.state === 'running') this.#options.observer?.probed(this.#report.id, ...probe)
   }
 
   #probed(fault: TaskReason | undefined): void {

@@ -17,6 +17,7 @@ import type { DriverRegistry } from '../drivers/registry.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
 import type { LogCollector } from './kept-logs/collector.js'
+import { Observer } from './observer.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeTroubles } from './probe-troubles.js'
@@ -63,6 +64,7 @@ const reportable: ReadonlySet<TaskState> = new Set(reportedStates)
  * self-fencing tasks (see `Fence`).
  */
 export class Worker {
+  readonly observer: Observer
   readonly #options: WorkerOptions
   readonly #runners = new Map<string, TaskRunner>()
   /** The self-fencing runners. They have their own map because every assignment scans them. */
@@ -84,6 +86,11 @@ export class Worker {
 
   constructor(options: WorkerOptions) {
     this.#options = options
+    this.observer = new Observer({
+      clock: options.clock,
+      drivers: () => options.drivers.all(),
+      tasksOf: (driver) => this.#startedOn(driver),
+    })
     this.#generic = new GenericPool(options.generic)
     this.#fence = new Fence({
       clock: options.clock,
@@ -113,6 +120,7 @@ export class Worker {
     await inTurns(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
         reporter.update(report)
+        if (units.has(task.id)) this.observer.adopted(task.id)
         this.#begin(task, report, units.get(task.id))
       }
     })
@@ -290,6 +298,10 @@ export class Worker {
     }
   }
 
+  *#startedOn(driver: string): Generator<string, void> {
+    for (const { task, report } of this.#runners.values()) if (task.spec.driver === driver && mayRun(report)) yield task.id
+  }
+
   *#fencedTasks(): Generator<FencedTask, void> {
     for (const { task, report, isStopping } of this.#fenced.values()) {
       const { selfFenceAfterMs: afterMs } = task.spec
@@ -388,6 +400,7 @@ export class Worker {
       predecessors: () => this.#predecessorsOf(task),
       traffic: this.#options.traffic,
       probeTroubles: this.#options.probeTroubles,
+      observer: this.observer,
       generic: this.#generic,
       logs,
       ending: this.#ending.signal,
@@ -449,6 +462,8 @@ export class Worker {
     this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
     if (!this.#leaving.has(report.id)) reporter.update(report)
     if (isTerminal(report.state)) this.#options.folders?.sweep()
+    // Only now, because heartbeats would otherwise vouch for the task before its end is on its way to the leader.
+    if (isTerminal(report.state)) this.observer.forget(report.id)
     this.#options.logs?.reached(report.id, report.state)
   }
 

@@ -24,9 +24,15 @@ export interface RuntimeDriver {
   attach?(host: DriverHost): void
   /** The driver's present condition, which becomes part of the node's description. Needs `attach`. */
   status?(): DriverStatus
+  /**
+   * Resolves if the driver would notice the end of its tasks now, and rejects with the reason if not. For a driver that depends on
+   * an engine or an API. Time without an answer does not count towards `update.monitorMs`. It is called about once a second during
+   * a deploy, so it must be cheap. Without this method, the driver's tasks always count as observed.
+   */
+  ping?(signal: AbortSignal): Promise<void>
   /** What this driver can offer on this host. */
   describe(): Promise<DriverDescription>
-  /** Does everything except starting: looks up the command, creates directories. An error makes the task `rejected`. */
+  /** Does everything except starting: looks up the command, creates directories. An error makes the task `rejected`, and its message says why. */
   prepare(task: Assigned, signal: AbortSignal): Promise<Unit>
   /** Returns the units that survived a restart of the agent, by task id. Tasks without a unit are replaced. */
   recover?(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>>
@@ -148,8 +154,8 @@ export type KeptLog = Pick<Unit, 'logs' | 'remove'>
 
 /** How a task ended, as its driver reports it. */
 export interface UnitEnd {
-  /** Exit code; 128 + signal number when a signal ended it. */
+  /** Exit code; 128 + signal number when a signal ended it, and 137 when `stop` had to force it. */
   readonly code: number
-  /** The cause of the end, for a person to read. */
+  /** The cause of the end, for a person to read, in any words. A unit that `stop` had to force must give one. */
   readonly why?: string
 }

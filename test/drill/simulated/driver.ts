@@ -33,6 +33,8 @@ export class PretendedDriver implements RuntimeDriver {
   readonly #tasks = new Set<string>()
   /** The leader records the slots' volumes, so the node deletes none of them. */
   #isRecorded = false
+  /** The engine's `halts` at the last ping, or when the driver last had no container. */
+  #halts = 0
 
   constructor(world: Site, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
     this.#world = world
@@ -71,6 +73,14 @@ export class PretendedDriver implements RuntimeDriver {
   status(): DriverStatus {
     if (!this.#host.engine.isUp) return { trouble: 'the Docker engine does not answer' }
     return this.#host.isFull ? { trouble: 'the disk of the Docker engine is full' } : { runtime: 'pretended' }
+  }
+
+  async ping(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#host
+    const wasLost = this.#halts !== engine.halts
+    this.#halts = engine.halts
+    while (engine.isFrozen) await pauseOrThrow(this.#clock, 250, signal)
+    if (wasLost || !engine.isUp) throw new Error('its Docker engine stopped or restarted')
   }
 
   async describe(): Promise<DriverDescription> {
@@ -146,6 +156,7 @@ export class PretendedDriver implements RuntimeDriver {
 
   #unit(container: Container): Unit {
     const { engine } = this.#host
+    if (this.#tasks.size === 0) this.#halts = engine.halts
     this.#tasks.add(container.task)
     const isOfSlot = engine.data.get(container.source ?? '')?.labels !== undefined
     const isInTheWay = (other: Container): boolean =>

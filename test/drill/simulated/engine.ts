@@ -51,6 +51,10 @@ export class Engine {
   readonly #world: Site
   readonly #observers = new Set<() => void>()
   isUp = true
+  /** The containers run on, but the engine answers no ping, starts no command in them and reports no exit. */
+  isFrozen = false
+  /** How often the engine has ended its containers. */
+  halts = 0
 
   constructor(world: Site, host: HostName) {
     this.#world = world
@@ -118,6 +122,7 @@ export class Engine {
   /** Ends every container at once. */
   halt(): void {
     this.isUp = false
+    this.halts++
     for (const container of [...this.containers].filter(isRunning)) {
       container.endedWithEngine = true
       this.#exit(container, 255)
@@ -128,6 +133,16 @@ export class Engine {
   resume(): void {
     this.isUp = true
     this.changed()
+  }
+
+  /** Returns the function that ends the freeze. */
+  freeze(): () => void {
+    const set = (isFrozen: boolean): void => {
+      this.isFrozen = isFrozen
+      this.#world.judge.look()
+    }
+    set(true)
+    return () => set(false)
   }
 
   changed(): void {

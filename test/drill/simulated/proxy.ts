@@ -20,6 +20,7 @@ export class PretendedProxy {
 
   answer(request: ProxyRequest): ProxyAnswer | undefined {
     if (request.type === 'canaries' || request.type === 'idle') return this.#figures(this.#view())
+    if (request.type === 'routes') return {}
     if (request.type !== 'probe') return undefined
     const listens = this.#world.containers().some(({ task, state }) => task === request.task && state === 'healthy')
     return listens ? {} : { problem: 'nothing listens on the port' }

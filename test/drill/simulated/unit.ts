@@ -28,8 +28,8 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     new SkeinError('ERR_SKEIN_UNREACHABLE', 'its Docker engine stopped or restarted', { address: engine.host })
   void container.exit.promise.then(async (code) => {
     const untilMs = clock.now() + containerWaitMs
-    do await pause(clock, engine.isUp ? 20 : 250)
-    while (!engine.isUp && clock.now() < untilMs)
+    do await pause(clock, engine.isUp && !engine.isFrozen ? 20 : 250)
+    while (engine.isFrozen || (!engine.isUp && clock.now() < untilMs))
     finish({ code, ...(container.endedWithEngine && { why: 'its Docker engine stopped or restarted' }) })
   })
   const stop = async (): Promise<void> => {
@@ -59,7 +59,8 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
     async *logs() {},
     async exec([command], options) {
       if (!engine.isUp) throw away()
-      if (container.isUnreached) throw blamed(new Error('error dialing backend'), engine.host, options)
+      if (container.isUnreached || (engine.isFrozen && options.isProbe))
+        throw blamed(new Error('error dialing backend'), engine.host, options)
       if (options.backupKey !== undefined) return await printBackup(options)
       return container.state === 'healthy' && !(command === 'ready' && container.isUnready) ? 0 : 1
     },

@@ -5,6 +5,7 @@ export type PromiseName =
   | 'settings'
   | 'routes'
   | 'evidence'
+  | 'observed'
   | 'share'
   | 'due'
   | 'namespaces'

@@ -13,6 +13,7 @@ import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
 import { EvidenceJudge } from './evidence.js'
 import type { Finding } from './finding.js'
+import { ObservedJudge } from './observed.js'
 import { ProgressJudge } from './progress.js'
 import { RoutesJudge } from './routes.js'
 import { ServingJudge } from './serving.js'
@@ -27,6 +28,7 @@ export class Judges implements Witness {
   readonly settings: SettingsJudge
   readonly routes: RoutesJudge
   readonly evidence: EvidenceJudge
+  readonly observed: ObservedJudge
   readonly share: ShareJudge
   readonly due: DueJudge
   readonly progress: ProgressJudge
@@ -44,6 +46,7 @@ export class Judges implements Witness {
     this.settings = new SettingsJudge(world)
     this.routes = new RoutesJudge(world)
     this.evidence = new EvidenceJudge(world)
+    this.observed = new ObservedJudge(world)
     this.share = new ShareJudge(world)
     this.due = new DueJudge(world)
     this.progress = new ProgressJudge(world)
@@ -85,6 +88,7 @@ export class Judges implements Witness {
 
   look(): void {
     this.record()
+    this.observed.look()
     this.#world.workers.follow()
     followStalls(this.#world)
   }
@@ -106,6 +110,7 @@ export class Judges implements Witness {
     const service = await operator.read()
     this.data.look()
     this.routes.look()
+    this.observed.look()
     if (service.stale) return
     if (settings === ledger.settings) this.settings.read(service)
     // A visitor who waited at a host when it shut down cannot reach the new tasks.

@@ -187,6 +187,18 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'stop-first: rollback-across-migration',
     promise: 'releases',
   },
+  'unobserved time counts towards the monitor period': {
+    file: 'model/tasks/reports',
+    returns: ['periodEndMs', 'fromMs + periodMs'],
+    pair: 'named-volume: deploy-unobserved',
+    promise: 'observed',
+  },
+  "a canary is blamed for its engine's outage": {
+    file: 'control/orchestrator/rollout/unobserved',
+    returns: ['outageEndMs', 'undefined'],
+    pair: 'TODO',
+    promise: 'progress',
+  },
   'no port is probed': {
     file: 'protocol/store/nouns/service/port-wait',
     returns: ['portWaitOf', 'undefined'],

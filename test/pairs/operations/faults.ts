@@ -66,8 +66,6 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
       const suffer = async (): Promise<void> => {
         world.tell(`FAULT ${fault.kind} ${host.name}`)
         const end = world.outages.begin(host.name, 'fault')
-        for (const { program } of fault.kind === 'restart-engine' ? host.engine.containers : [])
-          if (world.ledger.unpromoted.has(program.version)) world.ledger.canariesWithoutEngine.add(program.version)
         await interrupt(world, fault, host)
         await awaitRecovery(world)
         end()

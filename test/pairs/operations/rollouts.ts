@@ -12,6 +12,8 @@ import { follow, type Operation, underWay } from './operation.js'
 /** A few visitors give this canary about twenty requests. */
 const timed = { percent: 50, promote: 5_000 }
 const manual = { percent: 10, promote: 'manual' } as const
+/** Longer than a worker waits for a ping. */
+const frozenMs = 6_000
 
 export const rollouts = {
   deploy: deployOf('good'),
@@ -26,6 +28,15 @@ export const rollouts = {
       world.visitors.during('few', async () => {
         await deployOf('faulty', timed).play(world, meanwhile)
       }),
+  },
+  // The version is good, so it must neither pass nor fail while the engine of its first task is frozen.
+  'deploy-unobserved': {
+    verbs: ['services.replace'],
+    async play(world, meanwhile) {
+      const version = world.operator.newVersion('good')
+      const given = await deploy(world, version)
+      await Promise.all([freezeUnder(world, version, given), follow(world, given, meanwhile)])
+    },
   },
   'docker-deploy': {
     verbs: ['services.replace'],
@@ -78,6 +89,24 @@ function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
     verbs: ['services.replace'],
     play: async (world, meanwhile) => follow(world, await deploy(world, world.operator.newVersion(quality), canary), meanwhile),
   }
+}
+
+async function freezeUnder(world: World, version: string, { ended }: Given): Promise<void> {
+  let hasEnded = false
+  void ended.finally(() => (hasEnded = true))
+  const first = () => world.running().find(({ program, state }) => program.version === version && state === 'healthy')
+  while (!hasEnded && first() === undefined) await world.sleep(100)
+  // By then the task has passed its first probe, and its monitor period is not over.
+  await world.sleep(700)
+  const host = world.hosts.find(({ engine }) => [...engine.containers].some((each) => each === first()))
+  if (host === undefined) return
+  world.tell(`FAULT the engine of ${host.name} freezes`)
+  const [end, thaw] = [world.outages.begin(host.name, 'stall'), host.engine.freeze()]
+  await world.sleep(frozenMs)
+  thaw()
+  // The monitor period begins again.
+  await world.sleep(3_000)
+  end()
 }
 
 function canaryOf(decision: 'promote' | 'abort'): Operation {

@@ -45,8 +45,6 @@ export class Ledger {
   readonly lastUnready = new Set<Container>()
   /** The versions that the app has kept unready for a rollout's whole deadline, since the last rest. */
   readonly longUnready = new Set<string>()
-  /** The unpromoted versions that have lost a container in a restart of its engine, since the last rest. */
-  readonly canariesWithoutEngine = new Set<string>()
   /** Every version answers with errors, as when the app's database is away. */
   isAppFailing = false
   /** Operations have overlapped since the last rest. */
@@ -66,6 +64,5 @@ export class Ledger {
     this.hasOverlap = false
     this.unpromoted.clear()
     this.longUnready.clear()
-    this.canariesWithoutEngine.clear()
   }
 }

@@ -1,6 +1,7 @@
 /** A node's proxy without sockets. It follows `lib/runtime/ingress/proxy/dialer`, with the real catalog, balancer and canary counter. */
 
 import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
+import { routesDigest } from '../../../lib/model/traffic/routes-digest.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { TaskTraffic } from '../../../lib/runtime/agent/task-traffic.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../lib/runtime/discovery/index.js'
@@ -73,6 +74,10 @@ export class VisitedProxy implements SiteProxy {
   answer(request: ProxyRequest): ProxyAnswer | undefined {
     if (request.type === 'canaries') return { canaries: this.#canaries.reports() }
     if (request.type === 'idle') return { idleMs: request.services.map(() => this.#site.time.nowMs - this.#usedAtMs) }
+    if (request.type === 'routes')
+      return request.services.every(({ id, digest }) => routesDigest(this.#catalog.service(id)) === digest)
+        ? {}
+        : { problem: 'its proxy has not received the routes' }
     if (request.type !== 'probe') return undefined
     const found = this.#connect(request.task)
     return typeof found === 'string' ? { problem: `the connection is ${found}` } : {}

@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { waitsForData } from '../../../model/data/volume.js'
+import { instantReports, type Reports } from '../../../model/tasks/reports.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import { allNamespaces, qualifiedName } from '../../../model/tenants/namespace.js'
@@ -25,6 +26,7 @@ import {
   restsText,
   trialLeftMs,
   trialMs,
+  whyUnobserved,
 } from './progress.js'
 import { isAtWork } from './progress-modes.js'
 import { lastOutput } from './rollout-end.js'
@@ -55,7 +57,7 @@ interface Look {
   readonly leaderMs: number | undefined
   /** The trial period of the service's tasks. */
   readonly monitorMs?: number
-  readonly reportedUntilMs?: TaskReading['reportedUntilMs']
+  readonly reports?: Reports
   /** Set if the goal cannot be reached, for example because the service used up its restart attempts. */
   readonly failure: SkeinError | undefined
   /** Builds the timeout error, which explains why the goal is not reached. */
@@ -207,7 +209,7 @@ class GoalTracker {
     if (this.#stableSinceMs !== undefined) {
       const leftMs = trialLeftMs(checked, nowMs - this.#stableSinceMs, leaderMs, look.monitorMs ?? 0)
       const excusedMs = this.#endMs - nowMs < lookEveryMs ? reportLagMs : 0
-      if (leftMs <= 0 && !awaitsReports(checked, look.reportedUntilMs, (look.monitorMs ?? 0) - excusedMs)) {
+      if (leftMs <= 0 && !awaitsReports(checked, look.reports ?? instantReports, look.monitorMs ?? 0, excusedMs)) {
         this.isOver = true
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
       }
@@ -258,7 +260,7 @@ class GoalTracker {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
     this.#drainMs = service.spec.drainMs ?? 0
-    const { items, stale, atMs, reportedUntilMs } = await this.#tasksOf(service)
+    const { items, stale, atMs, reports } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
     const shortMs = (this.#timeoutMs ?? patienceMs) / 3
     const isShort = policyMs === undefined && shortMs < trialMs && !goal.awaitsProof
@@ -274,16 +276,20 @@ class GoalTracker {
     const isHeld = awaitsPromotion(service) || items.some((task) => task.observed === 'preparing' && waitsForData(task))
     if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
-    const { progress } = checked
+    const periodMs = ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs)
+    // A rollout has its own reason.
+    const reason = checked.progress.reason === undefined ? whyUnobserved(checked, reports, periodMs) : undefined
+    const progress = { ...checked.progress, ...(reason && { reason }) }
+    const explained = reason === undefined ? service : { why: reason, ...service }
     return {
-      checked,
+      checked: { ...checked, progress },
       isStale: stale,
       leaderMs: atMs,
-      reportedUntilMs,
-      monitorMs: ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs),
+      reports,
+      monitorMs: periodMs,
       failure,
       describe: async (afterMs) => {
-        const words = notConvergedText(service, items, progress, this.#timeoutMs ?? afterMs, stale)
+        const words = notConvergedText(explained, items, progress, this.#timeoutMs ?? afterMs, stale)
         return notConverged(`${words}${await lastOutput(this.#caller, lastFailure(service, items))}`, service.name, progress)
       },
     }

@@ -4,6 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { testMonitorMs } from '../../../base/test-settings.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
+import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../../../model/tasks/reports.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
 import { isTerminal, rank } from '../../../model/tasks/task.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
@@ -81,17 +82,34 @@ export function trialLeftMs(
   return monitorMs - Math.max(watchedMs, leaderMs - newestMs)
 }
 
-/** True while the node of some task has not reported on the task's whole trial period. */
+/**
+ * True while the node of some task has not observed the task for a whole trial period, and reported on it.
+ * @param excusedMs The end of the period for which a task without a gap needs no report.
+ */
 export function awaitsReports(
   { onTrial }: Pick<ProgressCheck, 'onTrial'>,
-  reportedUntilMs: ReadonlyMap<string, number> | undefined,
+  reports: Reports,
   monitorMs: number,
+  excusedMs: number,
 ): boolean {
-  const isUnreported = ({ node = '', updatedAt }: Task): boolean => {
-    const untilMs = reportedUntilMs?.get(node)
-    return untilMs !== undefined && untilMs < updatedAt.getTime() + monitorMs
+  return onTrial.some((task) => {
+    const periodMs = gapOf(reports, task) === undefined ? Math.max(0, monitorMs - excusedMs) : monitorMs
+    return awaitsReport(reports, task, task.updatedAt.getTime(), periodMs)
+  })
+}
+
+/** Names the first task whose trial waits until its node can observe it. */
+export function whyUnobserved(
+  { onTrial }: Pick<ProgressCheck, 'onTrial'>,
+  reports: Reports,
+  monitorMs: number,
+): string | undefined {
+  for (const task of onTrial) {
+    const gap = gapOf(reports, task)
+    if (isOpen(gap) && awaitsReport(reports, task, task.updatedAt.getTime(), monitorMs))
+      return unobservedText(`${task.name} on ${task.nodeName}`, gap)
   }
-  return monitorMs > 0 && onTrial.some(isUnreported)
+  return undefined
 }
 
 export function exhaustedError(service: Service, failed: Task, tail = ''): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {

@@ -9,6 +9,7 @@ import { Workflow } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
 import { warnOfKeptFiles } from './kept-files.js'
 import { warnOfLocalSnapshots } from './local-snapshots.js'
+import { awaitRoutes } from './routes.js'
 import { ServiceOutcomes } from './service-outcomes.js'
 import { noteUnreachableNames } from './unreachable-names.js'
 
@@ -32,6 +33,7 @@ export async function waitForServices(
       await outcomes
         .wait((service) => goalAfter(after ?? kindOfWrite(service), service))
         .finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
+      if (after !== 'scale' && after !== 'restart') await awaitRoutes(flow, outcomes.services)
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)
       await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)
       await warnOfImageVolumes(flow, outcomes.services).catch(() => undefined)

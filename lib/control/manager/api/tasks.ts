@@ -2,12 +2,14 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { isFailing } from '../../../model/spec/health.js'
+import { gapOf, withoutAssumptions } from '../../../model/tasks/reports.js'
+import { wasUnobserved } from '../../../model/tasks/rollout.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
-import type { Task, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
+import type { Task, TaskPage, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
 import { findNode, findService, findTask } from '../../../protocol/store/index.js'
 import { newestTask } from '../../../protocol/store/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -40,7 +42,7 @@ export function taskHandlers(
         version,
         stale: false,
         atMs: world.store.time.peek(),
-        reportedUntilMs: reportTimesOf(world, tasks),
+        ...reportsOn(world, tasks),
         ...(next !== undefined && { next }),
       }
     },
@@ -64,11 +66,17 @@ function taskToExplain(view: NamespaceView, ref: string): TaskRecord {
   })
 }
 
-function reportTimesOf(world: ControlWorld, tasks: readonly TaskRecord[]): readonly (readonly [string, number])[] {
-  return [...new Set(tasks.flatMap(({ node }) => node ?? []))].flatMap((node) => {
-    const untilMs = world.reportedUntilMs(node)
-    return untilMs === undefined ? [] : [[node, untilMs] as const]
+function reportsOn(world: ControlWorld, tasks: readonly TaskRecord[]): Pick<TaskPage, 'reportedUntilMs' | 'gaps'> {
+  const [view, given] = [world.store.view(), world.reports()]
+  if (!given?.assumedUntilMs) return { reportedUntilMs: [] }
+  const services = [...new Set(tasks.map(({ service }) => service))].flatMap((id) => view.service(id) ?? [])
+  const reports = services.some(wasUnobserved) ? withoutAssumptions(given) : given
+  const nodes = [...new Set(tasks.flatMap(({ node }) => node ?? []))]
+  const gaps = tasks.flatMap((task) => {
+    const gap = gapOf(reports, task)
+    return gap === undefined ? [] : [[taskId(task), gap] as const]
   })
+  return { reportedUntilMs: nodes.map((node) => [node, reports.reportedUntilMs(node)]), ...(gaps.length > 0 && { gaps }) }
 }
 
 /** Nodes and specs belong to no namespace, or are reached only through a task. */

@@ -4,7 +4,9 @@ import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
 import type { RequestIdentity } from '../../../model/command.js'
 import type { Node as NodeRecord, NodeRole } from '../../../model/nodes/node.js'
+import type { Reports } from '../../../model/tasks/reports.js'
 import type { Task as TaskRecord } from '../../../model/tasks/task.js'
+import type { CatalogService } from '../../../model/traffic/catalog.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import type { Params, Result, StreamVerb, Verb } from '../../../protocol/contract/control.js'
@@ -75,8 +77,10 @@ export interface ControlWorld extends LiveFacts {
   turn(task: TaskRecord): Turn | undefined
   /** Why a runnable task has not been started yet. Only the leader knows. */
   waitsFor(task: TaskRecord): string | undefined
-  /** The leader time up to which the failures of a node's tasks are recorded. Only the leader knows. */
-  reportedUntilMs(node: string): number | undefined
+  /** What the nodes have observed of their tasks. Only the leader knows. */
+  reports(): Reports | undefined
+  /** A service, by id, as the proxies are told of it. Only the leader knows. */
+  catalogEntry(service: string): CatalogService | undefined
   /** The addresses of a service's tasks, as reported by their nodes. */
   endpoints(service: string): readonly Endpoint[]
   readonly askTask?: AskTask | undefined

@@ -1,5 +1,6 @@
 /** Decides whether a canary waits, fails or is promoted. Pure. */
 
+import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
 import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
@@ -11,12 +12,15 @@ import type { Canaries } from './canary-tasks.js'
 import { hasCanariesBeside, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
 import type { Tally } from './tally.js'
+import { countsOutage } from './unobserved.js'
 
 /** The sum of what the proxies have counted. It lives in the leader's memory, and the planner runs again when it changes. */
 export interface Traffic extends VersionCounts {
   readonly period: string
   /** The leader's time when it asked the proxies. */
   readonly askedAtMs: number
+  /** Since when the counts have been enough to fail the canary. */
+  readonly faultAtMs?: number
 }
 
 /** Takes a service id. Undefined until the proxies have been asked. */
@@ -40,10 +44,16 @@ export function canaryVerdict(
   counted: Traffic | undefined,
 ): CanaryVerdict {
   const { service, spec, policy } = context
-  const traffic = counted?.period === periodOf(service) ? counted : undefined
+  const traffic = counted?.period === periodOf(service) && !countsOutage(context) ? counted : undefined
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
   const fault = traffic && trafficFault(traffic, canary.maxErrorRate)
-  if (fault !== undefined) return { type: 'failed', failure: { reason: fault, task: tasks[0] } }
+  if (fault !== undefined) {
+    // The errors may be the first sign that an engine is away. The canaries' nodes say so within two heartbeats.
+    const atMs = isContainer(spec.task) ? traffic?.faultAtMs : undefined
+    const unreported = atMs === undefined ? [] : tasks.filter((task) => isServing(task) && tally.monitors(task, atMs - 1, 1))
+    if (unreported.length > 0) return { type: 'waits', reason: 'checks whether an outage has caused the errors of the canary' }
+    return { type: 'failed', failure: { reason: fault, task: tasks[0] } }
+  }
   // A policy that tolerates failures would let a crash loop go on for ever.
   for (const [slot, { reason, task }] of tally.failures)
     if (tally.failedAgain.has(slot))
@@ -68,7 +78,7 @@ export function canaryVerdict(
     return isMoving ? { type: 'waits', reason: startsText(canaries) } : { type: 'stuck', task }
   }
   if (context.port !== undefined && tasks.length > 0) return { type: 'waits', reason: context.port.why ?? startsText(canaries) }
-  const earliestMs = trialFromMs(service, service.rollout?.startedAtMs ?? 0)
+  const earliestMs = trialFromMs(service, Math.max(service.rollout?.startedAtMs ?? 0, service.unobserved?.atMs ?? 0))
   const sinceMs = tasks.reduce((latest, { observedAtMs }) => Math.max(latest, observedAtMs), earliestMs)
   // Every canary's node is asked for its report, so the search must not stop at the first.
   const watches = (periodMs: number): boolean =>

@@ -2,9 +2,9 @@
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { OpenCanary } from '../../../model/tasks/canary.js'
+import type { Reports } from '../../../model/tasks/reports.js'
 import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
-import type { Reports } from '../reports.js'
 import type { Gate } from '../start-condition-state.js'
 import type { Standings } from '../stops/standing.js'
 import type { Freshness } from '../update.js'

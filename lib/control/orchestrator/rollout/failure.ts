@@ -1,6 +1,7 @@
 /** Decides whether the version of a rollout has failed in a slot. Pure. */
 
 import { waitsForData } from '../../../model/data/volume.js'
+import { gapOf } from '../../../model/tasks/reports.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
@@ -65,12 +66,12 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
 }
 
 /** When the slot's newest task must have made progress. Undefined if the task waits for the leader or its data, or its node is silent. */
-export function deadlineOf({ view, policy }: RolloutContext, rollout: Rollout, task: Task): number | undefined {
+export function deadlineOf({ view, policy, reports }: RolloutContext, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
   if (task.observed === task.desired || waitsForData(task)) return undefined
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
-  return Math.max(task.observedAtMs, rollout.phaseAtMs) + allowedMs
+  return Math.max(task.observedAtMs, rollout.phaseAtMs, gapOf(reports, task)?.untilMs ?? 0) + allowedMs
 }
 
 export function missedDeadline(context: RolloutContext, task: Task): Failure {
@@ -95,6 +96,9 @@ export function retryAtMs({ view, service, spec }: RolloutContext, { slot, occup
   return last.observedAtMs + Math.max(1_000, spec.restart.delayMs)
 }
 
-export function nameOf({ view, spec }: Pick<RolloutContext, 'view' | 'spec'>, { slot, node }: Task): string {
+export function nameOf(
+  { view, spec }: Pick<RolloutContext, 'view' | 'spec'>,
+  { slot, node }: Pick<Task, 'slot' | 'node'>,
+): string {
   return `${spec.name}.${slot} on ${view.node(node ?? '')?.name ?? 'a removed node'}`
 }

@@ -3,18 +3,18 @@
 import { earlier } from '../../../base/clock.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
+import { awaitsReport, gapOf, isOpen, periodEndMs, type Reported, unobservedText } from '../../../model/tasks/reports.js'
 import { isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
 import { isHomeless } from '../../../scheduler/index.js'
 import { drainsOutsideSlot } from '../draining.js'
-import { awaitsReport } from '../reports.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
 import { isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { isHeld, type RolloutContext } from './context.js'
-import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline } from './failure.js'
+import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline, nameOf } from './failure.js'
 import { attemptEndMs, versionFor } from './next-version.js'
 import { type Counts, settleMs } from './policy.js'
 import type { Resting } from './resting.js'
@@ -66,6 +66,8 @@ export class Tally implements Counts {
   unready: Task | undefined
   /** The name of the first node whose report on a monitor period is overdue. */
   unresponsive: string | undefined
+  /** Says which task the rollout waits for, because its node cannot observe it. */
+  unobserved: string | undefined
   /** Why a task may not make way for its successor. */
   whySpared: string | undefined
   /** Failures that the rollout's record does not have yet, by slot. */
@@ -125,14 +127,25 @@ export class Tally implements Counts {
     return true
   }
 
-  /** True until the period is over and the task's node has reported on all of it. A node that never does is marked down. */
-  monitors(task: Pick<Task, 'node'>, fromMs: number, periodMs: number): boolean {
+  /** True until the task's node has observed a whole period, and has reported on it. A node that never does is marked down. */
+  monitors(task: Reported, fromMs: number, periodMs: number): boolean {
     const { view, reports } = this.#context
     const isUnreported = awaitsReport(reports, task, fromMs, periodMs)
-    if (this.waitsUntil(fromMs + periodMs)) return true
-    if (isUnreported && !this.waitsUntil(fromMs + periodMs + reportMs)) this.unresponsive ??= view.node(task.node ?? '')?.name
+    const endMs = periodEndMs(isUnreported ? gapOf(reports, task) : undefined, fromMs, periodMs)
+    if (endMs === Number.POSITIVE_INFINITY) return this.#isUnobserved(task)
+    if (this.waitsUntil(endMs)) return true
+    if (isUnreported && !this.waitsUntil(endMs + reportMs)) this.unresponsive ??= view.node(task.node ?? '')?.name
     this.isMoving ||= isUnreported
     return isUnreported
+  }
+
+  /** That wait is not the version's fault, so it has no deadline. */
+  #isUnobserved(task: Reported): boolean {
+    const gap = gapOf(this.#context.reports, task)
+    if (!isOpen(gap) || !('slot' in task)) return false
+    this.unobserved ??= unobservedText(nameOf(this.#context, task), gap)
+    this.isMoving = true
+    return true
   }
 
   #noteDraining({ tasks }: Slot): void {
@@ -165,7 +178,7 @@ export class Tally implements Counts {
     else this.open++
   }
 
-  #addRunning(task: Pick<Task, 'node' | 'observedAtMs'>, slots: number): void {
+  #addRunning(task: Reported & Pick<Task, 'observedAtMs'>, slots: number): void {
     const { service, policy, port } = this.#context
     const [fromMs, awaitsPort] = [trialFromMs(service, task.observedAtMs), port !== undefined]
     // The leader's probes end that wait.
@@ -245,6 +258,7 @@ export class Tally implements Counts {
       this.waitingForData ??= task
       this.isMoving = true
     }
+    if ((task.observed !== 'running' || isFailing(task)) && this.#isUnobserved(task)) return false
     const deadlineAtMs = this.#rollout && deadlineOf(this.#context, this.#rollout, task)
     if (deadlineAtMs === undefined) return false
     if (this.waitsUntil(deadlineAtMs)) {

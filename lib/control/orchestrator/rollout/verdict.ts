@@ -73,7 +73,8 @@ export function verdictOn(
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(context, tally)) || hasMoves) {
     const { waitingForData: task, unresponsive } = tally
     const unreported = unresponsive && `waits for node ${unresponsive} to report on its new tasks`
-    const ownReason = task === undefined ? (port?.why ?? unreported ?? '') : `${nameOf(context, task)} ${taskText(task)}`
+    const ownReason =
+      task === undefined ? (tally.unobserved ?? port?.why ?? unreported ?? '') : `${nameOf(context, task)} ${taskText(task)}`
     const reason = gate.state === 'wait' ? gate.reason : ownReason
     return record(context, rollout, { ...step, reason, ...(deadlineAtMs !== undefined && { deadlineAtMs }) })
   }
@@ -95,7 +96,7 @@ function followCanary(
   verdict: CanaryVerdict,
 ): RolloutVerdict {
   if (verdict.type === 'failed') return halt(context, step, verdict.failure)
-  if (verdict.type === 'waits') return record(context, rollout, { ...step, reason: verdict.reason })
+  if (verdict.type === 'waits') return record(context, rollout, { ...step, reason: tally.unobserved ?? verdict.reason })
   if (verdict.type === 'doubted') return stuck(context, rollout, step, verdict.failure)
   if (verdict.type === 'stuck')
     return stuck(

@@ -1,6 +1,7 @@
 /** Decides when spare copies may go. The leader's keeper deletes those that are dropped. Pure. */
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import type { Spare } from '../../../model/data/transfer.js'
+import { instantReports, type Reports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
   activeTransferOf,
@@ -12,7 +13,6 @@ import {
 } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nothing, type PlanStep } from '../plan.js'
-import { instantReports, type Reports } from '../reports.js'
 import { trialOf } from './trial.js'
 
 export function* planSpares(view: View, nowMs: number, reports = instantReports): Generator<PlanStep, void> {

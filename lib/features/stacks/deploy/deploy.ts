@@ -6,6 +6,7 @@ import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
 import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
 import { warnOfLocalSnapshots } from '../../../control/client/waiting/local-snapshots.js'
+import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
@@ -227,6 +228,7 @@ async function carryOut(
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   const { services } = record.outcomes
+  if (o.wait) await awaitRoutes(flow, services)
   for (const kind of kinds)
     for (const name of await removeOutdated(flow, kind, prepared.stack.name, prepared[`${kind}s`], services, release.aside))
       record.add(kind, 'remove', name)

@@ -20,9 +20,10 @@ export interface SessionApi {
   /**
    * Keeps the session alive.
    * @param agoMs the age of a relayed heartbeat in milliseconds; default 0
+   * @param observation sent only to a leader that has asked for it
    * @throws ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER
    */
-  beat(node: string, session: string, agoMs?: number): Promise<BeatAnswer>
+  beat(node: string, session: string, agoMs?: number, observation?: Observation): Promise<BeatAnswer>
   /** First one `complete` message, then `incremental` ones. @throws ERR_SKEIN_SESSION_INVALID */
   assignments(node: string, session: string, signal: AbortSignal): AsyncIterable<Assignments>
   /**
@@ -39,7 +40,27 @@ export interface BeatAnswer {
   readonly heartbeatMs: number
   /** Milliseconds since a majority last confirmed the sender's leadership. Absent if unconfirmed or not reported. */
   readonly ledAgoMs?: number
+  /** Asks for an `Observation` in the next heartbeat. `fresh`: a monitor period waits for it, so ping the drivers now. From level 8. */
+  readonly observe?: 'fresh' | 'recent'
 }
+
+/** What a worker cannot say about its tasks. Times are ages, because the clocks of two peers are never compared. */
+export interface Observation {
+  /** The drivers' last answered pings were sent this long before the reply to the previous heartbeat arrived. */
+  readonly lagMs: number
+  /** The tasks that are unobserved, or recently were. */
+  readonly gaps: readonly ReportedGap[]
+}
+
+export interface ReportedGap {
+  readonly tasks: readonly string[]
+  readonly beganAgoMs: number
+  /** Absent while the gap lasts. */
+  readonly endedAgoMs?: number
+  readonly why: string
+}
+
+export const gapWhyMax = 255
 
 export interface SessionHello {
   readonly description: NodeDescription

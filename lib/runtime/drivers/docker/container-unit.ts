@@ -36,6 +36,8 @@ export interface ContainerParts {
   wasPausedWithin(ms: number): boolean
   /** Reports a failed request, which may mean that the engine is in trouble. */
   failed(): void
+  /** Reports that the engine has stopped answering for the running container. */
+  lost(): void
   entered(phase: ContainerPhase): void
   /** Resolves when no other container is in the way of the start. */
   awaitPredecessors(signal: AbortSignal): Promise<void>
@@ -204,7 +206,7 @@ export class ContainerUnit implements Unit {
 
   /** Waits for the container's end, across short outages of the engine. Resolves with undefined if the driver closes first. */
   async #watch(): Promise<UnitEnd | undefined> {
-    const { engine, task, failed } = this.#parts
+    const { engine, task, lost } = this.#parts
     let lostAtMs: number | undefined
     while (!engine.isClosed) {
       try {
@@ -223,7 +225,7 @@ export class ContainerUnit implements Unit {
         lostAtMs = undefined
       } catch {
         if (engine.isClosed) break
-        if (lostAtMs === undefined) failed()
+        if (lostAtMs === undefined) lost()
         lostAtMs ??= performance.now()
         const waitMs = (await this.#awaitsRestore()) ? liveRestoreWaitMs : containerWaitMs
         // The container may still run. A self-fencing task must not be replaced on a guess.

@@ -81,6 +81,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
       driver = new DockerDriver(settings, store, host)
     },
     status: () => attached().status(),
+    ping: (signal) => attached().ping(signal),
     describe: () => attached().describe(),
     prepare: (task, signal) => attached().prepare(task, signal),
     recover: (tasks) => attached().recover(tasks),
@@ -124,6 +125,8 @@ class DockerDriver {
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
   readonly #pending = new Set<Promise<unknown>>()
   #hasLeftovers = false
+  /** A container has lost its connection to the engine since the last ping. */
+  #wasLost = false
   readonly #pauses: Pauses
   #transfers: Promise<DockerData> | undefined
 
@@ -221,6 +224,14 @@ class DockerDriver {
       allowsPrivileged: this.#settings.allowPrivileged,
       ...(obstacle && { namesObstacle: obstacle }),
     }
+  }
+
+  /** An engine that has restarted between two pings fails one of them. */
+  async ping(signal: AbortSignal): Promise<void> {
+    const wasLost = this.#wasLost
+    this.#wasLost = false
+    await this.#engine.read('/containers/json', { query: { limit: 1 }, signal })
+    if (wasLost) throw new Error(legacyTaskText({ code: 'engine-lost', detail: '' }))
   }
 
   async describe(): Promise<DriverDescription> {
@@ -436,6 +447,10 @@ class DockerDriver {
       hasLiveRestore: () => this.#watch.hasLiveRestore,
       wasPausedWithin: (ms) => this.#pauses.wasWithin(id, ms),
       failed: () => this.#failed(),
+      lost: () => {
+        this.#wasLost = true
+        this.#failed()
+      },
       entered: (phase) => this.#names.entered(task.id, phase),
       awaitPredecessors: async (signal) => {
         await this.disk.awaitRoom(task, signal)

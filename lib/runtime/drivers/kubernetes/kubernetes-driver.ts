@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
+import { finished } from 'node:stream/promises'
 import { abortable } from '../../../base/async/abort.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
@@ -42,6 +43,7 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
       pods = new Pods(settings, host)
     },
     status: () => ({ runtime: 'Kubernetes', allowsPrivileged: settings.allowPrivileged, ...pods?.status() }),
+    ping: (signal) => attached().ping(signal),
     describe: async () => ({ cpus: settings.cpus, memoryBytes: settings.memoryBytes, limits: 'enforced' }),
     prepare: (task) => attached().prepare(task),
     recover: (tasks) => attached().recover(tasks),
@@ -98,6 +100,15 @@ class Pods {
     const trouble = this.#troubles.get('watch') ?? this.#troubles.get('delete')
     const warning = this.#troubles.get('budgets')
     return { ...(trouble && { trouble }), ...(warning && { warning }) }
+  }
+
+  /** Only the watch shows the end of a pod. It stays open while the API server hangs, so the server is asked too. */
+  async ping(signal: AbortSignal): Promise<void> {
+    // The request bypasses the queue of `call`, where a large deploy would delay it.
+    const response = await this.#api.open('GET', `pods/${this.#settings.pod}`, { signal })
+    await finished(response.resume())
+    const trouble = this.#troubles.get('watch')
+    if (trouble !== undefined) throw new Error(trouble)
   }
 
   async prepare(task: Assigned): Promise<Unit> {

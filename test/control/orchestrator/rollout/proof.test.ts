@@ -1,6 +1,7 @@
 import t from 'tap'
 import { presentService } from '../../../../lib/control/manager/api/present/present.js'
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
+import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { restoreOps, served, stopOps, World } from './world.js'
 
@@ -106,7 +107,7 @@ t.test('a plain rollback skips an abandoned version, unless no version was ever 
 function stall(world: World, nodes = world.nodeIds): World {
   const { nowMs } = world
   const reportedUntilMs = (node: string) => (nodes.includes(node) ? nowMs : Number.POSITIVE_INFINITY)
-  world.silence = Object.assign(() => 0, { reports: { reportedUntilMs, requestReport() {} } })
+  world.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
   return world
 }
 

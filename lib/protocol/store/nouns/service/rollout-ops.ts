@@ -44,6 +44,12 @@ export const rolloutOps = {
     if (was?.specVersion === specVersion)
       draft.write({ kind: 'service', key: id, record: { ...was, provenVersion: specVersion } })
   }),
+  /** Records that a node could not observe a task of this version. */
+  'service.unobserved': operation({ level: 8, fields: { id: string, specVersion: natural } }, (draft, { id, specVersion }) => {
+    const was = draft.tables.service(id)
+    if (was?.specVersion === specVersion)
+      draft.write({ kind: 'service', key: id, record: { ...was, unobserved: { specVersion, atMs: draft.atMs } } })
+  }),
   /** Records a probe of this version's routed ports. */
   'service.probed': operation(
     { level: 6, fields: { id: string, specVersion: natural, state: oneOf(...portStates), task: string, why: string } },

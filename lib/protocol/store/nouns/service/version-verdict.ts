@@ -11,6 +11,7 @@ import {
   type KeptVersion,
   lastGood,
   trialFromMs,
+  wasUnobserved,
 } from '../../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
@@ -39,7 +40,9 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   const port = portWaitOf(view, service)
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
   // Only the leader knows whether a node has reported on the whole monitor period. It counts such slots as done.
-  const isUnreported = levelOf(view.cluster) >= 7 && mustLast && isUnderWay(rollout) && rollout?.done === 0
+  const isUnreported =
+    (levelOf(view.cluster) >= 7 && mustLast && isUnderWay(rollout) && rollout?.done === 0) ||
+    (wasUnobserved(service) && !rollout?.done)
   if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'

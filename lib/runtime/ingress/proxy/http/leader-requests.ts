@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { networkInterfaces } from 'node:os'
 import { messageOf } from '../../../../base/errors.js'
+import { routesDigest } from '../../../../model/traffic/routes-digest.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../../protocol/contract/peers/proxy.js'
 import { findPort } from '../../../discovery/index.js'
 import type { ProxyContext } from '../context.js'
@@ -29,6 +30,8 @@ export async function answerLeader(
       return await checkListener(context, http, { type: 'listener', scheme: 'http', port: http.ports.http })
     case 'listener':
       return await checkListener(context, http, request)
+    case 'routes':
+      return await checkRoutes(context, http, request)
     case 'canaries':
       return { canaries: context.dialer.canaries.reports() }
     case 'idle':
@@ -60,6 +63,21 @@ async function checkListener(context: ProxyContext, http: HttpRoutes, request: R
   if (status.state !== 'closed' && (published || http.ports[scheme] === port)) return { addresses }
   if (published) return { addresses, problem: 'the peer is stopping' }
   return { addresses, problem: http.whyClosed(scheme) ?? `it serves ${scheme} routes on port ${http.ports[scheme]}` }
+}
+
+async function checkRoutes(context: ProxyContext, http: HttpRoutes, { services }: RequestOf<'routes'>): Promise<ProxyAnswer> {
+  const { catalog, listeners } = context
+  if (http.ports.http === 0 && http.ports.https === 0) return {}
+  if (services.some(({ id, digest }) => routesDigest(catalog.service(id)) !== digest))
+    return { problem: 'its proxy has not received the routes' }
+  const hasTls = services.some(({ id }) => catalog.service(id)?.routes?.some(({ tls }) => tls))
+  for (const scheme of hasTls ? (['http', 'https'] as const) : (['http'] as const)) {
+    if (http.whyClosed(scheme) !== undefined) continue
+    const status = await listeners.status('http', http.claimOf(scheme))
+    if (status.state === 'failed') return { problem: status.why }
+    if (status.state === 'closed') return { problem: `its proxy does not listen on port ${http.ports[scheme]}` }
+  }
+  return {}
 }
 
 async function probeTunnel({ catalog, dialer }: ProxyContext, { task: id, port }: RequestOf<'tunnel'>): Promise<ProxyAnswer> {

@@ -1,0 +1,50 @@
+/** Waits until the proxies serve the routes that the leader has sent them. No request reaches a task, and no certificate is awaited. */
+
+import { pause, settlesWithin } from '../../base/pause.js'
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { listProblems, type NodeAnswer } from '../../control/manager/proxies.js'
+import type { Node } from '../../model/nodes/node.js'
+import { routesDigest } from '../../model/traffic/routes-digest.js'
+
+export type ConfirmWorld = Pick<ControlWorld, 'clock' | 'catalogEntry'> & {
+  readonly proxies: Pick<ControlWorld['proxies'], 'ask'>
+  node(id: string): Node | undefined
+}
+
+/** The first pause covers the time in which the leader gathers changes of the catalog. Each further pause doubles. */
+const retry = { firstMs: 25, maxMs: 400 }
+
+/** Resolves with the problems of the nodes that have not confirmed in time. Empty if there are none. */
+export async function confirmRoutes(
+  world: ConfirmWorld,
+  nodes: readonly Node[],
+  { services, withinMs }: { readonly services: readonly string[]; readonly withinMs: number },
+): Promise<string> {
+  const open = new Map<string, NodeAnswer>(nodes.map((node) => [node.id, { node, problem: 'it did not respond in time' }]))
+  const over = new AbortController()
+  const confirm = async (id: string): Promise<void> => {
+    for (let pauseMs = retry.firstMs; !over.signal.aborted; pauseMs = Math.min(2 * pauseMs, retry.maxMs)) {
+      const node = world.node(id)
+      if (node === undefined || !canConfirm(node)) break
+      // Another deploy may change the routes meanwhile, and no proxy would ever confirm the old ones.
+      const wanted = services.map((service) => ({ id: service, digest: routesDigest(world.catalogEntry(service)) }))
+      const answer = await world.proxies.ask(node, { type: 'routes', services: wanted })
+      if (answer.problem === undefined) break
+      open.set(id, answer)
+      await pause(world.clock, pauseMs, over.signal)
+    }
+    open.delete(id)
+  }
+  try {
+    const confirmed = Promise.all([...open.keys()].map(confirm))
+    if (await settlesWithin(confirmed, world.clock, withinMs)) await confirmed
+    return listProblems([...open.values()])
+  } finally {
+    over.abort()
+  }
+}
+
+/** A node that is down gets no requests, and the proxy of an earlier release does not know the question. */
+function canConfirm({ state, description }: Node): boolean {
+  return state !== 'down' && (description?.software?.level ?? 0) >= 8
+}

@@ -1,0 +1,59 @@
+/** Every proof covers an observed monitor period: a container of the version was healthy for that long, under an engine and a peer that could see it. */
+import { defaultMonitorMs, isProven } from '../../../lib/model/tasks/rollout.js'
+import type { Store } from '../../../lib/protocol/store/store.js'
+import type { Container } from '../../drill/simulated/engine.js'
+import { names, versionOf } from '../world/shapes.js'
+import type { World } from '../world/world.js'
+
+export class ObservedJudge {
+  readonly #world: World
+  readonly #followed = new WeakSet<Store>()
+  /** Since when each container has been healthy and in sight. */
+  readonly #sinceMs = new Map<Container, number>()
+  /** The longest such time, by version. */
+  readonly #longestMs = new Map<string, number>()
+  readonly #judged = new Set<string>()
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  /** Judges each commit at once, because a proof that comes too early may be earned a moment later. */
+  look(): void {
+    this.#measure()
+    for (const { peer } of this.#world.hosts) {
+      if (!peer?.isServing || this.#followed.has(peer.manager.store)) continue
+      const { store } = peer.manager
+      this.#followed.add(store)
+      store.onChange(() => this.#judge(store))
+    }
+  }
+
+  #measure(): void {
+    const { hosts, time } = this.#world
+    for (const [{ program }, sinceMs] of this.#sinceMs)
+      this.#longestMs.set(program.version, Math.max(this.#longestMs.get(program.version) ?? 0, time.nowMs - sinceMs))
+    const seen = hosts
+      .flatMap(({ engine, peer }) => (peer !== undefined && engine.isUp && !engine.isFrozen ? [...engine.containers] : []))
+      .filter(({ program, state }) => program.name === names.service && state === 'healthy')
+    for (const container of this.#sinceMs.keys()) if (!seen.includes(container)) this.#sinceMs.delete(container)
+    for (const container of seen) if (!this.#sinceMs.has(container)) this.#sinceMs.set(container, time.nowMs)
+  }
+
+  #judge(store: Store): void {
+    this.#measure()
+    const service = store.view().serviceByName(names.service)
+    if (service === undefined) return
+    const { rollout, spec } = service
+    const version = versionOf(service)
+    const hasProof = isProven(service) || Boolean(rollout?.done) || rollout?.canary?.stage === 'watching'
+    if (!hasProof || this.#judged.has(version)) return
+    this.#judged.add(version)
+    const [observedMs, monitorMs] = [this.#longestMs.get(version) ?? 0, spec.update?.monitorMs ?? defaultMonitorMs]
+    if (observedMs < monitorMs)
+      this.#world.judge.finds({
+        promise: 'observed',
+        text: `${version} passes its monitor period of ${monitorMs} ms after ${Math.round(observedMs)} ms of observed time`,
+      })
+  }
+}
