@@ -246,7 +246,8 @@ Object.defineProperty(SkeinError, Symbol.hasInstance, {
  * }
  */
 export function isSkeinError<Code extends ErrorCode = ErrorCode>(error: unknown, code?: Code): error is SkeinError<Code> {
-  if (code === undefined) return error instanceof SkeinError
+  // `errors.filter(isSkeinError)` passes an index.
+  if (typeof code !== 'string') return error instanceof SkeinError
   return error instanceof Error && 'code' in error && error.code === code
 }
 

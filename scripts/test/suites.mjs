@@ -42,6 +42,7 @@ const coveredInCi = [
   'system/traffic/kept-proxy', // cluster/traffic/kept-proxy
   'system/engine/exec-kills', // system/engine/docker-containers and system/engine/docker-health
   'system/engine/image-pins', // system/engine/images and features/images/pins
+  'system/engine/unobserved', // virtual/unobserved and pairs/played
   'overlay/gossip/field-bugs', // overlay/gossip/gossip and overlay/gossip/comparison
   'overlay/swim/field-lifetimes', // overlay/swim/field-verdicts
 ]

@@ -26,6 +26,7 @@ await once(registry, 'listening')
 /** For the parameters whose schema does not say enough. */
 const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
   logs: (service) => ({ service }),
+  'routes.confirm': (service) => ({ services: [service], withinMs: 0 }),
   'routes.why': (ref) => ({ url: `http://${ref}.test/`, addresses: [] }),
   'tasks.list': (service) => ({ service }),
   'tasks.exec': () => ({ request: { type: 'stats' } }),

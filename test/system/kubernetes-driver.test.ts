@@ -174,12 +174,14 @@ t.test('pods outlive an outage of the API server, and what was asked meanwhile h
   const [lasting, stopped] = await Promise.all([started(driver, taskOf({ command: counting })), started(driver, taskOf({}))])
   const meanwhile = await kube.withoutApiServer(async () => {
     t.match(await eventually('the node has trouble', () => driver.status?.().trouble), /API server at .* does not respond/)
+    await t.rejects(async () => await driver.ping?.(never), /does not respond/)
     await t.rejects(run(lasting, ['true'], { isProbe: true }), { code: 'ERR_SKEIN_UNREACHABLE' })
     return [started(driver, taskOf({ command: ['true'] })).then((unit) => unit.wait()), stopped.stop(60_000)]
   })
   const linesBefore = (await textsOf(lasting)).length
   t.same(await Promise.all(meanwhile), [{ code: 0 }, undefined])
   t.equal(driver.status?.().trouble, undefined)
+  await t.resolves(async () => await driver.ping?.(never))
   await eventually('the log goes on', async () => (await textsOf(lasting)).length > linesBefore)
   await lasting.stop(60_000)
   t.same(await lasting.wait(), { code: 0 })

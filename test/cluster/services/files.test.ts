@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, symlinkSy
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { groupsOf, otherCheckoutsOf } from '../../../lib/features/stacks/deploy/travel.js'
-import type { JobRun, StackEvent } from '../../../lib/index.js'
+import type { JobEvent, StackEvent } from '../../../lib/index.js'
 import { filesVolumeOf } from '../../../lib/model/data/files.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 
@@ -16,9 +16,9 @@ function write(dir: string, files: Readonly<Record<string, string>>): void {
   }
 }
 
-async function outputOf(job: Promise<JobRun>): Promise<string> {
+async function outputOf(job: AsyncIterable<JobEvent>): Promise<string> {
   const lines: string[] = []
-  for await (const event of await job) if (event.type === 'output') lines.push(event.text)
+  for await (const event of job) if (event.type === 'output') lines.push(event.text)
   return lines.join(' ')
 }
 

@@ -43,3 +43,29 @@ t.test('heartbeats confirm nothing while the worker may be waiting for its engin
   for (let atMs = 1_000; atMs <= 8_000; atMs += 1_000) beat(atMs)
   t.strictSame(reached, [7_000])
 })
+
+t.test("a heartbeat vouches only up to the drivers' last answered ping, and needs no timer for a troubled node", async (t) => {
+  const { marks, beat } = registered()
+  marks.troubled('n', 0)
+  beat(900)
+  marks.beat('n', 1_800, 900, { lagMs: 0, gaps: [] })
+  marks.beat('n', 2_700, 900, { lagMs: 600, gaps: [] })
+  t.equal(marks.untilMs('n'), 1_200)
+})
+
+t.test('a gap gets the wider bounds, wakes the planners when it opens and closes, and outlasts a registration', async (t) => {
+  const { marks, reached, beat } = registered()
+  const report = (atMs: number, ages: { beganAgoMs: number; endedAgoMs?: number }) =>
+    marks.beat('n', atMs, 900, { lagMs: 0, gaps: [{ tasks: ['a'], why: 'away', ...ages }] })
+  beat(900)
+  report(1_800, { beganAgoMs: 500 })
+  report(2_700, { beganAgoMs: 1_400 })
+  marks.registered('n', 3_000, 900)
+  beat(3_900)
+  t.strictSame([marks.gapsOn('n').get('a'), reached.length], [{ sinceMs: 400, why: 'away' }, 1])
+  report(4_800, { beganAgoMs: 3_500, endedAgoMs: 300 })
+  report(5_700, { beganAgoMs: 4_400, endedAgoMs: 1_200 })
+  t.strictSame([marks.gapsOn('n').get('a'), reached.length], [{ sinceMs: 400, untilMs: 4_500, why: 'away' }, 2])
+  beat(6_600)
+  t.equal(marks.gapsOn('n').size, 0, 'a worker that has gone back to an earlier release has no gaps')
+})

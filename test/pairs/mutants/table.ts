@@ -196,7 +196,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   "a canary is blamed for its engine's outage": {
     file: 'control/orchestrator/rollout/unobserved',
     returns: ['outageEndMs', 'undefined'],
-    pair: 'TODO',
+    pair: 'named-volume: canary-promote + restart-engine @5',
     promise: 'progress',
   },
   'no port is probed': {

@@ -42,6 +42,23 @@ const commands: DriverCommands = {
 
 testDriver(t, { name: 'inline', make: () => inlineDriver({ functions }), commands, logBytesMax: 512 * 1024 })
 
+testDriver(t, {
+  name: 'inline in other words',
+  commands,
+  logBytesMax: 512 * 1024,
+  make() {
+    const driver = inlineDriver({ functions })
+    return {
+      ...driver,
+      async prepare(...given) {
+        const unit = await driver.prepare(...given).catch(() => Promise.reject(new Error('introuvable')))
+        const wait = unit.wait.bind(unit)
+        return Object.assign(unit, { wait: () => wait().then(({ code }) => ({ code, why: 'fini' })) })
+      },
+    }
+  },
+})
+
 t.test('a missing function is refused with the list of available functions', async (t) => {
   await t.rejects(inlineDriver({ functions: { b: async () => {}, a: async () => {} } }).prepare(task('c'), never), {
     code: 'ERR_SKEIN_TASK_REJECTED',
