@@ -27,7 +27,6 @@ export const foreignText = {
     'features/queues/error-text.ts': 1,
     'frontends/cli/demo/observe.ts': 1,
     'frontends/cli/demo/rollouts.ts': 1,
-    'lab/testing/driver-suite.ts': 3,
     'model/tasks/log-text.ts': 4,
   },
   // Docker, Kubernetes and registries.

@@ -125,9 +125,14 @@ export class ReportWatermarks {
     this.#requested.delete(node)
   }
 
+  /** A gap takes back nothing that a heartbeat has vouched for, so a task that has passed its monitor period stays passed. */
   #noteGaps(mark: Watermark, gaps: Gaps): void {
-    const { gaps: was = noGaps } = mark
-    mark.gaps = gaps
+    const { gaps: was = noGaps, vouchedMs } = mark
+    if (gaps.size + was.size === 0) return
+    const earliestMs = vouchedMs > this.assumedUntilMs ? vouchedMs : Number.NEGATIVE_INFINITY
+    mark.gaps = new Map(
+      Array.from(gaps, ([task, gap]) => [task, { ...gap, sinceMs: was.get(task)?.sinceMs ?? Math.max(gap.sinceMs, earliestMs) }]),
+    )
     if (gaps.size !== was.size || [...gaps].some(([task, gap]) => isNews(was.get(task), gap))) this.#onReached()
   }
 

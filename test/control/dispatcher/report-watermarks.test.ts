@@ -69,3 +69,11 @@ t.test('a gap gets the wider bounds, wakes the planners when it opens and closes
   beat(6_600)
   t.equal(marks.gapsOn('n').size, 0, 'a worker that has gone back to an earlier release has no gaps')
 })
+
+t.test('a gap begins no earlier than the time for which the worker has vouched', async (t) => {
+  const { marks, beat } = registered()
+  beat(900)
+  marks.beat('n', 1_800, 900, { lagMs: 0, gaps: [] })
+  marks.beat('n', 2_700, 900, { lagMs: 0, gaps: [{ tasks: ['a'], why: 'away', beganAgoMs: 1_800 }] })
+  t.equal(marks.gapsOn('n').get('a')?.sinceMs, 900)
+})

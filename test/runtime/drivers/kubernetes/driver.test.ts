@@ -295,10 +295,13 @@ t.test('a ping fails while the API server hangs, and while the watch cannot see 
   await start()
   await t.resolves(ping())
   const overdue = new AbortController()
-  api.overrides.set('GET pods/peer', () => overdue.abort())
+  api.overrides.set('GET pods', () => {
+    overdue.abort()
+    return true
+  })
   await t.rejects(ping(overdue.signal), /does not respond/)
   api.overrides.clear()
-  api.refuse('GET pods', 503, 'etcd is away')
+  api.refuse('LIST pods', 503, 'etcd is away')
   for (const watch of api.watches) watch.destroy()
   await trouble(/etcd is away/)
   await t.rejects(ping(), /etcd is away/)
