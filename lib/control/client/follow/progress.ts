@@ -92,6 +92,7 @@ export function awaitsReports(
   monitorMs: number,
   excusedMs: number,
 ): boolean {
+  if (monitorMs === 0) return false
   return onTrial.some((task) => {
     const periodMs = gapOf(reports, task) === undefined ? Math.max(0, monitorMs - excusedMs) : monitorMs
     return awaitsReport(reports, task, task.updatedAt.getTime(), periodMs)
