@@ -61,6 +61,7 @@ t.test('a stale answer does not count as convergence', async (t) => {
     current: true,
     observed: 'running',
     desired: 'running',
+    updatedAt: new Date(0),
     away: false,
   }
   for (const stale of [false, true]) {

@@ -26,7 +26,7 @@ async function confirm(nodes: readonly Node[], readyAtMs: Record<string, number>
   }
   let problems: string | undefined
   void confirmRoutes(world, nodes, { services: ['s'], withinMs: 10_000 }).then((found) => (problems = found))
-  for (await new Promise(setImmediate); problems === undefined; await new Promise(setImmediate)) await clock.advance(25)
+  for (await new Promise(setImmediate); problems === undefined; await new Promise(setImmediate)) clock.advance(25)
   return { problems, tookMs: clock.now() - beganMs, asked: [...asked] }
 }
 
