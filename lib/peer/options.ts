@@ -15,7 +15,7 @@ import type { Availability } from '../model/nodes/node.js'
 import { isAddressRange } from '../model/traffic/address-ranges.js'
 import type { AcmeOptions, HttpPorts } from '../model/traffic/http-route.js'
 import { mapOf, nearest, wholeNumber } from '../model/validate.js'
-import type { MachineMaker, StateMachine } from '../protocol/contract/apps/machines.js'
+import type { AnyMachine, MachineMaker } from '../protocol/contract/apps/machines.js'
 import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 import { inlineDriver } from '../runtime/drivers/inline/inline-driver.js'
 import { processDriver } from '../runtime/drivers/process/process-driver.js'
@@ -91,7 +91,7 @@ export interface PeerOptions extends ThreadOptions {
    * The app's state machines by name. Give them to every peer that is or may become a manager. An object serves `default`, and a
    * function makes one for each namespace. See docs/guides/state-machines.md.
    */
-  readonly machines?: Readonly<Record<string, StateMachine<unknown, unknown> | MachineMaker>> | undefined
+  readonly machines?: Readonly<Record<string, AnyMachine | MachineMaker>> | undefined
   /** Makes `tasks: 'keep'` the default of every stop, also by `signal` or after a failure. The proxy then outlives the peer too. Has no effect without `dir`. */
   readonly keepTasks?: boolean | undefined
   /**
@@ -137,7 +137,7 @@ export interface ResolvedPeerOptions {
   readonly isAvailabilityGiven: boolean
   readonly votersWanted: number | undefined
   readonly drivers: readonly RuntimeDriver[]
-  readonly machines: ReadonlyMap<string, StateMachine<unknown, unknown> | MachineMaker>
+  readonly machines: ReadonlyMap<string, AnyMachine | MachineMaker>
   readonly keepTasks: boolean
   readonly logs: { readonly keepMs: number; readonly bytesMax: number }
   readonly dashboard: PeerOptions['dashboard']

@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js'
 import { SkeinError, unexpectedOption } from '../base/errors.js'
 import type { Random } from '../base/random.js'
+import type { AnySnapshot } from '../base/snapshot-chunks.js'
 import { systemClock, systemRandom } from '../base/system.js'
 import {
   Autopilot,
@@ -28,7 +29,7 @@ type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' 
 /** What `Raft.open` needs: an identity, a transport and a state machine. */
 export interface RaftPeerOptions<C, R> extends Inherited {
   /** Receives the committed commands. It must be empty. */
-  readonly stateMachine: StateMachine<C, R>
+  readonly stateMachine: StateMachine<C, R, AnySnapshot>
   /**
    * Raft ids of the initial voters, including this peer. Give each of them the same list. Ignored once a log exists. A peer
    * without this option waits to be added.
@@ -73,7 +74,7 @@ export interface ReadOptions extends WaitOptions {
  */
 export class Raft<C, R> implements AsyncDisposable {
   readonly #runner: RaftRunner
-  readonly #machine: StateMachine<C, R>
+  readonly #machine: StateMachine<C, R, AnySnapshot>
   readonly #clock: Clock
   /** The election timeout. A peer that is silent for this long counts as unreachable. */
   readonly #electionMs: number

@@ -1,22 +1,27 @@
 /**
  * Adapts a typed state machine to the runner. Also replicates results for exactly-once retries, and the ids of removed members.
  */
+import type { AnySnapshot, SnapshotChunks } from '../base/snapshot-chunks.js'
 import { decode, encode } from '../base/wire/codec.js'
 import { anything, array, badMessage, bytes, natural, string } from '../base/wire/decode.js'
 import type { RaftId } from './core/index.js'
-import type { EntryPosition, StateMachine as RunnerStateMachine } from './runner/index.js'
+import { capture, type EntryPosition, type StateMachine as RunnerStateMachine } from './runner/index.js'
 import { readTuple } from './wal/index.js'
 
 /**
  * A deterministic machine in memory, fed with the same commands in the same order on every peer. It is handed over empty
  * each time its peer is opened: snapshot and log fill it again.
  */
-export interface StateMachine<C, R> {
+export interface StateMachine<C, R, Snapshot extends AnySnapshot = SnapshotChunks> {
   readonly codec: { encode(command: C): Uint8Array; decode(bytes: Uint8Array): C }
   /** Must be synchronous and deterministic. The result goes to the proposer. Throwing stops the peer. */
   apply(command: C, at: EntryPosition): R
-  /** Captures the state now; the chunks (each under 64 MiB) may be read later while `apply` goes on. */
-  snapshot(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+  /**
+   * Returns the state as chunks of under 64 MiB. An array or a generator is read at once. For a promise or an `async *snapshot`, no
+   * command is applied until it has finished, within a minute. Any other async iterable is read while `apply` goes on, so it must
+   * have captured the state before it is returned.
+   */
+  snapshot(): Snapshot
   /** Replaces the whole state by that of a snapshot. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
 }
@@ -41,15 +46,15 @@ export function encodeRequest(command: Uint8Array, requestId: string | undefined
  * Wraps the typed machine for the runner. A repeated request id returns the first result without applying the command again
  * (thesis §6.3). Snapshots include the remembered results.
  */
-export class TypedMachine<C, R> implements RunnerStateMachine {
+export class TypedMachine<C, R> implements RunnerStateMachine<AnySnapshot> {
   readonly appliedIndex = 0
-  readonly #machine: StateMachine<C, R>
+  readonly #machine: StateMachine<C, R, AnySnapshot>
   /** Results by request id, encoded: what a retry gets is the same before and after a restart. */
   readonly #results = new Map<string, Uint8Array>()
   /** Members removed as of the last applied entry. `Raft` updates the set, and snapshots include it. */
   readonly removed = new Set<RaftId>()
 
-  constructor(machine: StateMachine<C, R>) {
+  constructor(machine: StateMachine<C, R, AnySnapshot>) {
     this.#machine = machine
   }
 
@@ -68,9 +73,9 @@ export class TypedMachine<C, R> implements RunnerStateMachine {
     // The machine is in memory, so there is nothing to persist.
   }
 
-  snapshot(): AsyncIterable<Uint8Array> {
-    // All of it is captured before this returns.
-    return tagged([...this.removed], [...this.#results], this.#machine.snapshot())
+  snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
+    const [removed, results, state] = [[...this.removed], [...this.#results], capture(this.#machine)]
+    return state instanceof Promise ? state.then((chunks) => tagged(removed, results, chunks)) : tagged(removed, results, state)
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -99,7 +104,7 @@ interface Memory {
 async function* tagged(
   removed: readonly RaftId[],
   results: readonly (readonly [string, Uint8Array])[],
-  state: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  state: SnapshotChunks,
 ): AsyncGenerator<Uint8Array> {
   if (removed.length > 0) yield Buffer.concat([Buffer.of(removedTag), encode(removed)])
   for (const some of inChunks(results)) yield Buffer.concat([Buffer.of(requestsTag), encode(some)])

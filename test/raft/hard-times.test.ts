@@ -183,7 +183,7 @@ t.test('large remembered results are split into chunks within the snapshot limit
   for (let number = 1; number <= 100; number++) typed.apply(encode([`r${number}`, Buffer.of(1)]), { index: number, term: 1 })
   const sizes: number[] = []
   const chunks: Uint8Array[] = []
-  for await (const chunk of typed.snapshot()) {
+  for await (const chunk of await typed.snapshot()) {
     sizes.push(chunk.length)
     chunks.push(chunk)
   }

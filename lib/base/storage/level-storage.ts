@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
 import { codeOf, isError, isSkeinError, messageOf, SkeinError } from '../errors.js'
 import { diskFull } from './disk-full.js'
-import { emptiedKey } from './emptied.js'
+import { createdKey, emptiedKey } from './emptied.js'
 import type { BatchOptions, Entry, Range, Storage, Write } from './storage.js'
 
 type Bytes = ClassicLevel<Uint8Array, Uint8Array>
@@ -12,8 +12,7 @@ type Bytes = ClassicLevel<Uint8Array, Uint8Array>
 export interface LevelOptions {
   /**
    * How to handle an unreadable database. `refuse` (default) throws ERR_SKEIN_CORRUPT. `empty` resets the database to just
-   * `emptiedKey`, for an owner that can refill it. That owner must always keep a key, because an empty database counts as
-   * damaged.
+   * `emptiedKey`, for an owner that can refill it. A new database gets `createdKey`, because an empty one counts as damaged.
    */
   readonly whenDamaged?: 'refuse' | 'empty'
 }
@@ -42,7 +41,9 @@ export class LevelStorage implements Storage {
     const isNew = !(await readdir(dir)).includes('CURRENT')
     let storage = await LevelStorage.#openWhole(dir)
     // If every page of its log is lost, LevelDB opens empty and reports no error.
-    if (storage !== undefined && (isNew || (await storage.#holdsAny()))) return storage
+    if (storage !== undefined && isNew)
+      await storage.batch([{ type: 'put', key: createdKey, value: new Uint8Array(0) }], { sync: false })
+    if (storage !== undefined && (await storage.#holdsAny())) return storage
     if (storage === undefined) {
       // Keep the LOCK file, because another process may be waiting for it.
       for (const name of await readdir(dir)) if (name !== 'LOCK') await rm(join(dir, name), { recursive: true, force: true })

@@ -1,6 +1,6 @@
 /** Builds a manager's features in their order, and collects their types. */
 
-import type { RaftRunner } from '../../raft/runner/index.js'
+import type { RaftRunner, RaftRunnerStatus } from '../../raft/runner/index.js'
 import type { ControlServer } from './api/control-server.js'
 import type { FeatureHandlers } from './api/handler-table.js'
 import type { ControlWorld } from './api/world.js'
@@ -22,6 +22,8 @@ export interface FeatureWorld
   managers(): readonly string[]
   /** The raft ids of the voters, and of those that answer. */
   voters(): { readonly all: readonly number[]; readonly answering: ReadonlySet<number> }
+  /** The Raft snapshots on their way from and to this manager. */
+  snapshotTransfers(): RaftRunnerStatus['transfers']
   /** Undefined unless this manager leads. */
   keepers(): readonly KeeperHealth[] | undefined
   observeLeader(listener: (leader: string | undefined) => void): void

@@ -523,6 +523,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       keepers: () => (this.leading ? this.#led?.group.healths() : undefined),
       managers: () => this.managers().map((each) => each.node),
       voters: () => ({ all: raft.status().conf.voters, answering: this.#reachable() }),
+      snapshotTransfers: () => raft.status().transfers,
       observeLeader: (listener) => this.observeLeader(listener),
       readSecret: secretOpener(store, o),
       notLeader: () => this.#notLeader(),

@@ -23,6 +23,8 @@ export interface Facts {
   readonly leaderlessSinceMs: number | undefined
   /** True if the node does not answer this manager, whatever its record says. */
   isSilent(node: Node): boolean
+  /** The snapshot that this manager is sending to another one. */
+  snapshotTo?(node: Node): { readonly doneBytes: number; readonly sizeBytes: number } | undefined
   load(node: string): ReportedLoad | undefined
   /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
   dialOf(node: string): Dial | undefined

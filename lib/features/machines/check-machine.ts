@@ -2,9 +2,8 @@
 import { types } from 'node:util'
 import { isMachineName, machineNameWords, machinesMax } from '../../model/apps/machine.js'
 import { invalidOption } from '../../model/options.js'
-import type { Codec, MachineMaker, StateMachine } from '../../protocol/contract/apps/machines.js'
+import type { AnyMachine, Codec, MachineMaker } from '../../protocol/contract/apps/machines.js'
 
-type AnyMachine = StateMachine<unknown, unknown>
 type Unchecked = Partial<Record<keyof AnyMachine, unknown>> | null | undefined
 
 const methods = ['apply', 'snapshot', 'restore'] as const

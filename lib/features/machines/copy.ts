@@ -5,7 +5,7 @@ import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { setImmediate } from '../../base/timers.js'
 import { type Digest, type Machine, plainName } from '../../model/apps/machine.js'
-import type { StateMachine } from '../../protocol/contract/apps/machines.js'
+import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
 import type { View } from '../../protocol/store/view.js'
 import { CatchUp } from './catch-up.js'
 import { versionOf } from './codec-version.js'
@@ -57,7 +57,7 @@ const restartWords = 'correct the machine, then restart this peer'
 
 export class Copy {
   readonly name: string
-  readonly machine: StateMachine<unknown, unknown>
+  readonly machine: AnyMachine
   /** 0 for code without a version. */
   readonly version: number
   readonly #clock: Clock
@@ -82,7 +82,7 @@ export class Copy {
   /** By kind of trouble. */
   readonly #loggedMs = new Map<string, number>()
 
-  constructor(name: string, machine: StateMachine<unknown, unknown>, { clock, logger }: { clock: Clock; logger: Logger }) {
+  constructor(name: string, machine: AnyMachine, { clock, logger }: { clock: Clock; logger: Logger }) {
     this.name = name
     this.machine = machine
     this.#clock = clock

@@ -6,7 +6,7 @@ import type { Logger } from '../../base/logger.js'
 import { machinesMax, plainName, tenantOf, tenantsMachinesMax } from '../../model/apps/machine.js'
 import { invalidOption } from '../../model/options.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
-import type { MachineMaker, StateMachine } from '../../protocol/contract/apps/machines.js'
+import type { AnyMachine, MachineMaker } from '../../protocol/contract/apps/machines.js'
 import type { Store } from '../../protocol/store/store.js'
 import { checkMachine, isMaker } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
@@ -75,7 +75,7 @@ export class OwnMachines {
    * Names a machine. Idempotent for the same object. A tenant's object may be replaced once its machine or namespace was removed.
    * @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_INVALID_OPTION
    */
-  add(name: string, machine: StateMachine<unknown, unknown> | MachineMaker): void {
+  add(name: string, machine: AnyMachine | MachineMaker): void {
     if (isMaker(machine)) {
       this.#makers.set(name, machine)
       return
@@ -176,13 +176,13 @@ export class OwnMachines {
     }
   }
 
-  #refuseShared(name: string, machine: StateMachine<unknown, unknown>): void {
+  #refuseShared(name: string, machine: AnyMachine): void {
     const isTaken =
       this.#attached === undefined ? [...this.#entries.values()].some(({ copy }) => copy.machine === machine) : inUse.has(machine)
     if (isTaken || spent.has(machine)) throw sharedObject(name)
   }
 
-  #enter(name: string, machine: StateMachine<unknown, unknown>, { isMade }: Pick<Entry, 'isMade'>): Copy {
+  #enter(name: string, machine: AnyMachine, { isMade }: Pick<Entry, 'isMade'>): Copy {
     this.warnOfVersion(plainName(name), machine.codec)
     const entry = { copy: new Copy(name, machine, this.#world), isMade }
     this.#entries.set(name, entry)

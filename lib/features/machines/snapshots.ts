@@ -4,12 +4,9 @@ import { abortable, whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { setImmediate } from '../../base/timers.js'
 import { checkpointBytesMax } from '../../model/apps/machine.js'
-import type { StateMachine } from '../../protocol/contract/apps/machines.js'
-import { dismissPromise } from './failure.js'
+import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
 import { chunksOf, lengthBytes, PieceWriter } from './pieces.js'
 import { Results } from './results.js'
-
-type AnyMachine = StateMachine<unknown, unknown>
 
 /** The app's code runs this long before Raft gets a turn. */
 export const sliceMs = 4
@@ -36,8 +33,8 @@ export async function takeSnapshot(
     if (clock.now() - heardMs >= snapshotSilenceMs) over.abort()
   })
   const collect = async (): Promise<void> => {
-    const chunks: unknown = machine.snapshot()
-    if (dismissPromise(chunks) || types.isUint8Array(chunks)) throw new Error('expected an iterable of chunks; use a generator')
+    const chunks: unknown = await machine.snapshot()
+    if (types.isUint8Array(chunks)) throw new Error('expected an iterable of chunks; use a generator')
     for await (const chunk of inTurns(chunks as AsyncIterable<unknown>, clock)) {
       if (over.signal.aborted) return
       if (!types.isUint8Array(chunk)) throw new Error(`expected each chunk as a Uint8Array, got ${typeof chunk}`)

@@ -132,6 +132,8 @@ export class ProblemCollector {
       quorum: { voters: all.length, reachable: Math.min(voters().answering.size, all.length - silent.length) },
       leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),
       isSilent,
+      snapshotTo: ({ raftId }) =>
+        this.#world.snapshotTransfers().find(({ peer, direction }) => peer === raftId && direction === 'out'),
       load,
       waitsFor: (task) => {
         if (task.observed !== 'pending') return waitsFor(task)

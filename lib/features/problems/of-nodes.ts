@@ -40,6 +40,11 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
     const title = `${subject} ${isWarning ? 'cannot manage its tasks' : 'cannot run containers properly'}`
     return detail === undefined ? undefined : { ...common, title, detail, remedy }
   }
+  const sent = state === 'down' ? undefined : facts.snapshotTo?.(node)
+  if (sent !== undefined && sent.doneBytes > 0) {
+    const detail = `it has received ${Math.floor((100 * sent.doneBytes) / sent.sizeBytes)} % of a snapshot, and responds late meanwhile`
+    return { ...common, title: `${subject} is catching up`, detail, remedy: 'wait while this number rises' }
+  }
   const { voters, reachable } = facts.quorum
   const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnheard

@@ -128,7 +128,12 @@ export class LabCluster {
       // A read changes no state, so an unconfirmed read can break only the property of reads.
       const isCause = ({ breach }: Note) =>
         breach !== undefined && (breach !== 'quorum-read' || property === 'Linearizable Reads')
-      this.violations.push({ atMs: this.nowMs, property, how, cause: this.notes.findLast(isCause)?.text })
+      const latest = this.notes.findLast(isCause)
+      // Once a breach of a rule has broken one property, the next property breaks for the same cause.
+      const earlier = this.notes.find(
+        ({ breach, text }) => breach === latest?.breach && this.violations.some(({ cause }) => cause === text),
+      )
+      this.violations.push({ atMs: this.nowMs, property, how, cause: (earlier ?? latest)?.text })
       this.#markEvent()
     }
   }

@@ -35,7 +35,9 @@ export function reasonOf({ how, cause }: Violation): string {
 /** The latest departure from the thesis since the previous moment. Repeated stale messages would drown the others, so they are left out. */
 export function departureSince(notes: readonly Note[], sinceMs: number): string | undefined {
   const note = notes.findLast(({ departure }) => departure !== undefined && departure !== 'staleTerm')
-  return note !== undefined && note.atMs > sinceMs ? departures[note.departure!] : undefined
+  if (note === undefined || note.atMs <= sinceMs) return undefined
+  // No caption mentions that a server has stopped itself, so the remark would seem to be about the lesson's rule.
+  return note.departure === 'stopping' ? `${note.text} ${departures.stopping}` : departures[note.departure!]
 }
 
 function toldMoment({ moments }: Telling, nowMs: number): Moment | undefined {

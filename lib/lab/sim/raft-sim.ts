@@ -3,6 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'
+import { checkedOptions } from './check-options.js'
 import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { EventQueue } from './event-queue.js'
@@ -52,6 +53,7 @@ export type Verdict =
  * 1. Anything may fail. Safety is checked after every event.
  * 2. In many runs, only a minimal quorum is healed and must make progress while the rest stays broken.
  * 3. All faults end. Every node must converge and go quiet.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for an unknown option, hook, ingredient or check
  * @example
  * import { simulate } from 'skein/sim'
  *
@@ -61,8 +63,8 @@ export type Verdict =
  * }
  */
 export function simulate(options: SimOptions): Verdict {
+  const sim = new RaftSim(checkedOptions(options))
   const { seed } = options
-  const sim = new RaftSim(options)
   try {
     sim.runTroubled()
     sim.runCore()

@@ -96,13 +96,15 @@ export function s3From(env: Readonly<Record<string, string | undefined>>, given:
 }
 
 /** When the next run begins. A time that passed without a leader is made up once. Infinity while the schedule is paused. */
-export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHistory): number {
-  const dueMs = timeAfter(schedule, ended?.atMs ?? 0)
+export function nextRunMs(schedule: ScheduleRecord, { running, ended }: BackupHistory, wallMs: number): number {
+  // A record from the future was written under a wrong clock. One run replaces it.
+  const isSetBack = (atMs: number): boolean => atMs > wallMs + lateMs
+  const dueMs = timeAfter(isSetBack(schedule.sinceMs) ? { ...schedule, sinceMs: 0 } : schedule, ended?.atMs ?? 0)
   if (schedule.isPaused) return dueMs
-  if (running) return 0
+  if (running || isSetBack(ended?.atMs ?? 0)) return 0
   if (!ended?.failure) return dueMs
   // The operator may just have mended the credentials.
-  if (schedule.updatedAtMs > ended.atMs) return 0
+  if (schedule.updatedAtMs > ended.atMs && !isSetBack(schedule.updatedAtMs)) return 0
   return Math.min(dueMs, ended.atMs + (retriesMs[ended.failures - 1] ?? Number.POSITIVE_INFINITY))
 }
 

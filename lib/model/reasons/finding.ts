@@ -52,6 +52,7 @@ export type NodeFindingCode =
   | 'renewal-pending'
   | 'clocks-uncompared'
   | 'datagrams-blocked'
+  | 'no-manager-reachable'
 
 export function describeFindingReason(reason: FindingReason): string {
   switch (reason.code) {
@@ -85,6 +86,8 @@ export function describeFindingReason(reason: FindingReason): string {
       return `not compared yet with ${listOf(reason.nodes)}`
     case 'datagrams-blocked':
       return `blocked at ${listOf(reason.nodes)}`
+    case 'no-manager-reachable':
+      return `${listOf(reason.nodes)} cannot open a new connection to any manager`
     case 'single-manager-reachable':
       return `${listOf(reason.nodes)} cannot connect to any manager except ${reason.manager}`
     case 'nodes-unreachable':

@@ -28,4 +28,6 @@ export interface StoredAudit extends AuditFacts {
   /** Counts the entries from 1. */
   readonly id: number
   readonly atMs: number
+  /** The wall clock, if `atMs` was ahead of it. Needs level 8. */
+  readonly wallMs?: number
 }

@@ -38,3 +38,15 @@ export function judgeSilence({ nowMs, dueMs, heardMs, silentAfterMs }: SilenceVi
   if (nowMs - heardMs < silentAfterMs) return 'heard'
   return nowMs - dueMs > lateMs ? 'late' : 'silent'
 }
+
+const stalled = new WeakSet<object>()
+
+/** Marks the error of a dial that was given up after TCP had connected. The port is open then, whatever else is wrong. */
+export function stalledAfterConnect(error: Error): Error {
+  stalled.add(error)
+  return error
+}
+
+export function hasStalledAfterConnect(error: unknown): boolean {
+  return error instanceof Error && stalled.has(error)
+}

@@ -3,14 +3,14 @@ import debug from 'debug'
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { Rounds } from '../../base/async/rounds.js'
-import { SkeinError } from '../../base/errors.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { MessageChannel, RaftLane } from '../../base/wire/index.js'
 import { type Identity, type LinkRole, type LinkSide, mustRenew, readCertificate } from '../../protocol/security/index.js'
 import { Admission } from './admission.js'
 import { BulkLinks } from './bulk-links.js'
 import { ClientJudge } from './client-judge.js'
 import type { LinkPurpose } from './handshake.js'
-import { afterFairly } from './lateness.js'
+import { afterFairly, hasStalledAfterConnect } from './lateness.js'
 import { Link, type LinkEvents, type LinkHost } from './link.js'
 import { type LinkOptions, type ResolvedLinkOptions, resolveLinkOptions } from './options.js'
 import { Reconnector } from './reconnector.js'
@@ -195,6 +195,8 @@ export class LinkPool implements AsyncDisposable {
       giveUp.signal.throwIfAborted()
       return await abortable(this.#shake(connection, 'dialler', purpose, meant), giveUp.signal, `dial ${address}`)
     } catch (error) {
+      const isLate = isSkeinError(giveUp.signal.reason, 'ERR_SKEIN_UNREACHABLE')
+      if (isLate && hasStalledAfterConnect(error)) throw noAnswer(address, deadlineMs, stalledWords)
       throw giveUp.signal.aborted ? giveUp.signal.reason : error
     } finally {
       cancel()
@@ -603,11 +605,14 @@ function stopped(): SkeinError {
   return new SkeinError('ERR_SKEIN_STOPPED', 'the links of this peer are stopped', { what: 'links' })
 }
 
-function noAnswer(address: string, timeoutMs: number): SkeinError {
+const stalledWords =
+  '; TCP connected, but TLS stalled, so the peer is frozen or overloaded, or the path drops large packets (lower the MTU)'
+
+function noAnswer(address: string, timeoutMs: number, more = ''): SkeinError {
   const cause = new SkeinError('ERR_SKEIN_TIMEOUT', 'no response', { what: 'dial', timeoutMs })
   return new SkeinError(
     'ERR_SKEIN_UNREACHABLE',
-    `${address}: no response within ${Math.round(timeoutMs)} ms`,
+    `${address}: no response within ${Math.round(timeoutMs)} ms${more}`,
     { address },
     { cause },
   )

@@ -9,7 +9,7 @@ import { formatHostPort } from '../../base/host-port.js'
 import { frameMaxBytes } from '../../base/wire/index.js'
 import { type Credentials, strangersContext, tlsOptions } from '../../protocol/security/index.js'
 import { nextAddressAfterMs, parseAddress, parseListen } from './addresses.js'
-import { afterFairly } from './lateness.js'
+import { afterFairly, stalledAfterConnect } from './lateness.js'
 import { cannotDial, checkRuntime } from './runtime.js'
 import { type Connection, type Diversion, type Listener, strange, type Transport } from './transport.js'
 import { WsConnection } from './ws-connection.js'
@@ -72,7 +72,8 @@ export class WsTransport implements Transport {
         createConnection: () => tls,
       })
       const onAbort = (): void => {
-        reject(aborted(target, signal))
+        const error = aborted(target, signal)
+        reject(tls.connecting || over !== undefined ? error : stalledAfterConnect(error))
         socket.terminate()
       }
       signal.addEventListener('abort', onAbort, { once: true })

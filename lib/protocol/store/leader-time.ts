@@ -4,8 +4,10 @@
  * After a wall clock has jumped ahead and been corrected, this time stays ahead and advances at the normal rate. Use it for durations.
  * Certificates and schedules must use the wall clock.
  */
+
 import type { Clock } from '../../base/clock.js'
 import { type Op, operationOf, type StoreCommand } from './command.js'
+import { shownAheadMs } from './shown-time.js'
 import type { View } from './view.js'
 
 /** Smaller differences between the clocks are ignored, so that two reads of one time give the same result. */
@@ -53,8 +55,10 @@ export class LeaderTime {
 
   /** The timestamps of a new command in a cluster at `level`. */
   stamp(ops: readonly Op[], level: number): Pick<StoreCommand, 'atMs' | 'wallMs'> {
-    if (!ops.some((op) => operationOf(op).readsWallClock)) return { atMs: this.now() }
     const wallMs = this.#clock.wallMs()
+    // From level 8, events and audit entries show the wall clock while this time is ahead of it.
+    const isAhead = level >= 8 && this.peek() - wallMs > shownAheadMs
+    if (!isAhead && !ops.some((op) => operationOf(op).readsWallClock)) return { atMs: this.now() }
     // Managers below level 3 do not know `wallMs` and compare certificates with `atMs`.
     return level < 3 ? { atMs: wallMs } : { atMs: this.now(), wallMs }
   }

@@ -6,6 +6,7 @@ import { type InNamespace, inNamespace } from '../../model/tenants/namespace.js'
 import type { StoreCommand } from './command.js'
 import type { Draft } from './draft.js'
 import { kinds } from './rows.js'
+import { shownTime } from './shown-time.js'
 
 export function recordEvents(draft: Draft, command: StoreCommand): void {
   const { tables } = draft
@@ -30,7 +31,7 @@ function forgetEvents({ tables }: Draft, namespace: string): void {
 
 function add(
   { tables }: Draft,
-  { who = '', atMs }: StoreCommand,
+  { who = '', atMs, wallMs }: StoreCommand,
   { kind, action, name, detail, lines, shortage, namespace }: EventFacts,
 ): void {
   if (namespace !== undefined && tables.namespace(namespace) === undefined) return
@@ -42,6 +43,7 @@ function add(
     record: {
       id,
       atMs,
+      ...shownTime(tables, { atMs, wallMs }),
       by,
       kind,
       action,

@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { unexpectedOption } from '../../base/errors.js'
 import { type Filled, withoutUndefined } from '../../base/filled.js'
 import type { Random } from '../../base/random.js'
+import type { AnySnapshot } from '../../base/snapshot-chunks.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
 import type { StateMachine } from './state-machine.js'
@@ -18,7 +19,7 @@ export interface RaftRunnerOptions {
   /** The first configuration, given to the very first peers only; ignored once there is a log. Others wait to be contacted. */
   readonly bootstrap?: ConfState | undefined
   /** Receives the committed commands. */
-  readonly stateMachine: StateMachine
+  readonly stateMachine: StateMachine<AnySnapshot>
   /** Makes one entry of each command. The entries of one call are appended together, or not at all. @internal */
   readonly entriesOf?: ((commands: Uint8Array[]) => Uint8Array[]) | undefined
   /** Carries frames and snapshots to the other peers. */
@@ -46,6 +47,8 @@ export interface RaftRunnerOptions {
   readonly snapshotEarlyEntries?: number | undefined
   /** Bytes of entries applied between snapshots, if that comes first. Default 64 MiB. */
   readonly snapshotEveryBytes?: number | undefined
+  /** Called when a snapshot fails for another reason than the last one. Default: a process warning. */
+  readonly onSnapshotFailed?: ((reason: string) => void) | undefined
   /** Total send rate of snapshots in bytes per second, limited to leave capacity for heartbeats and writes. Default 16 MiB. */
   readonly snapshotBytesPerSecond?: number | undefined
   /** Entries kept in memory from before a snapshot, up to 16 MiB, so that a slightly lagging peer can catch up. Default 2,000. */
@@ -84,6 +87,8 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     tickMs: 100,
     electionTicks: 10,
     restsWhenIdle: false,
+    onSnapshotFailed: (reason: string) =>
+      process.emitWarning(`a Raft snapshot failed, so the log keeps growing: ${reason}`, 'SkeinWarning'),
     snapshotEveryEntries: 10_000,
     snapshotEarlyEntries: 1e9,
     snapshotEveryBytes: 64 * 1024 * 1024,

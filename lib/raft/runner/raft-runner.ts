@@ -139,6 +139,8 @@ export class RaftRunner implements AsyncDisposable {
       trailingEntries: options.trailingEntries,
       sendingIndex: () => this.#outgoing.oldestIndex,
       mark: (meta) => this.#appender.mark(meta),
+      wake: () => this.#wake(),
+      warn: options.onSnapshotFailed,
       failed: (error) => this.#fail(error),
     })
     this.#stragglers = new Stragglers(this.#node)
@@ -381,7 +383,11 @@ export class RaftRunner implements AsyncDisposable {
   /** This peer's role, term, indexes and members. */
   status(): RaftRunnerStatus {
     const transfers = [...this.#outgoing.transfers, ...this.#incoming.transfers]
-    return runnerStatusOf(this.#node, this.#applier, this.quorum(), transfers)
+    const { failure } = this.#snapshotter
+    return {
+      ...runnerStatusOf(this.#node, this.#applier, this.quorum(), transfers),
+      ...(failure !== undefined && { snapshotFailure: failure }),
+    }
   }
 
   /**
@@ -553,6 +559,7 @@ export class RaftRunner implements AsyncDisposable {
   async #restore({ index, term, confState }: Snapshot): Promise<void> {
     const { clock, stateMachine } = this.#options
     const beganMs = clock.now()
+    if (this.#applier.isPaused) await this.#snapshotter.captured()
     await stateMachine.restore(this.#disk.readSnapshot({ index, term }), { index, term })
     this.#applier.restored(index, term, confState)
     this.#snapshotter.installed(index)

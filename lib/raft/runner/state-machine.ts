@@ -1,8 +1,10 @@
+import type { AnySnapshot, SnapshotChunks } from '../../base/snapshot-chunks.js'
+
 /**
  * The deterministic state machine to which every peer applies the same entries in the same order. Entries are opaque to the
  * runner.
  */
-export interface StateMachine {
+export interface StateMachine<Snapshot extends AnySnapshot = SnapshotChunks> {
   /** Index of the last entry already reflected when the machine was opened from its own disk; 0 when new. Entries up to it are not applied again. */
   readonly appliedIndex: number
   /**
@@ -20,8 +22,12 @@ export interface StateMachine {
   apply(data: Uint8Array, at: EntryPosition): unknown
   /** Called after each batch of entries (also of entries without data), so that the machine can persist and notify. */
   applied(index: number): void
-  /** Captures the state now; the chunks (at most 64 MiB each) may be read later while apply goes on. */
-  snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+  /**
+   * Returns the state as chunks of under 64 MiB. An array or a generator is read at once. For a promise or an `async *snapshot`, no
+   * command is applied until it has finished, within a minute. Any other async iterable is read while `apply` goes on, so it must
+   * have captured the state before it is returned.
+   */
+  snapshot(): Snapshot
   /** Replaces the whole state by that of a snapshot at `at.index`. */
   restore(chunks: AsyncIterable<Uint8Array>, at: EntryPosition): Promise<void>
 }

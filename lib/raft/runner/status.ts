@@ -37,6 +37,8 @@ export interface RaftRunnerStatus {
   readonly quorum: QuorumStatus
   /** Snapshots on their way from and to this peer. */
   readonly transfers: readonly SnapshotTransfer[]
+  /** Why the last snapshot failed. The log is not compacted until one succeeds. */
+  readonly snapshotFailure?: string
 }
 
 export function runnerStatusOf(

@@ -167,3 +167,27 @@ t.test('a drain lets jobs finish within its time, and stops global services last
     }
   }
 })
+
+t.test('a schedule goes on after the clock was ahead, and serves no time twice', async (t) => {
+  for (const [cron, expected] of [
+    ['* * * * *', [140, 21, 22, 23]],
+    ['0 2 * * *', [120]],
+  ] as const) {
+    const { cluster, id, status } = withJob(modeOf({ cron }))
+    const pass = (ms: number) => {
+      cluster.after(ms)
+      cluster.end(id, 'complete')
+    }
+    pass(120 * minuteMs)
+    cluster.behindMs = 120 * minuteMs
+    for (let count = 0; count < 3; count++) pass(minuteMs)
+    if (expected.length === 1) pass(120 * minuteMs)
+    t.strictSame(
+      status()
+        ?.runs?.map(({ scheduledFor }) => Number(scheduledFor) / minuteMs)
+        .reverse(),
+      expected,
+      cron,
+    )
+  }
+})

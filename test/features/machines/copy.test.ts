@@ -10,6 +10,7 @@ import { snapshotSilenceMs } from '../../../lib/features/machines/snapshots.js'
 import type { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { brokenInvariants, Store, type Tables } from '../../../lib/protocol/store/index.js'
 import { found, openHarness } from '../../protocol/store/harness.js'
+import { snapshotForms } from '../../support/snapshot-forms.js'
 import { codec, Ledger } from './ledger.js'
 
 const name = 'ledger'
@@ -120,12 +121,21 @@ t.test('a snapshot that hangs holds up commands only until it is abandoned', asy
   t.equal(clock.pending, 0, 'no timer is left')
 })
 
+for (const [form, snapshotOf] of Object.entries(snapshotForms))
+  t.test(`a snapshot from ${form} has no later command`, async (t) => {
+    const { machine, copy, append, current } = await leader()
+    machine.snapshot = snapshotOf(() => [Buffer.from(`ada has ${machine.balances.get('ada') ?? 0}`)]) as never
+    const [{ pieces }] = await Promise.all([copy.capture(wait), append('ada')])
+    t.match(Buffer.concat(pieces).toString(), /ada has 0/)
+    t.ok(await current())
+  })
+
 t.test('a snapshot of the wrong type is refused', async (t) => {
   const { machine, copy } = await leader()
   for (const [snapshot, message] of [
     [() => ['text'], /each chunk as a Uint8Array, got string/],
     [() => Buffer.of(1), /an iterable of chunks/],
-    [() => Promise.reject(new Error('late')), /an iterable of chunks/],
+    [() => Promise.reject(new Error('late')), /snapshot failed: late/],
   ] as const) {
     machine.snapshot = snapshot as never
     await t.rejects(copy.capture(wait), { message })

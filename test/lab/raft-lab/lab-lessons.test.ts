@@ -3,7 +3,7 @@ import t from 'tap'
 import { builtInCourse, resolveLink } from '../../../lib/lab/raft-lab/course.js'
 import { lessons, type Telling } from '../../../lib/lab/raft-lab/lessons.js'
 import { formatLink, type Link, parseLink } from '../../../lib/lab/raft-lab/link.js'
-import { latestMoment, tellingOf } from '../../../lib/lab/raft-lab/moments.js'
+import { departureSince, latestMoment, tellingOf } from '../../../lib/lab/raft-lab/moments.js'
 import { mainRules } from '../../../lib/lab/raft-lab/rules.js'
 import { Timeline } from '../../../lib/lab/raft-lab/timeline.js'
 
@@ -196,3 +196,13 @@ t.test('every lesson is in docs/guides/lessons.md, and only the fifth breaks a p
     }
   }
 })
+
+t.test(
+  'every violation of Figure 8 has the commit of S1 as its cause, and the remark on stopping names its server',
+  async (t) => {
+    const { violations, notes } = new Timeline({ ...parseLink(lessons[10]!.link), off: ['current-term'], atMs: 5_000 }).cluster
+    t.ok(violations.length > 1)
+    for (const { cause } of violations) t.match(cause, /^S1 commits entry 2/)
+    t.match(departureSince(notes, 0), /^S2 stops itself.* The thesis has no such check/)
+  },
+)

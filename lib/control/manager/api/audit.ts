@@ -17,12 +17,12 @@ export function auditHandlers(view: () => View, { submit }: Writer): Handlers<ke
       const isTenant = homeOf(principal) !== undefined
       const only = isClusterWide ? undefined : namespace
       // The entries of an earlier namespace of this name stay for the cluster's admin alone.
-      const fromMs = Math.max(sinceMs, isTenant ? (view().namespace(namespace)?.createdAtMs ?? 0) : 0)
+      const fromMs = isTenant ? (view().namespace(namespace)?.createdAtMs ?? 0) : 0
       const items: AuditEntry[] = []
       let newest = after
       for (const entry of view().audit.after(after, only)) {
         if (items.length === pageEntries) return { items, newest, more: true }
-        if (entry.atMs >= fromMs) items.push(present(entry))
+        if (entry.atMs >= fromMs && (entry.wallMs ?? entry.atMs) >= sinceMs) items.push(present(entry))
         newest = entry.id
       }
       return { items, newest, more: false }
@@ -34,11 +34,11 @@ export function auditHandlers(view: () => View, { submit }: Writer): Handlers<ke
   }
 }
 
-function present({ atMs, ...facts }: StoredAudit): AuditEntry {
+function present({ atMs, wallMs = atMs, ...facts }: StoredAudit): AuditEntry {
   const { by, from, action, name, detail, error, count } = facts
   const who = from === '' || by.endsWith(` at ${from}`) ? by : `${by} at ${from}`
   const what = [action, name, facts.namespace && `in ${facts.namespace}`, detail && `(${detail})`].filter(Boolean).join(' ')
   const refusal = error === undefined ? '' : `: refused${count === undefined ? '' : ` ${count} times`} with ${error}`
   const outcome = error === undefined ? 'allowed' : 'refused'
-  return { ...facts, at: new Date(atMs), namespace: namespaceOf(facts), outcome, text: `${who}: ${what}${refusal}` }
+  return { ...facts, at: new Date(wallMs), namespace: namespaceOf(facts), outcome, text: `${who}: ${what}${refusal}` }
 }

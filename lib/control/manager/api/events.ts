@@ -17,7 +17,7 @@ export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerb
       const isHidden = ({ kind }: StoredEvent): boolean =>
         kind === 'namespace' ? homeOf(context.principal) !== undefined : restrictedTo !== undefined && operatorsKinds.has(kind)
       const kept = context.seesAll ? [...events.values()] : events.valuesIn(context.namespace)
-      const found = kept.filter((event) => event.id > after && event.atMs >= sinceMs && !isHidden(event))
+      const found = kept.filter((event) => event.id > after && (event.wallMs ?? event.atMs) >= sinceMs && !isHidden(event))
       const items = found.map(presentEvent)
       const tenant = view().namespace(context.namespace)
       if (tenant === undefined) return { items, newest: events.newest }
@@ -26,8 +26,8 @@ export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerb
   }
 }
 
-function presentEvent({ atMs, by, ...facts }: StoredEvent): ClusterEvent {
+function presentEvent({ atMs, wallMs = atMs, by, ...facts }: StoredEvent): ClusterEvent {
   const { kind, name, action, detail } = facts
   const text = `${kind} ${name} ${action}${by && ` by ${by}`}${detail && `: ${detail}`}`
-  return { ...facts, at: new Date(atMs), ...(by !== '' && { by }), text }
+  return { ...facts, at: new Date(wallMs), ...(by !== '' && { by }), text }
 }

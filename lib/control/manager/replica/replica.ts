@@ -28,7 +28,8 @@ export type ReplicaOptions = Pick<
   | 'electionTicks'
   | 'raftDir'
   | 'raftFiles'
->
+> &
+  Partial<Pick<ManagerOptions, 'logger'>>
 
 /** @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE */
 export async function openReplica(options: ReplicaOptions): Promise<Replica> {
@@ -73,6 +74,7 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     // A start replays the log in cold code, so snapshots come early. Under full load, that would cost a fifth of the writes.
     snapshotEveryEntries: 50_000,
     snapshotEarlyEntries: 1_000,
+    onSnapshotFailed: (error) => options.logger?.warn({ error }, 'a Raft snapshot failed, so the log keeps growing'),
     maxEntryBytes: commandBytesMax + sealedExtraBytes,
   })
   late.raft = raft

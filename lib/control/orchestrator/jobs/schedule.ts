@@ -14,8 +14,8 @@ import { nothing, type PlanStep } from '../plan.js'
 import { outcomeOf, type Run } from './run.js'
 
 /**
- * A run that began further in the future than this was started by a wrong clock, and is ignored. After a smaller correction of
- * the clock the job waits, so that no time is served twice.
+ * Below level 5 no record says which times were served. After a correction of the clock by up to this much, the job then waits, so
+ * that no time is served twice.
  */
 const setBackMaxMs = 3 * 60 * 60_000
 
@@ -25,9 +25,14 @@ export interface Instant {
   readonly wallMs: number
 }
 
+/** The wall clock's reading at a record's time. Only a record that seems to lie in the future was written while the leader's time was ahead. */
+export function onWallClock(atMs: number, { nowMs, wallMs }: Instant): number {
+  return atMs <= wallMs ? atMs : atMs - (nowMs - wallMs)
+}
+
 /** All times that passed without a leader make one run, which serves the latest of them. */
-export function scheduleStep(view: View, job: Service, run: Run | undefined, { nowMs, wallMs }: Instant): PlanStep {
-  const { id, specVersion, updatedAtMs } = job
+export function scheduleStep(view: View, job: Service, run: Run | undefined, instant: Instant): PlanStep {
+  const [{ id, specVersion, updatedAtMs, runs = [] }, { nowMs, wallMs }] = [job, instant]
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined) return nothing
   const hasRecords = levelOf(view.cluster) >= 5
@@ -35,11 +40,13 @@ export function scheduleStep(view: View, job: Service, run: Run | undefined, { n
   const aheadMs = nowMs - wallMs
   const busyUntilMs = outcome?.state === 'running' ? Number.POSITIVE_INFINITY : (outcome?.endedAtMs ?? updatedAtMs) - aheadMs
   if (!hasRecords && busyUntilMs === Number.POSITIVE_INFINITY) return nothing
-  const servedMs = (job.scheduledAtMs ?? 0) > wallMs + setBackMaxMs ? 0 : (job.scheduledAtMs ?? 0)
+  const [servedMs, updatedMs] = [servedUntilMs(job, instant, hasRecords), onWallClock(updatedAtMs, instant)]
   // One event stands for all times of a suspension.
   const isNoted = serviceReasonOf(job.skipped?.why)?.code === 'schedule-suspended'
-  if (schedule.suspended && isNoted && servedMs > updatedAtMs - aheadMs) return nothing
-  const fromMs = nextTime(schedule, Math.max(hasRecords ? updatedAtMs - aheadMs : busyUntilMs, servedMs))
+  if (schedule.suspended && isNoted && servedMs > updatedMs) return nothing
+  let fromMs = nextTime(schedule, Math.max(hasRecords ? updatedMs : busyUntilMs, servedMs))
+  // A time that has had its run under a wrong clock gets no second one.
+  while (fromMs !== undefined && runs.some(({ scheduledForMs }) => scheduledForMs === fromMs)) fromMs = nextTime(schedule, fromMs)
   if (fromMs === undefined) return nothing
   if (fromMs > wallMs) return { ops: [], wakeAtMs: fromMs + aheadMs }
   const now = (...ops: readonly Op[]): PlanStep => ({ ops, wakeAtMs: undefined })
@@ -57,11 +64,21 @@ export function scheduleStep(view: View, job: Service, run: Run | undefined, { n
   return now(...(forMs > fromMs ? [skip(forMs - 1, 'no leader could start it in time')] : []), { ...start, forMs })
 }
 
+/** The time up to which the schedule has been served or skipped. After the clock was set back, that is the start of the last run. */
+function servedUntilMs({ scheduledAtMs = 0, runs = [] }: Service, instant: Instant, hasRecords: boolean): number {
+  const { wallMs } = instant
+  if (!hasRecords) return scheduledAtMs > wallMs + setBackMaxMs ? 0 : scheduledAtMs
+  const served = runs.map(({ scheduledForMs = 0 }) => scheduledForMs).filter((forMs) => forMs <= wallMs)
+  return Math.max(scheduledAtMs <= wallMs ? scheduledAtMs : onWallClock(runs.at(-1)?.startedAtMs ?? 0, instant), ...served)
+}
+
 /** The next time of a schedule that was neither served nor skipped. Undefined without a schedule, and while it is suspended. */
-export function upcomingMs(view: View, { id, specVersion, updatedAtMs, scheduledAtMs = 0 }: Service): number | undefined {
+export function upcomingMs(view: View, { id, specVersion, updatedAtMs, scheduledAtMs = 0, runs }: Service): number | undefined {
   const schedule = view.spec(id, specVersion)?.mode.schedule
   if (schedule === undefined || schedule.suspended) return undefined
-  return nextTime(schedule, Math.max(updatedAtMs, scheduledAtMs))
+  // The time of an update may be ahead of the wall clock, so a later run takes its place.
+  const hasRunSince = scheduledAtMs > 0 && (runs?.at(-1)?.startedAtMs ?? 0) > updatedAtMs
+  return nextTime(schedule, Math.max(hasRunSince ? 0 : updatedAtMs, scheduledAtMs))
 }
 
 /** The last time from `firstMs`, which is one, to `untilMs`. It bisects, because months of times may have passed. */

@@ -13,6 +13,7 @@ import { rank, type Task, taskId } from '../../../model/tasks/task.js'
 import { checkPlan } from '../../../protocol/store/nouns/transfer/ops.js'
 import { activeTransferOf, sourcesWithData, standsFor } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import { onWallClock } from '../jobs/schedule.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun } from '../task-facts.js'
 import { listedMs } from './plan-transfers.js'
@@ -44,7 +45,9 @@ export function* planCopies(
     const node = view.node(schedule.node)
     if (node?.state !== 'ready' || names.some((name) => begun.has(name)) || activeTransferOf(view, names) !== undefined) continue
     const last = lasts[index]
-    const lastMs = last?.scheduledAtMs ?? service.createdAtMs
+    // After the clock was set back, the last attempt seems to lie in the future.
+    const isPast = last?.scheduledAtMs !== undefined && last.scheduledAtMs <= wallMs
+    const lastMs = (isPast && last.scheduledAtMs) || onWallClock(last?.startedAtMs ?? service.createdAtMs, { nowMs, wallMs })
     // A copy that gave way to a move or a restore is still due. An operator's own cancellation has no reason.
     const dueMs = last?.phase === 'cancelled' && last.reason !== '' ? lastMs : dueAfter(schedule, lastMs)
     const beginMs = dueMs <= wallMs && awaitsTask(view, schedule) ? dueMs + taskWaitMs : dueMs

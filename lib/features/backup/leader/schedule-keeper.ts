@@ -34,7 +34,7 @@ export function scheduleKeeper(world: FeatureWorld): KeeperLoop {
     async round({ view, signal }) {
       const schedule = view.backupSchedule()
       if (schedule === undefined || schedule.isPaused) return undefined
-      const untilRunMs = nextRunMs(schedule, view.backupHistory()) - clock.wallMs()
+      const untilRunMs = nextRunMs(schedule, view.backupHistory(), clock.wallMs()) - clock.wallMs()
       const waitMs = Math.min(untilRunMs, lookAtMs - clock.now(), sleepMaxMs)
       if (waitMs > 0) return { againMs: waitMs }
       const replaced = new AbortController()

@@ -65,14 +65,18 @@ function remarksOnDependants({ nodes, next }: Facts, { dials }: DialReport): rea
   const managers = nodes.filter(({ role, state }) => role === 'manager' && state !== 'down')
   const ids = managers.map(({ id }) => id)
   const byManager = dependants(ids, dials)
-  return managers.flatMap(({ id, name }): readonly Remark[] => {
-    const workers = among(nodes, byManager.get(id) ?? []).filter(
-      ({ availability, tasks }) => availability !== 'drain' || tasks > 0,
-    )
+  const workersOf = (id: string) =>
+    among(nodes, byManager.get(id) ?? []).filter(({ availability, tasks }) => availability !== 'drain' || tasks > 0)
+  const cutOff = ids.length < 2 ? [] : nodes.filter((node) => ids.every((id) => workersOf(id).includes(node)))
+  const ofSingle = managers.flatMap(({ id, name }): readonly Remark[] => {
+    const workers = workersOf(id).filter((each) => !cutOff.includes(each))
     if (workers.length === 0 || (next ?? id) !== id) return []
     const reason = { code: 'single-manager-reachable', nodes: nodeNames(workers), manager: name } as const
     return [{ state: 'stop', reason, remedy: `let ${namesOf(workers)} reach another manager, or drain first` }]
   })
+  if (cutOff.length === 0) return ofSingle
+  const remedy = "open the managers' port; if it is open, the path may drop large packets, so lower the MTU"
+  return [{ state: 'stop', reason: { code: 'no-manager-reachable', nodes: nodeNames(cutOff) }, remedy }, ...ofSingle]
 }
 
 function remarksOnClosed(facts: Facts, { dials }: DialReport): readonly Remark[] {

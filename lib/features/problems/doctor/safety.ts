@@ -166,12 +166,20 @@ function findSyncs(facts: Facts): Finding {
 function findDatagrams(facts: Facts): Finding {
   const { nodes } = facts
   const blocked = nodes.filter(({ load }) => load?.datagrams === false)
-  const isTcpClosed = undiallable(facts).some((node) => blocked.includes(node))
-  const remedy = remedyUnlessLagging(blocked, (others) =>
-    isTcpClosed
-      ? 'TCP is closed too; see addresses'
-      : `open UDP port ${portsOf(others)} ${others.length === blocked.length ? 'there' : `on ${namesOf(others)}`}`,
-  )
+  const closed = undiallable(facts)
+  const remedy = remedyUnlessLagging(blocked, (others) => {
+    const [withoutTcp, withTcp] = [
+      others.filter((each) => closed.includes(each)),
+      others.filter((each) => !closed.includes(each)),
+    ]
+    const isAll = (some: typeof blocked): boolean => some.length === blocked.length
+    return [
+      withTcp.length > 0 && `open UDP port ${portsOf(withTcp)} ${isAll(withTcp) ? 'there' : `on ${namesOf(withTcp)}`}`,
+      withoutTcp.length > 0 && `TCP is closed too${isAll(withoutTcp) ? '' : ` on ${namesOf(withoutTcp)}`}; see addresses`,
+    ]
+      .filter(Boolean)
+      .join('; ')
+  })
   if (blocked.length > 0) return findingOf('datagrams', '', remarkOn(blocked, 'datagrams-blocked', remedy))
   const isUsed = nodes.some(({ load }) => load?.datagrams !== undefined)
   return findingOf('datagrams', isUsed ? 'they pass' : 'not used', remarksOnUntold(nodes))

@@ -80,6 +80,7 @@ export const logPhrases: readonly string[] = [
   'the proxy of this build does not start, so the earlier proxy keeps running',
   'the proxy will not outlive this peer',
   'the stored members are unreadable; the managers will resend them',
+  'a Raft snapshot failed, so the log keeps growing',
   'the task table in db/ was damaged; tasks that may have started are replaced',
   'the webhook failed',
   'the whole cluster stops: its tasks stop with it',

@@ -4,6 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
+import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { submissionLevel } from '../../../model/stacks/release-run.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
@@ -60,6 +61,7 @@ export async function followRelease(
     const isLive = last.isNewest && last.run !== undefined && first.outcome !== 'succeeded'
     if (isLive) await awaitVerdict(flow, follower, { stack, wait }, last)
     else if (last.outcome !== 'succeeded') throw errorOfOutcome(stack, last)
+    if (wait && last.isNewest) await awaitRoutes(flow, record.outcomes.services)
     for (const service of record.outcomes.services) record.addresses.set(service.name, await addressesOf(flow, service))
     const result = record.result()
     return isLive

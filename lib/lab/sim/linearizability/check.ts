@@ -1,6 +1,7 @@
+import { inspect } from 'node:util'
 import { assert } from '../../../base/assert.js'
 import { SkeinError } from '../../../base/errors.js'
-import type { Operation } from './history.js'
+import { checkedOperation, type Operation } from './history.js'
 import { searchKey } from './search.js'
 import { describeViolation } from './witness.js'
 
@@ -27,7 +28,7 @@ export type HistoryVerdict =
 /**
  * Checks that every key behaved like an atomic register. Keys are checked separately, because linearizability is a local
  * property. If several keys fail, the shortest counterexample is reported.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, which names the record and the field of a malformed operation
  * @see Herlihy, Wing 1990, "Linearizability: a correctness condition for concurrent objects", theorem 1
  * @example
  * import { checkHistory } from 'skein/sim'
@@ -45,7 +46,7 @@ export function checkHistory(history: readonly Operation[], { statesMax = 1_000_
       got: statesMax,
     })
   }
-  const keys = [...byKey(history)].sort(([a], [b]) => (a < b ? -1 : 1))
+  const keys = [...byKey(checked(history))].sort(([a], [b]) => (a < b ? -1 : 1))
   const violated: { readonly key: string; readonly history: readonly Operation[] }[] = []
   const undecided: string[] = []
   let states = 0
@@ -63,6 +64,26 @@ export function checkHistory(history: readonly Operation[], { statesMax = 1_000_
   }
   if (undecided.length > 0) return { outcome: 'undecided', keys: undecided, states }
   return { outcome: 'linearizable', operations: history.length, keys: keys.length, states }
+}
+
+/** Accepts the harmless spellings that a program may use: no client, and undefined for what is null or unused. */
+function checked(history: readonly Operation[]): readonly Operation[] {
+  const refusal = (option: string, expected: string, got: unknown) =>
+    new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${inspect(got, { depth: 0 })}`, { option })
+  if (!Array.isArray(history)) throw refusal('history', 'a list of operations', history)
+  return history.map((given: Operation, at) => {
+    if (typeof given !== 'object' || given === null) throw refusal(`history[${at}]`, 'an operation', given)
+    const { client = '', op, ok, from, value, returnUs } = given
+    const isUnread = op === 'get' && value === undefined && (ok !== true || 'value' in given)
+    const spelled = {
+      ...given,
+      client,
+      from: op === 'cas' ? (from ?? ('from' in given ? null : undefined)) : undefined,
+      value: isUnread ? null : value,
+      returnUs: ok === null ? (returnUs ?? null) : returnUs,
+    }
+    return { ...given, ...checkedOperation(spelled, (field, ...what) => refusal(`history[${at}].${field}`, ...what)) }
+  })
 }
 
 function byKey(history: readonly Operation[]): ReadonlyMap<string, readonly Operation[]> {

@@ -47,26 +47,32 @@ export function parseHistory(text: string): readonly Operation[] {
 }
 
 function parseLine(line: string, number: number): Operation {
-  let fields: Partial<Record<keyof Operation, unknown>> | null
+  let fields: unknown
   try {
-    fields = JSON.parse(line) as typeof fields
+    fields = JSON.parse(line)
   } catch (cause) {
     throw bad(number, 'line', 'a JSON object', line.slice(0, 40), cause)
   }
-  if (typeof fields !== 'object' || fields === null) throw bad(number, 'line', 'a JSON object', fields)
+  return checkedOperation(fields, (...what) => bad(number, ...what))
+}
+
+/** @param bad Makes the error for a field. */
+export function checkedOperation(given: unknown, bad: (field: string, expected: string, got: unknown) => Error): Operation {
+  const fields = given as Partial<Record<keyof Operation, unknown>> | null
+  if (typeof fields !== 'object' || fields === null) throw bad('line', 'a JSON object', fields)
   const { client, op, key, from, value, ok, refused, invokeUs, returnUs } = fields
-  if (typeof client !== 'string' && typeof client !== 'number') throw bad(number, 'client', 'a name or number', client)
-  if (op !== 'put' && op !== 'get' && op !== 'cas') throw bad(number, 'op', 'put, get or cas', op)
-  if (typeof key !== 'string') throw bad(number, 'key', 'a text', key)
-  if (!isValue(value)) throw bad(number, 'value', 'a text, number, boolean or null', value)
-  if (op === 'cas' ? !isValue(from) : from !== undefined) throw bad(number, 'from', 'a value, for cas and only there', from)
-  if (ok !== true && ok !== false && ok !== null) throw bad(number, 'ok', 'true, false or null', ok)
+  if (typeof client !== 'string' && typeof client !== 'number') throw bad('client', 'a name or number', client)
+  if (op !== 'put' && op !== 'get' && op !== 'cas') throw bad('op', 'put, get or cas', op)
+  if (typeof key !== 'string') throw bad('key', 'a text', key)
+  if (!isValue(value)) throw bad('value', 'a text, number, boolean or null', value)
+  if (op === 'cas' ? !isValue(from) : from !== undefined) throw bad('from', 'a value, for cas and only there', from)
+  if (ok !== true && ok !== false && ok !== null) throw bad('ok', 'true, false or null', ok)
   if (refused !== undefined && (typeof refused !== 'string' || ok !== false)) {
-    throw bad(number, 'refused', 'a reason, only with ok: false', refused)
+    throw bad('refused', 'a reason, only with ok: false', refused)
   }
-  if (!isTime(invokeUs)) throw bad(number, 'invokeUs', 'microseconds', invokeUs)
+  if (!isTime(invokeUs)) throw bad('invokeUs', 'microseconds', invokeUs)
   if (ok === null ? returnUs !== null : !isTime(returnUs) || returnUs < invokeUs) {
-    throw bad(number, 'returnUs', ok === null ? 'null when the outcome is unknown' : 'microseconds, from invokeUs', returnUs)
+    throw bad('returnUs', ok === null ? 'null when the outcome is unknown' : 'microseconds, from invokeUs', returnUs)
   }
   return {
     client,

@@ -1,6 +1,7 @@
 /** An app's replicated state machines. See docs/guides/state-machines.md. */
 
 import * as v from 'valibot'
+import type { AnySnapshot, SnapshotChunks } from '../../../base/snapshot-chunks.js'
 import { isMachineName, machineNameWords, messageBytesMax } from '../../../model/apps/machine.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
@@ -22,24 +23,27 @@ export interface Codec<C> {
 }
 
 /** An app's state in memory. Every manager applies the same commands `C` in the same order to its own copy. */
-export interface StateMachine<C, R, Q = unknown, A = unknown> {
+export interface StateMachine<C, R, Q = unknown, A = unknown, Snapshot extends AnySnapshot = SnapshotChunks> {
   /** Turns commands into the bytes of the log, and back. */
   readonly codec: Codec<C>
   /** Must be synchronous and deterministic: no clock, no randomness, no I/O. The result or the exception goes to the proposer. */
   apply(command: C, at: { readonly index: number; readonly term: number; readonly version?: number }): R
   /** Answers `Replicated.query`. Must be synchronous and leave the state unchanged. */
   query?(message: Q): A
-  /** Yields the whole state. No command is applied until the iteration ends. */
-  snapshot(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+  /** Yields the whole state, or resolves with its chunks. No command is applied until the iteration ends. */
+  snapshot(): Snapshot
   /** Replaces the whole state. It receives the chunks as `snapshot` yielded them, and the version of that code. */
   restore(chunks: AsyncIterable<Uint8Array>, from?: { readonly version?: number }): Promise<void>
 }
+
+/** A state machine of any types. */
+export type AnyMachine = StateMachine<unknown, unknown, unknown, unknown, AnySnapshot>
 
 /**
  * Makes a new object for one namespace, `default` included, when a manager first needs it there. Returns undefined for a
  * namespace that does not get this machine.
  */
-export type MachineMaker = (namespace: string) => StateMachine<unknown, unknown> | undefined
+export type MachineMaker = (namespace: string) => AnyMachine | undefined
 
 /** How fresh the answer to a query of a state machine must be. */
 export interface ReadOptions extends Call {
@@ -136,7 +140,7 @@ export interface Replication {
    */
   replicate<C, R = unknown, Q = unknown, A = unknown>(
     name: string,
-    machine: StateMachine<C, R, Q, A> | { readonly codec: Codec<C> },
+    machine: StateMachine<C, R, Q, A, AnySnapshot> | { readonly codec: Codec<C> },
     o?: Call,
   ): Promise<Replicated<C, R, Q, A>>
   /** Lists and removes the state machines that the cluster stores. */

@@ -1,7 +1,9 @@
 /** Creates a peer's initial log, and aligns the state machine with the log at startup. */
+
 import { join } from 'node:path'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
+import type { AnySnapshot } from '../../../base/snapshot-chunks.js'
 import { setImmediate } from '../../../base/timers.js'
 import {
   type ConfState,
@@ -74,7 +76,7 @@ export interface FoundLog {
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_STORAGE, or what the machine's `restore` and `apply` throw
  */
 export async function alignMachine(
-  machine: StateMachine,
+  machine: StateMachine<AnySnapshot>,
   { dir, contents, disk }: FoundLog,
   clock: Pick<Clock, 'now'>,
 ): Promise<void> {
@@ -102,7 +104,7 @@ export async function alignMachine(
 /** Applying yields to the event loop after this long. */
 const sliceMs = 8
 
-async function applyAll(machine: StateMachine, entries: readonly Entry[], clock: Pick<Clock, 'now'>): Promise<void> {
+async function applyAll(machine: StateMachine<AnySnapshot>, entries: readonly Entry[], clock: Pick<Clock, 'now'>): Promise<void> {
   const last = entries.at(-1)
   let untilMs = clock.now() + sliceMs
   for (const entry of entries) {

@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.js'
 import type { Clock } from '../../../base/clock.js'
+import type { AnySnapshot } from '../../../base/snapshot-chunks.js'
 import { type ConfState, type Entry, entrySizeBytes, isConfChange, type Message } from '../../core/index.js'
 import type { StateMachine } from '../state-machine.js'
 import { type Summary, Tally } from '../summary.js'
@@ -17,7 +18,7 @@ export interface ApplierHooks {
 
 /** Applies committed entries in order, exactly once. Works in time slices so that heartbeats are not delayed. */
 export class Applier {
-  readonly #machine: StateMachine
+  readonly #machine: StateMachine<AnySnapshot>
   readonly #clock: Clock
   readonly #hooks: ApplierHooks
   readonly #queue: Message[] = []
@@ -31,13 +32,15 @@ export class Applier {
   #appliedTerm: number
   #conf: ConfState
   #notifiedIndex: number
+  /** Set while the machine captures a snapshot asynchronously. */
+  isPaused = false
   /** Bytes of all entries applied since the runner was opened. */
   appliedBytes = 0
   appliedEntries = 0
   readonly #applySeconds = new Tally()
 
   constructor(
-    machine: StateMachine,
+    machine: StateMachine<AnySnapshot>,
     clock: Clock,
     start: { readonly index: number; readonly term: number; readonly conf: ConfState },
     hooks: ApplierHooks,
@@ -81,7 +84,7 @@ export class Applier {
 
   /** Applies until `untilMs` on the clock; true if there is more. */
   run(untilMs: number): boolean {
-    if (this.#restoringTo > this.#appliedIndex || this.#queue.length === 0) return false
+    if (this.isPaused || this.#restoringTo > this.#appliedIndex || this.#queue.length === 0) return false
     const beganAtMs = this.#clock.now()
     const hasMore = this.#runSlice(untilMs)
     this.#applySeconds.add((this.#clock.now() - beganAtMs) / 1_000)

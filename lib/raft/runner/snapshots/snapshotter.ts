@@ -3,11 +3,13 @@ import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Random } from '../../../base/random.js'
+import type { AnySnapshot, SnapshotChunks } from '../../../base/snapshot-chunks.js'
 import { entrySizeBytes, type MemoryStorage } from '../../core/index.js'
 import type { RaftDisk, SnapshotMeta } from '../../wal/index.js'
 import type { Applier } from '../requests/applier.js'
 import type { StateMachine } from '../state-machine.js'
 import { Tally } from '../summary.js'
+import { capture } from './capture.js'
 
 const debug = createDebug('skein:raft')
 /** Memory limit on the entries kept from before a snapshot for slightly lagging peers. */
@@ -24,13 +26,15 @@ const earlyAfterMs = 2_000
 const earlyShare = 0.02
 /** After this long without a write, that share no longer applies. The snapshot then frees the log that a burst has left. */
 const idleAfterMs = 10_000
+/** A machine that never finishes its snapshot must not keep its peer from applying entries. */
+const pauseMsMax = 60_000
 
 export interface SnapshotterParts {
   readonly disk: RaftDisk
   readonly storage: MemoryStorage
-  readonly machine: StateMachine
+  readonly machine: StateMachine<AnySnapshot>
   readonly applier: Applier
-  readonly clock: Pick<Clock, 'now'>
+  readonly clock: Pick<Clock, 'now' | 'after'>
   readonly random: Random
   readonly everyEntries: number
   readonly earlyEntries: number
@@ -41,6 +45,10 @@ export interface SnapshotterParts {
   /** Records a durable snapshot file in the log. `marked` is called afterwards. */
   mark(meta: SnapshotMeta): void
   failed(error: unknown): void
+  /** Asks for a turn, because entries can be applied again. */
+  wake(): void
+  /** Tells of a failed snapshot whose reason differs from the last one's. */
+  warn(reason: string): void
 }
 
 /**
@@ -61,6 +69,7 @@ export class Snapshotter {
   #saving: Promise<void> = Promise.resolve()
   /** The chunk that is waited for. */
   #next: Deferred<IteratorResult<Uint8Array>> | undefined
+  #paused: Deferred<SnapshotChunks> | undefined
   #stopped = false
   /** Requests for a snapshot that has not started yet. */
   #asking: Deferred<number>[] = []
@@ -68,6 +77,8 @@ export class Snapshotter {
   #awaiting: Deferred<number>[] = []
   taken = 0
   failures = 0
+  /** Why the last snapshot failed, until one succeeds. */
+  failure: string | undefined
   /** Time from capturing the state until the file is durable. */
   readonly seconds = new Tally()
 
@@ -103,18 +114,20 @@ export class Snapshotter {
     this.#underWay = true
     this.#awaiting = this.#asking.splice(0)
     this.#scheduleAfter(meta.index)
-    let chunks: ReturnType<StateMachine['snapshot']>
+    let captured: ReturnType<typeof capture>
     try {
-      chunks = machine.snapshot()
+      captured = capture(machine)
     } catch (error) {
       this.#missed(meta, error)
       return
     }
-    this.#saving = disk.saveSnapshot(meta, this.#untilStopped(chunks)).then(
+    const save = (chunks: SnapshotChunks) => disk.saveSnapshot(meta, this.#untilStopped(chunks))
+    this.#saving = (captured instanceof Promise ? this.#whilePaused(captured).then(save) : save(captured)).then(
       (sizeBytes) => {
         if (this.#stopped) return
         this.seconds.add((clock.now() - beganMs) / 1_000)
         debug('snapshot at %d: %d bytes', meta.index, sizeBytes)
+        this.failure = undefined
         this.#weigh(sizeBytes)
         this.#affordableAtMs = beganMs + (clock.now() - beganMs) / earlyShare
         mark(meta)
@@ -123,11 +136,35 @@ export class Snapshotter {
     )
   }
 
+  /** Pauses only the applying of entries. Heartbeats, votes and appends go on. */
+  #whilePaused(captured: Promise<SnapshotChunks>): Promise<SnapshotChunks> {
+    const { applier, clock, wake } = this.#parts
+    const paused = deferred<SnapshotChunks>()
+    const cancel = clock.after(pauseMsMax, () => paused.reject(new Error(`snapshot did not finish within ${pauseMsMax} ms`)))
+    applier.isPaused = true
+    this.#paused = paused
+    captured.then(paused.resolve, paused.reject)
+    return paused.promise.finally(() => {
+      cancel()
+      applier.isPaused = false
+      this.#paused = undefined
+      wake()
+    })
+  }
+
+  /** Resolves once the machine is not capturing its state, and so may be replaced. */
+  async captured(): Promise<void> {
+    await this.#paused?.promise.catch(() => undefined)
+  }
+
   #missed({ index }: SnapshotMeta, error: unknown): void {
     this.#underWay = false
     this.failures++
     for (const asked of this.#awaiting.splice(0)) asked.reject(error)
-    debug('snapshot at %d failed: %s', index, messageOf(error))
+    const reason = messageOf(error)
+    debug('snapshot at %d failed: %s', index, reason)
+    if (reason !== this.failure && !this.#stopped) this.#parts.warn(reason)
+    this.failure = reason
   }
 
   /** Compacts memory and disk once the snapshot is marked. `stale` means that a newer snapshot was installed meanwhile. */
@@ -159,6 +196,7 @@ export class Snapshotter {
   stop(reason: unknown): void {
     this.#stopped = true
     this.#next?.reject(stops())
+    this.#paused?.reject(stops())
     for (const asked of [...this.#asking.splice(0), ...this.#awaiting.splice(0)]) asked.reject(reason)
   }
 
@@ -217,7 +255,7 @@ export class Snapshotter {
   }
 
   /** Iterates until `stop`. A stalled iterator, for example over a closed database, must not block shutdown. */
-  async *#untilStopped(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#untilStopped(chunks: SnapshotChunks): AsyncGenerator<Uint8Array> {
     const source = Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]()
     let isOver = false
     try {

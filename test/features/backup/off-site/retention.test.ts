@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { keyOf, type ListedRun, runName, runsIn } from '../../../../lib/features/backup/off-site/layout.js'
 import { expiredRuns, type Policy, removeRun } from '../../../../lib/features/backup/off-site/retention.js'
-import { isOverdue, nextRunMs, type ScheduleRecord } from '../../../../lib/model/data/off-site.js'
+import { isOverdue, nextRunMs as nextRunAt, type ScheduleRecord } from '../../../../lib/model/data/off-site.js'
 import { memoryTarget, write } from './support.js'
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
@@ -117,7 +117,13 @@ t.test('when a run is due, and when it is overdue', async (t) => {
   const times = { sinceMs: wallMs, updatedAtMs: wallMs, cron: '0 3 * * *', timezone: 'UTC', isPaused: false }
   const [schedule, dueMs] = [times as ScheduleRecord, wallMs + 15 * hour]
   const failed = (failures: number) => ({ ended: { atMs: dueMs, failure: 'full', failures } })
+  const nextRunMs = (record: ScheduleRecord, history: object) => nextRunAt(record, history, dueMs)
   t.equal(nextRunMs(schedule, {}), dueMs)
+  t.equal(
+    nextRunMs(schedule, { ended: { atMs: dueMs + 48 * hour, failure: '', failures: 0 } }),
+    0,
+    'after the clock was set back',
+  )
   t.equal(nextRunMs(schedule, { running: 'cut' }), 0)
   t.same(
     [1, 2, 3, 4].map((count) => nextRunMs(schedule, failed(count)) - dueMs),

@@ -19,6 +19,8 @@ const partsOver = (storage: MemoryStorage, applier: object, disk: object) => ({
   everyBytes: 2 ** 40,
   trailingEntries: 0,
   sendingIndex: () => undefined,
+  wake() {},
+  warn() {},
   failed: (error: unknown) => t.fail(String(error)),
 })
 
@@ -113,6 +115,8 @@ t.test(
       everyBytes: 2 ** 40,
       trailingEntries: 0,
       sendingIndex: () => undefined,
+      wake() {},
+      warn() {},
       mark: (meta: SnapshotMeta) => snapshotter.marked(meta, 'counts'),
       failed: (error) => t.fail(String(error)),
     })
@@ -145,6 +149,8 @@ t.test('a failing snapshot does not stop the peer', async (t) => {
     everyBytes: 2 ** 40,
     trailingEntries: 0,
     sendingIndex: () => undefined,
+    wake() {},
+    warn() {},
     mark: () => t.fail('nothing was saved'),
     failed: (error) => t.fail(String(error)),
   })

@@ -4,6 +4,7 @@ import { array, natural, object, optional, type Reader, string } from '../../../
 import { type AuditFacts, auditLevel } from '../../../../model/tenants/audit.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { shownTime } from '../../shown-time.js'
 import { auditKey } from './table.js'
 
 export const auditFacts: Reader<AuditFacts> = object({
@@ -28,10 +29,15 @@ export const auditOps = {
 }
 
 /** Writes past the draft, so the command must not be refused afterwards. */
-export function addToAudit({ tables, atMs }: Draft, facts: AuditFacts): void {
+export function addToAudit({ tables, atMs, wallMs }: Draft, facts: AuditFacts): void {
   const [id, displaced] = [tables.audit.newest + 1, tables.audit.displaced()]
   if (displaced !== undefined) tables.write({ kind: 'audit', key: displaced, record: undefined })
   // On Node 20, a spread with further keys gives each entry a hidden class of its own, which is larger than the entry.
-  const record = Object.assign({}, facts, { by: tables.node(facts.by)?.name ?? facts.by, id, atMs })
+  const record = Object.assign(
+    {},
+    facts,
+    { by: tables.node(facts.by)?.name ?? facts.by, id, atMs },
+    shownTime(tables, { atMs, wallMs }),
+  )
   tables.write({ kind: 'audit', key: auditKey(id), record })
 }

@@ -1,0 +1,5 @@
+/** What a state machine's `snapshot` may return. */
+export type SnapshotChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+
+/** Chunks, or a promise of them. To write `async snapshot()`, pass this to `StateMachine` as its last type argument. */
+export type AnySnapshot = SnapshotChunks | PromiseLike<SnapshotChunks>

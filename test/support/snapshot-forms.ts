@@ -1,0 +1,22 @@
+/** The forms in which an app may write `snapshot`. Each reads the state as late as its form allows. */
+import { setImmediate } from 'node:timers/promises'
+
+type Read = () => readonly Uint8Array[]
+
+async function later(): Promise<void> {
+  for (let turn = 0; turn < 20; turn++) await setImmediate()
+}
+
+export const snapshotForms = {
+  'an array': (read: Read) => read,
+  'a generator': (read: Read) =>
+    function* () {
+      for (const at of read().keys()) yield read()[at] as Uint8Array
+    },
+  'a promise': (read: Read) => () => later().then(read),
+  'an async generator': (read: Read) =>
+    async function* () {
+      await later()
+      yield* read()
+    },
+}
