@@ -104,8 +104,9 @@ t.test('a damaged database is refused, not emptied', async (t) => {
 t.test('with whenDamaged: empty, a damaged database is emptied and stays marked until its owner clears the mark', async (t) => {
   const dir = join(t.testdir(), 'db')
   const key = Uint8Array.of(1)
+  await (await LevelStorage.open(dir, { whenDamaged: 'empty' })).close()
   const before = await LevelStorage.open(dir, { whenDamaged: 'empty' })
-  t.equal(await before.get(emptiedKey), undefined, 'a new one has lost nothing')
+  t.equal(await before.get(emptiedKey), undefined, 'one that was never written has lost nothing')
   await before.batch([{ type: 'put', key, value: key }], { sync: true })
   await before.close()
   for (const damage of [

@@ -287,3 +287,8 @@ t.test('the slots that a look reads do not grow with the tasks', async (t) => {
   t.same(titlesOf(cluster, { view }), ['critical: many runs 0 of 20000 tasks'])
   t.ok(reads <= 2_000, `${reads} slots`)
 })
+
+t.test('a node that responds late while it receives a snapshot is listed as catching up', async (t) => {
+  const slow = { isSilent: ({ name }: { name: string }) => name === 'n1', snapshotTo: () => ({ doneBytes: 3, sizeBytes: 10 }) }
+  t.match(listOf(new JobCluster(2), slow), [{ title: 'Node n1 is catching up', detail: /30 % of a snapshot/ }])
+})

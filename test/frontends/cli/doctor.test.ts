@@ -276,6 +276,18 @@ t.test('doctor judges by who can dial whom, and gives no tick to what it has not
     [{ dials: tied, next: m2.id }, 'addresses', 'watch', /^m2 cannot be reached at \S+ \(by w1\)/],
     [{ dials: { ...dialsAmong(all), untried: [w1.id] } }, 'addresses', 'watch unknown', /w1/],
     [{ dials: dialsAmong(all, 'm1 w1'), nodes: behindNat }, 'datagrams', 'watch', /TCP is closed too/],
+    [
+      { dials: dialsAmong(all, 'm1 w1'), nodes: [m1, withLoad(m2, { datagrams: false }), ...behindNat.slice(2)] },
+      'datagrams',
+      'watch',
+      /open UDP port 7946 on m2; TCP is closed too on w1/,
+    ],
+    [
+      { dials: dialsAmong(all, 'w1 m1', 'w1 m2', 'w1 m3') },
+      'addresses',
+      'stop',
+      /^w1 cannot open a new connection to any manager.*MTU(?!.*except)/s,
+    ],
     [{ nodes: silent }, 'disks', 'watch unknown', /not known of w1/],
     [{ nodes: silent }, 'log', 'fine', /3 ms/],
     [{ isStale: true }, 'nodes', 'watch unknown', /without a leader/],

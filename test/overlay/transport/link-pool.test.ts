@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { connect } from 'node:net'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import fc from 'fast-check'
@@ -714,6 +714,19 @@ t.test('a dial that nobody answers says after how many whole milliseconds', asyn
   const pool = LinkPool.client(makeHost(), { clock: systemClock, random, transport })
   t.match(await failure(pool.dial('far:1', { deadlineMs: 5.25 })), { message: 'far:1: no response within 5 ms' })
   await pool.stop()
+})
+
+t.test('a dial that stalls after TCP has connected names the MTU', async (t) => {
+  const [clock, server] = [new ManualClock(), createServer().listen(0, '127.0.0.1')]
+  await once(server, 'listening')
+  const pool = LinkPool.client(makeHost(), { clock, random, transport: new WsTransport({ clock }) })
+  const failed = failure(pool.dial(`127.0.0.1:${(server.address() as AddressInfo).port}`, { deadlineMs: 100 }))
+  const [socket] = await once(server, 'connection')
+  await once(socket, 'data')
+  clock.advance(100)
+  t.match(await failed, { code: 'ERR_SKEIN_UNREACHABLE', message: /TCP connected, but TLS stalled.*MTU/ })
+  socket.destroy()
+  await Promise.all([pool.stop(), once(server.close(), 'close')])
 })
 
 function openHandles(): number {

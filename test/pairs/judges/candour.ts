@@ -44,11 +44,12 @@ export class CandourJudge {
     this.#world.judge.finds({ promise: 'candour', text })
   }
 
-  /** Call at rest. Only a rollback stays listed, until the next deploy. */
+  /** Call at rest. Only a rollback stays listed, until the next deploy, and data that a failover has left behind. */
   async expectCleared(service: Service): Promise<void> {
     const world = this.#world
     for (const sinceMs = world.time.nowMs; ; await world.sleep(2_000)) {
-      const alerts = (await world.cluster.problems()).items.filter((problem) => !isAboutRollback(problem, service))
+      const { items } = await world.cluster.problems()
+      const alerts = items.filter((problem) => !isAboutRollback(problem, service) && !this.#isAboutDataLeftBehind(problem))
       if (alerts.length === 0) return
       const overdue = alerts.find(
         ({ id }) =>
@@ -60,6 +61,11 @@ export class CandourJudge {
           text: `all is well, but an alert stays: ${overdue.title}: ${overdue.detail}`,
         })
     }
+  }
+
+  /** That alert is true until an operator decides which data counts. */
+  #isAboutDataLeftBehind({ id }: Problem): boolean {
+    return id.startsWith('missedData/') && [...this.#world.judge.met].some(({ kinds }) => kinds.includes('left-behind'))
   }
 
   #isLasting(): boolean {
