@@ -9,7 +9,7 @@ import { levelOf } from '../../model/level.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../../model/tasks/task.js'
-import { withServiceFacts } from '../../model/tasks/task-templates.js'
+import { labelledParts, withServiceFacts } from '../../model/tasks/task-templates.js'
 import type { CatalogUpdate } from '../../model/traffic/catalog.js'
 import type {
   AssignedPayload,
@@ -30,7 +30,7 @@ const payloadsPerMessageBytes = 32 * 1024
 type PayloadUpdates = Pick<Assignments, 'secrets' | 'dropSecrets' | 'configs' | 'dropConfigs'>
 
 /** The specs of one message. Its tasks share them, so that a link carries each once. */
-type Specs = Map<ResolvedServiceSpec, AssignedTask['spec']>
+type Specs = Map<ResolvedServiceSpec, Pick<AssignedTask, 'spec' | 'labelled'>>
 
 export class AssignmentFeed {
   readonly #node: string
@@ -71,7 +71,17 @@ export class AssignmentFeed {
     const set = Array.from(view.tasksOfNode(this.#node), (task) => this.#tell(view, task, specs))
     const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
     const namespaces = levelOf(view.cluster) >= 7 && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
-    return { type: 'complete', appliesTo: 0, resultsIn: this.#sequence, set, remove: [], ...updates, ...namespaces, managers }
+    return {
+      type: 'complete',
+      appliesTo: 0,
+      resultsIn: this.#sequence,
+      set,
+      checksSpecs: true,
+      remove: [],
+      ...updates,
+      ...namespaces,
+      managers,
+    }
   }
 
   /**
@@ -117,7 +127,7 @@ export class AssignmentFeed {
   #tell(view: View, task: Task, specs: Specs): AssignedTask {
     const spec = view.spec(task.service, task.specVersion)
     assert(spec !== undefined, 'a spec is kept while a task refers to it')
-    const told = specs.get(spec) ?? withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec)))
+    const told = specs.get(spec) ?? specToTell(view, task, spec)
     specs.set(spec, told)
     const id = taskId(task)
     this.#sent.set(id, task.desired)
@@ -128,7 +138,7 @@ export class AssignmentFeed {
       slot: task.slot,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
-      spec: told,
+      ...told,
     }
   }
 
@@ -188,6 +198,14 @@ function payloadsNeeded(view: View, node: string): Readonly<Record<PayloadKind, 
 
 function sizeOf(payloads: readonly AssignedPayload[]): number {
   return payloads.reduce((sum, { data }) => sum + (data?.length ?? 0), 0)
+}
+
+function specToTell(view: View, task: Task, spec: ResolvedServiceSpec): Pick<AssignedTask, 'spec' | 'labelled'> {
+  const labelled = labelledParts(spec.task)
+  return {
+    spec: withEngineNetworks(view, withScheduledTime(view, task, withServiceFacts(spec))),
+    ...(labelled.length > 0 && { labelled }),
+  }
 }
 
 /** Workers have no network records, so a container's assignment carries the engine settings of its networks. */

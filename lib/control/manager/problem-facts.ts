@@ -1,7 +1,7 @@
 /** What the finders of problems read, and what they return. */
 
 import type { Dial } from '../../model/nodes/dials.js'
-import type { Duplicate } from '../../model/nodes/duplicates.js'
+import type { Duplicate, Rivalry } from '../../model/nodes/duplicates.js'
 import type { Node } from '../../model/nodes/node.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
@@ -44,6 +44,7 @@ export interface Facts {
   readonly keepers: readonly Pick<KeeperHealth, 'name' | 'isWell' | 'lastingError'>[] | undefined
   /** The second clusters and clones that this manager detects. */
   readonly duplicates?: readonly Duplicate[] | undefined
+  readonly rivals?: readonly Rivalry[] | undefined
   /** Why the last delivery to the webhook failed. */
   readonly webhookFailure: string | undefined
 }
@@ -77,6 +78,7 @@ export type Topic =
   | 'elections'
   | 'dial'
   | 'duplicate'
+  | 'clone'
   | 'ports'
   | 'reach'
   | 'switch'

@@ -146,6 +146,7 @@ export class ProblemCollector {
       workersOf: this.#world.workersOf,
       hasBlockedWorker: this.#world.hasBlockedWorker,
       duplicates: this.#world.duplicates?.(),
+      rivals: this.#world.pool.rivals,
       keepers: this.#world.keepers(),
       dialOf: (node) => this.#world.survey.book.dialOf(node),
       certificates: this.#certificates(),

@@ -16,6 +16,7 @@ export const coreProblems = {
   finders: [
     findQuorum,
     findDuplicates,
+    findClones,
     findByNodes,
     findLag,
     findElections,
@@ -32,6 +33,7 @@ export const coreProblems = {
     webhook: () => recovered,
     node: (facts: Facts, id: string) => askNode(facts, id, () => recovered),
     duplicate: () => closed('the other side no longer responds at the join addresses'),
+    clone: () => closed('no second machine has claimed the node lately'),
     host: endOfHost,
     lag: endOfLag,
     dial: endOfDial,
@@ -52,6 +54,23 @@ export const coreProblems = {
 function findDuplicates({ duplicates = [], self }: Facts): readonly Found[] {
   if (duplicates.length === 0) return []
   return [{ id: 'duplicate', kind: 'host', severity: 'critical', ...describeDuplicates(duplicates), node: self, isLive: true }]
+}
+
+function* findClones({ view, rivals = [] }: Facts): Generator<Found> {
+  for (const { node, holder, refused } of rivals) {
+    const name = view.node(node)?.name
+    if (name === undefined) continue
+    yield {
+      id: `clone/${node}`,
+      kind: 'host',
+      severity: 'warning',
+      title: `Two machines claim to be ${name}`,
+      detail: `the one at ${holder} has the node, and the one at ${refused} was refused; one has a copy of the other's directory`,
+      remedy: 'on the copy, run skein down, empty its directory, and start it with a join string and a name of its own',
+      node,
+      isLive: true,
+    }
+  }
 }
 
 function findByNodes(facts: Facts): readonly Found[] {

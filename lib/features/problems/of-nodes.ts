@@ -6,7 +6,7 @@ import { findLevel, softwareOf } from '../../model/level.js'
 import { closedRemedy, portsOf } from '../../model/nodes/dials.js'
 import { driverTroubles } from '../../model/nodes/driver-status.js'
 import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../model/nodes/host-measures.js'
-import type { Node } from '../../model/nodes/node.js'
+import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
 import { ifLagging } from './of-overload.js'
@@ -45,6 +45,16 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
     const detail = `it has received ${Math.floor((100 * sent.doneBytes) / sent.sizeBytes)} % of a snapshot, and responds late meanwhile`
     return { ...common, title: `${subject} is catching up`, detail, remedy: 'wait while this number rises' }
   }
+  const expiredMs = returnsUntilMs(node)
+  if (expiredMs !== undefined && expiredMs < facts.wallMs)
+    return {
+      ...common,
+      title: `${subject} is locked out: its certificate has expired`,
+      detail: `it expired on ${new Date(expiredMs).toISOString().slice(0, 10)}; the node keeps its id, labels and volumes`,
+      remedy: `${lockedOutRemedy}; if the host is permanently lost, run skein node rm ${name}`,
+      sinceMs: stateAtMs,
+      isOnlyCause: isRetired(node),
+    }
   const { voters, reachable } = facts.quorum
   const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnheard
@@ -96,7 +106,7 @@ export function findQuorum(facts: Facts): readonly Found[] {
       title: `${state}${who}`,
       detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${doubt}running tasks continue, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost
-        ? `run skein status on ${names || 'the other managers'}; then fix the network of ${own}, or bring them back; only if they are permanently lost, see skein raft recover`
+        ? `run skein status on ${names || 'the other managers'}; then fix the network of ${own}, or bring them back; if their addresses have changed, restart each peer with a join string that has the new addresses after the @; only if they are permanently lost, see skein raft recover`
         : "if no election succeeds within seconds, check the managers' CPU load, network, disks and logs",
       sinceMs,
       isLive: true,

@@ -9,7 +9,7 @@ import { changeFlags, checkFlags, flagValue, inherited, type ServerSettings, use
 import { changeEnv, expand, literal, paths, readEnv, unitFiles } from './unit.js'
 
 export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state' | 'address'> &
-  Partial<Pick<Node, 'why' | 'reason'>>
+  Partial<Pick<Node, 'why' | 'reason' | 'certificateEnds'>>
 
 export interface Situation extends NodeOptions {
   readonly servers: readonly Facts[]
@@ -50,6 +50,7 @@ export interface Draft extends Place {
   readonly files: Readonly<Record<string, string>>
   /** Where the directory of a removed node goes. */
   readonly asideAs: string | undefined
+  /** A member joins if its certificate has expired. It stays the same node. */
   readonly start: 'found' | 'join' | 'resume' | 'restart' | undefined
 }
 
@@ -98,6 +99,7 @@ function draft(facts: Facts, place: Place, situation: Situation, model: Facts | 
   const lacksAcme = facts.acme === undefined && !(folder.endsWith('-adopted') && usesAcme(unit?.expanded.flags ?? []))
   const startOf = (): Draft['start'] => {
     if (isNew) return cluster === undefined && facts === situation.servers[0] ? 'found' : 'join'
+    if (hasExpired(facts, situation)) return 'join'
     if (!unit?.isActive) return 'resume'
     return isChanged || facts.isRestartDue || folder !== present ? 'restart' : undefined
   }
@@ -116,6 +118,11 @@ function draft(facts: Facts, place: Place, situation: Situation, model: Facts | 
     asideAs: isNew && identity?.cluster ? `${facts.dir}.removed-${identity.node}` : undefined,
     start: startOf(),
   }
+}
+
+function hasExpired({ identity }: Facts, { cluster, wallMs }: Situation): boolean {
+  const ends = cluster?.nodes?.find(({ id }) => id === identity?.node)?.certificateEnds
+  return identity?.role === 'worker' && ends !== undefined && ends.getTime() < wallMs
 }
 
 /** The given settings apply to every server. Only a server that is set up now also takes over those of the model. */

@@ -6,6 +6,13 @@ export interface Duplicate {
   readonly kind: 'cluster' | 'clone'
 }
 
+/** Two live processes have claimed one node. `holder` and `refused` are their hosts. */
+export interface Rivalry {
+  readonly node: string
+  readonly holder: string
+  readonly refused: string
+}
+
 export const probeEveryMs = 15_000
 /** A cluster of this age has little to lose, and is probably the accident. */
 const youngMs = 300_000

@@ -8,9 +8,9 @@ const mebibyte = 1024 ** 2
 /** The thresholds at which a value needs attention (`watch`) and at which it blocks stopping a peer (`stop`). */
 export const limits = {
   certificateLeftMs: {
-    // Nodes renew with at least 18 days left, workers without a directory with 2.8. Less means that renewal keeps failing.
+    // Nodes renew with over 80 days left, workers without a directory with 12. Less means that renewal keeps failing.
     watch: 2 * dayMs,
-    // A worker whose certificate expires while it is stopped must join again. Half a day covers a failed upgrade.
+    // A worker whose certificate expires while it is stopped needs a join string. Half a day covers a failed upgrade.
     stop: dayMs / 2,
   },
   clockMs: {

@@ -119,6 +119,14 @@ export interface ShutdownProgress {
 /** Values of an error's `what` when a name belongs to an ephemeral worker that is not down yet. */
 export const heldName = { alive: 'held name', silent: 'name of a silent node' } as const
 
+/** When the certificate of an absent worker ends. A manager returns at any time, and an ephemeral worker never does. */
+export function returnsUntilMs({ role, state, isEphemeral, certificate }: Node): number | undefined {
+  return role === 'worker' && state !== 'ready' && isEphemeral !== true ? certificate?.notAfterMs : undefined
+}
+
+export const lockedOutRemedy =
+  'start the peer on its directory with a join string from skein invite worker, or run skein server add'
+
 /** True for a node that is gone for good once it is down. Managers are excluded because they count towards the quorum. */
 export function isEphemeralWorker({ isEphemeral, role, becoming }: Pick<Node, 'isEphemeral' | 'role' | 'becoming'>): boolean {
   return isEphemeral === true && role === 'worker' && becoming === undefined

@@ -50,6 +50,7 @@ export type NodeFindingCode =
   | 'nodes-unmeasured'
   | 'dials-untried'
   | 'renewal-pending'
+  | 'certificates-expired'
   | 'clocks-uncompared'
   | 'datagrams-blocked'
   | 'no-manager-reachable'
@@ -82,6 +83,8 @@ export function describeFindingReason(reason: FindingReason): string {
       return `not every connection was tested for ${listOf(reason.nodes)}`
     case 'renewal-pending':
       return `${listOf(reason.nodes)} must renew for a new root`
+    case 'certificates-expired':
+      return `the certificate has expired on ${listOf(reason.nodes)}`
     case 'clocks-uncompared':
       return `not compared yet with ${listOf(reason.nodes)}`
     case 'datagrams-blocked':

@@ -95,6 +95,16 @@ export function withServiceFacts(spec: ResolvedServiceSpec): TaskSpec {
   return task
 }
 
+/** The parts of a task that follow its service's labels, which may change without a rollout: `env.NAME`, `mounts`, `hostname`. */
+export function labelledParts({ env, mounts, container }: TaskSpec): readonly string[] {
+  const texts = [
+    ...Object.entries(env).map(([name, value]) => [`env.${name}`, value] as const),
+    ['mounts', JSON.stringify(mounts ?? [])],
+    ['hostname', container?.hostname ?? ''],
+  ] as const
+  return texts.flatMap(([part, text]) => (text.includes('.Service.Labels') ? part : []))
+}
+
 function withScopedVolumes(task: TaskSpec): TaskSpec {
   if (task.namespace === undefined || task.mounts === undefined) return task
   const scoped = (mount: Mount): Mount =>

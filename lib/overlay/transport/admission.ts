@@ -1,9 +1,10 @@
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Identity, type LinkRole, mustRenew } from '../../protocol/security/index.js'
-import { DuplicateIds } from './duplicate-ids.js'
+import { DuplicateIds, yieldsTo } from './duplicate-ids.js'
 import type { Link } from './link.js'
 import { LinkQuotas } from './link-quotas.js'
+import { Rivals } from './rivals.js'
 
 export interface AdmissionWorld {
   readonly clock: Clock
@@ -22,6 +23,7 @@ const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcome
 
 /** Decides whether an authenticated peer gets a link. There must be room, and no other process may hold its node id. */
 export class Admission {
+  readonly rivals = new Rivals()
   readonly #world: AdmissionWorld
   readonly #quotas: LinkQuotas
   readonly #duplicates = new DuplicateIds()
@@ -37,8 +39,13 @@ export class Admission {
   }
 
   /** @param process the remote process: see `Link.instance` */
-  refusal(identity: Identity, process: string): SkeinError | undefined {
-    return this.#full(identity) ?? this.#quotas.refusal(identity) ?? this.#impostor(identity) ?? this.#double(identity, process)
+  refusal(identity: Identity, process: string, remote: string): SkeinError | undefined {
+    return (
+      this.#full(identity) ??
+      this.#quotas.refusal(identity) ??
+      this.#impostor(identity) ??
+      this.#double(identity, process, remote)
+    )
   }
 
   #full({ role }: Identity): SkeinError | undefined {
@@ -60,10 +67,14 @@ export class Admission {
     })
   }
 
-  #double({ node, role }: Identity, process: string): SkeinError | undefined {
+  #double({ node, role }: Identity, process: string, remote: string): SkeinError | undefined {
     const before = this.#world.link(node)
     // A link made with a key from before the promotion must not lock the manager out.
     if (role === 'manager' && before?.identity.role !== 'manager') return undefined
-    return this.#duplicates.judge(node, process, before, this.#world.clock.now())
+    if (before === undefined || before.instance === process) return undefined
+    if (before.identity.role === 'worker' && role === 'worker' && yieldsTo(before.instance, process)) return undefined
+    const nowMs = this.#world.clock.now()
+    this.rivals.claimed(node, remote, before, nowMs)
+    return this.#duplicates.judge(node, process, before, nowMs)
   }
 }

@@ -19,6 +19,14 @@ const answerMs = 1_000
 /** How long a probe's result is valid. A refused process retries well within this time. */
 const validMs = 30_000
 
+/** Begins the instance of a worker that was started under another name than its node's. To older releases it means nothing. */
+export const renamedMark = 'other-'
+
+/** True if only the holder of a worker's id was started under another name. It is then probably a copy of the claimant. */
+export function yieldsTo(holder: string, claimant: string): boolean {
+  return holder.startsWith(renamedMark) && !claimant.startsWith(renamedMark)
+}
+
 /**
  * Handles two processes with one node id, caused by a copied data directory or a restart after an unnoticed crash. The new
  * process waits while the old link is probed, and is refused as long as the old process answers.

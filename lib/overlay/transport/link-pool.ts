@@ -5,10 +5,12 @@ import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { Rounds } from '../../base/async/rounds.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { MessageChannel, RaftLane } from '../../base/wire/index.js'
+import type { Rivalry } from '../../model/nodes/duplicates.js'
 import { type Identity, type LinkRole, type LinkSide, mustRenew, readCertificate } from '../../protocol/security/index.js'
 import { Admission } from './admission.js'
 import { BulkLinks } from './bulk-links.js'
 import { ClientJudge } from './client-judge.js'
+import { renamedMark } from './duplicate-ids.js'
 import type { LinkPurpose } from './handshake.js'
 import { afterFairly, hasStalledAfterConnect } from './lateness.js'
 import { Link, type LinkEvents, type LinkHost } from './link.js'
@@ -73,7 +75,7 @@ export class LinkPool implements AsyncDisposable {
   readonly #host: LinkHost
   readonly #options: ResolvedLinkOptions
   readonly #rounds: Rounds
-  readonly instance = randomBytes(12).toString('hex')
+  readonly instance: string
   readonly #links = new Map<string, Link>()
   /** Every link that has not ended yet, in whatever state. */
   readonly #open = new Set<Link>()
@@ -103,7 +105,8 @@ export class LinkPool implements AsyncDisposable {
 
   private constructor(host: LinkHost, options: LinkOptions) {
     this.#options = resolveLinkOptions(options)
-    const { clock, linksMax } = this.#options
+    const { clock, linksMax, isRenamed } = this.#options
+    this.instance = (isRenamed ? renamedMark : '') + randomBytes(12).toString('hex')
     this.#admission = new Admission({
       clock,
       linksMax,
@@ -125,7 +128,8 @@ export class LinkPool implements AsyncDisposable {
       ...(host.authorize && { authorize: host.authorize }),
       ...(host.refuseToAsk && { refuseToAsk: host.refuseToAsk }),
       credentials: host.credentials,
-      admit: (identity, process, ...rest) => this.#admission.refusal(identity, process) ?? host.admit(identity, process, ...rest),
+      admit: (identity, process, version, remote) =>
+        this.#admission.refusal(identity, process, remote) ?? host.admit(identity, process, version, remote),
       onRaftFrame: (from, frame) => host.onRaftFrame(from, frame),
       onMessage: (channel, from, message) => this.#listeners.get(channel)?.(from, message),
     }
@@ -156,6 +160,16 @@ export class LinkPool implements AsyncDisposable {
   /** Never rejects. Resolves to undefined after `stop`, or to the error if a bug stopped the pool. */
   get ended(): Promise<unknown> {
     return this.#ended.promise
+  }
+
+  /** See `LinkOptions.isRenamed`. */
+  get isRenamed(): boolean {
+    return this.#options.isRenamed
+  }
+
+  /** The nodes that two live processes have claimed here in the last minutes. */
+  get rivals(): readonly Rivalry[] {
+    return this.#admission.rivals.list(this.#options.clock.now())
   }
 
   get counters(): LinkCounters {

@@ -29,6 +29,8 @@ export interface LinkOptions {
   readonly lastingCalls?: ReadonlySet<string>
   /** Delay before a kept peer is dialled again: base/backoff. Default 50 to 3,000 ms. */
   readonly redial?: BackoffOptions
+  /** This worker was started under another name than its node's, so it yields to a process that has that name. Default false. */
+  readonly isRenamed?: boolean
   /** Wire versions this end speaks. Only tests set it. */
   readonly versions?: VersionRange
 }
@@ -51,6 +53,7 @@ export function resolveLinkOptions(options: LinkOptions): ResolvedLinkOptions {
     unusedMs: 30_000,
     lastingCalls: new Set<string>(),
     redial: { firstMs: 50, maxMs: 3000 },
+    isRenamed: false,
     versions: wireVersions,
     ...options,
   })

@@ -19,7 +19,7 @@ const loopback = /^(127\.|::1$)/
 /**
  * Keeps the advertised address while the host has it. Routing picks a replacement, because an arbitrary interface may be a
  * container bridge. The original address wins when it returns, because its replacement may be firewalled.
- * @param home the address advertised at startup
+ * @param home the address advertised at startup, or that of the last run once it has appeared
  * @param told the address advertised last
  * @param bound where the peer listens: a wildcard and its port
  * @param others addresses of the peers that must reach this peer
@@ -39,6 +39,35 @@ export function findAddress(
   if (outside.every(({ isEngineBridge }) => isEngineBridge))
     return loopback.test(parseAddress(told).host) ? { state: 'found', address: told } : { state: 'nowhere' }
   return { state: 'found', address: addressToAdvertise(bound, undefined, outside) }
+}
+
+/**
+ * The address to take instead of `address`, if no route to a manager starts there and a route of its own leads to one. The
+ * default route is no such evidence, because it matches any address, also that of a manager which announces a wrong one.
+ * @param sources of the routes to the managers
+ * @param defaults the sources of the default routes
+ */
+export function routedInstead(
+  address: string,
+  sources: readonly (string | undefined)[],
+  defaults: readonly (string | undefined)[],
+  interfaces: readonly InterfaceAddress[],
+): string {
+  if (sources.includes(parseAddress(address).host)) return address
+  const direct = sources.filter((each) => !defaults.includes(each))
+  const finding = findingByRoute(
+    direct,
+    address,
+    interfaces.filter(({ isEngineBridge }) => !isEngineBridge),
+  )
+  return finding.state === 'found' ? finding.address : address
+}
+
+/** Documentation addresses (RFC 5737, RFC 3849). Looking them up finds the default route. */
+export const anywhere = ['192.0.2.1', '2001:db8::1']
+
+export function hasAddress(interfaces: readonly InterfaceAddress[], hostPort: string): boolean {
+  return interfaces.some(({ address }) => address === parseHostPort(hostPort)?.host)
 }
 
 /** The IP addresses in a list of `host:port`, without host names and loopback. */

@@ -2,10 +2,20 @@
 
 import type { Clock } from '../../base/clock.js'
 import { messageOf } from '../../base/errors.js'
+import { formatHostPort } from '../../base/host-port.js'
 import type { Logger } from '../../base/logger.js'
-import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
+import { type InterfaceAddress, isAnywhere, parseAddress } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
-import { AddressCore, type Finding, findAddress, findingByRoute, heardAt } from './choose-address.js'
+import {
+  AddressCore,
+  anywhere,
+  findAddress,
+  findingByRoute,
+  hasAddress,
+  heardAt,
+  hostsOf,
+  routedInstead,
+} from './choose-address.js'
 
 export interface AddressWorld {
   readonly node: string
@@ -15,6 +25,8 @@ export interface AddressWorld {
   readonly advertise: string | undefined
   /** The address advertised at startup. */
   readonly told: string
+  /** The address of the previous run, if the host did not have it at startup. A VPN may come up after the peer. */
+  readonly awaited?: string | undefined
   readonly clock: Clock
   readonly logger: Logger
   /** Aborts when the peer stops. */
@@ -62,13 +74,24 @@ export function followAddress(world: AddressWorld): void {
 }
 
 async function findNow(
-  { node, bound, told: home, interfaces, managers, sourceTo }: AddressWorld,
+  { node, bound, told: first, awaited, interfaces, managers, sourceTo }: AddressWorld,
   told: string,
 ): Promise<string | undefined> {
   const addresses = heardAt(bound, interfaces())
   const others = managers().flatMap((each) => (each.node === node ? [] : [each.address]))
-  let finding: Finding = findAddress(home, told, bound, addresses, others)
-  if (finding.state === 'asks-routes')
-    finding = findingByRoute(await Promise.all(finding.to.slice(0, routesMax).map(sourceTo)), bound, addresses)
-  return finding.state === 'found' ? finding.address : undefined
+  const isBack = awaited !== undefined && hasAddress(addresses, awaited)
+  const home = isBack ? formatHostPort({ host: parseAddress(awaited).host, port: parseAddress(bound).port }) : first
+  const finding = findAddress(home, told, bound, addresses, others)
+  const sourcesTo = (hosts: readonly string[]) => Promise.all(hosts.slice(0, routesMax).map(sourceTo))
+  if (finding.state === 'nowhere') return undefined
+  if (finding.state === 'asks-routes') {
+    const routed = findingByRoute(await sourcesTo(finding.to), bound, addresses)
+    return routed.state === 'found' ? routed.address : undefined
+  }
+  const hosts = hostsOf(others)
+  const hasChoice = addresses.filter(({ internal, isEngineBridge }) => !internal && !isEngineBridge).length > 1
+  if (!hasChoice || hosts[0] === undefined) return finding.address
+  // Usually one look-up settles it.
+  if ((await sourceTo(hosts[0])) === parseAddress(finding.address).host) return finding.address
+  return routedInstead(finding.address, await sourcesTo(hosts), await sourcesTo(anywhere), addresses)
 }

@@ -1,5 +1,5 @@
 import { messageOf, SkeinError } from '../../base/errors.js'
-import { formatHostPort } from '../../base/host-port.js'
+import { formatHostPort, parseHostPort } from '../../base/host-port.js'
 import type { Logger } from '../../base/logger.js'
 import type { NodeRole } from '../../model/nodes/node.js'
 import {
@@ -13,7 +13,7 @@ import {
   parseListen,
 } from '../../overlay/transport/index.js'
 import { trustCall } from '../keys/trust-follower.js'
-import { findingByRoute, heardAt, hostsOf } from './choose-address.js'
+import { anywhere, findingByRoute, heardAt, hostsOf } from './choose-address.js'
 
 export interface ListenOptions {
   /** The `listen` option; undefined if it was not given. */
@@ -51,10 +51,9 @@ export interface NetworkPlace {
   sourceTo(host: string): Promise<string | undefined>
   /** `host:port` of the peers that this peer will talk to. */
   readonly others: readonly string[]
+  /** This peer's address in its previous run. It wins if it still reaches one of the others. */
+  readonly last?: string | undefined
 }
-
-/** Documentation addresses (RFC 5737, RFC 3849). Looking them up finds the default route. */
-const anywhere = ['192.0.2.1', '2001:db8::1']
 
 /**
  * The address at which others reach this peer; '' if it only dials out. Among several addresses, picks the one that routes to the
@@ -64,13 +63,15 @@ const anywhere = ['192.0.2.1', '2001:db8::1']
 export async function advertisedAddress(
   { address: bound }: Pick<LinkPool, 'address'>,
   advertise: string | undefined,
-  { interfaces: all, sourceTo, others }: NetworkPlace,
+  { interfaces: all, sourceTo, others, last = '' }: NetworkPlace,
 ): Promise<string> {
   if (bound === '') return ''
   const interfaces = heardAt(bound, all)
   const first = addressToAdvertise(bound, advertise, interfaces)
   if (advertise !== undefined || !isAnywhere(bound)) return first
-  const finding = findingByRoute(await Promise.all([...hostsOf(others), ...anywhere].map(sourceTo)), bound, interfaces)
+  const sources = await Promise.all(hostsOf(others).map(sourceTo))
+  const kept = sources.filter((each) => each === parseHostPort(last)?.host)
+  const finding = findingByRoute([...kept, ...sources, ...(await Promise.all(anywhere.map(sourceTo)))], bound, interfaces)
   return finding.state === 'found' ? finding.address : first
 }
 

@@ -92,7 +92,7 @@ export class LoadMeter {
 function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
   if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now) || !isDeepStrictEqual(told.closedPorts, now.closedPorts))
     return true
-  if (told.isReplaced !== now.isReplaced) return true
+  if (told.isReplaced !== now.isReplaced || told.certificateEndsMs !== now.certificateEndsMs) return true
   return sinceMs >= pauseMs && differs(told, now)
 }
 

@@ -71,9 +71,9 @@ export class StartupWatch {
       const { error } = event
       const isRemoved = isRefusalOf(node, error)
       const isDouble = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
-      // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new one stops; otherwise a
-      // stolen key could shut down its real owner.
-      const mayStay = this.#runningMs >= newMs && !this.#world.isManager()
+      // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new or a renamed one
+      // stops; otherwise a stolen key could shut down its real owner.
+      const mayStay = this.#runningMs >= newMs && !this.#world.isManager() && !pool.isRenamed
       if (isDouble && mayStay) this.#sayDouble(error)
       // 'retired-root' does not count: the manager may still learn of the key, during founding or after catching up.
       if (isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root')

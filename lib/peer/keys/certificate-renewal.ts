@@ -6,6 +6,7 @@ import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
 import {
   type Credentials,
   checkNew,
+  isKeyDue,
   type KeyPair,
   makeKeyPair,
   readCertificate,
@@ -19,6 +20,10 @@ export interface CertificateKeeperWorld {
   readonly credentials: Credentials
   /** Switches to a self-issued certificate if the current one is not valid now and the peer can issue one. True if it did. */
   bridge(): boolean
+  /** True if the certificate has expired, and only the present key can get another. */
+  isLockedOut?(): boolean
+  /** This peer may be a copy. By changing the key, it would keep its original from ever renewing. */
+  readonly mayBeCopy?: boolean
   /** Asks the leader for a certificate for these keys. */
   renew(keys: KeyPair): Promise<RenewAnswer>
   /** Saves the new certificate and starts presenting it. */
@@ -27,6 +32,9 @@ export interface CertificateKeeperWorld {
 
 /** A root rotation makes every node renew. Spread over this time, 1,000 nodes cause 200 renewals a second. */
 const rotationSpreadMs = 5_000
+
+/** The longest pause between attempts while the certificate gives no access. */
+const lockedOutRetryMs = 10_000
 
 /** Renews this peer's certificate before it expires, and promptly after a root rotation. Existing links stay up. */
 export class CertificateKeeper {
@@ -80,6 +88,7 @@ export class CertificateKeeper {
     const { certificate } = credentials
     if (certificate === undefined) return undefined
     if (this.#isAsked && this.#failures === 0) return 0
+    if (this.#world.isLockedOut?.()) return Math.min(1_000 * this.#failures, lockedOutRetryMs) * (0.5 + random() / 2)
     if (credentials.isOfNewestRoot && !this.#isAsked)
       return renewalDelayMs(certificate, this.#chance, clock.wallMs(), this.#failures)
     if (this.#failures > 0) return Math.min(1_000 * 2 ** this.#failures, 60_000) * (0.5 + random() / 2)
@@ -102,22 +111,32 @@ export class CertificateKeeper {
     })
   }
 
+  async #nextKeys(): Promise<KeyPair> {
+    const { credentials, clock, isLockedOut, mayBeCopy } = this.#world
+    const [{ certificate }, { own }] = [credentials, credentials.state]
+    if (certificate === undefined || own === undefined) return await makeKeyPair()
+    const isRoutine = !this.#isAsked && credentials.isOfNewestRoot
+    const keeps = isLockedOut?.() || (isRoutine && (mayBeCopy || !isKeyDue(certificate, clock.wallMs())))
+    return keeps ? own.keys : await makeKeyPair()
+  }
+
   /** Never rejects. After a failure the current certificate stays in use, and the renewal is retried long before expiry. */
   async #renew(): Promise<void> {
-    const { bridge, renew, adopt, clock, logger, random } = this.#world
+    const { bridge, renew, adopt, credentials, clock, logger, random } = this.#world
     try {
-      const keys = await makeKeyPair()
+      const keys = await this.#nextKeys()
       if (bridge()) this.#reasons++
       const reasons = this.#reasons // a request that arrives during this call needs another renewal
       const answer = await renew(keys)
       const validity = readCertificate(answer.certificate)
       checkNew(validity, clock.wallMs())
+      // A key that has served another role must not stay in use.
+      if (keys === credentials.state.own?.keys && answer.role !== credentials.role) this.#reasons++
       await adopt(keys, answer)
       this.#answered = reasons
       this.#chance = random()
       const isOld = renewalDelayMs(validity, this.#chance, clock.wallMs(), 0) === 0
-      // If the new certificate is already due, the clocks differ by half its lifetime or more. Back off: the next would be due
-      // too.
+      // If the new certificate is already due, the clocks differ by days. Back off: the next would be due too.
       this.#failures = isOld ? this.#failures + 1 : 0
     } catch (error) {
       this.#failures += 1

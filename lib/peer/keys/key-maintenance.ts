@@ -43,6 +43,8 @@ export interface KeyWorkWorld {
   managerLink(deadlineMs: number): Promise<Link>
   /** Receives the complete list of removed nodes, possibly more than once. */
   removed(nodes: readonly string[]): void
+  /** Renews an expired certificate. Undefined for a peer without a directory or a join string. */
+  readonly renewWithToken?: ((keys: KeyPair) => Promise<RenewAnswer>) | undefined
   /** Saves and presents the new certificate, and takes on the role that it names. */
   renewed(keys: KeyPair, answer: RenewAnswer): Promise<void>
 }
@@ -74,6 +76,8 @@ export class KeyWork {
       logger,
       credentials: own.credentials,
       bridge: () => this.#bridge(),
+      isLockedOut: () => this.#needsToken(),
+      mayBeCopy: pool.isRenamed,
       renew: (keys) => this.#renew(keys),
       adopt: (keys, answer) => world.renewed(keys, answer),
     })
@@ -197,10 +201,17 @@ export class KeyWork {
     return true
   }
 
+  #needsToken(): boolean {
+    const { own, clock, self, renewWithToken } = this.#world
+    const endsMs = own.credentials.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY
+    return renewWithToken !== undefined && self().role === 'worker' && clock.wallMs() > endsMs
+  }
+
   async #renew(keys: KeyPair): Promise<RenewAnswer> {
-    const { own, pool, clock, random, signal } = this.#world
+    const { own, pool, clock, random, signal, renewWithToken } = this.#world
     // Managers remember only the last requesting key and its replacement. A third key would displace the one on disk.
     if (own.isHeldBack) await own.save()
+    if (renewWithToken !== undefined && this.#needsToken() && keys === own.keys) return await renewWithToken(keys)
     const { node: id } = this.#world.self()
     const prove = (binding: Uint8Array): KeyRequest => {
       const { publicKey } = keys

@@ -1,11 +1,12 @@
 /** Start-up steps that establish who a peer is and which cluster it belongs to. */
 
-import type { SkeinError } from '../../base/errors.js'
+import { isSkeinError, type SkeinError } from '../../base/errors.js'
 import { systemLookup, systemRandom } from '../../base/system.js'
 import type { ManagerChoice } from '../../control/client/connection/manager-choice.js'
 import { Seeds } from '../../control/client/connection/seeds.js'
+import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
-import { KeyStore, parseJoinString } from '../../protocol/security/index.js'
+import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../protocol/security/index.js'
 import { removeOpenControlFile } from '../directory/control-file-location.js'
 import { nextEpoch, readIdentity } from '../directory/state-dir.js'
 import { type JoinWatchWorld, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
@@ -13,6 +14,7 @@ import { SeedKeeper } from '../joining/rediscover-managers.js'
 import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
 import { checkSameCluster, refuseStandalone } from '../joining/verify-cluster.js'
+import { isFinalRefusal, renewWithToken } from '../keys/expired-worker.js'
 import { KeyWork } from '../keys/key-maintenance.js'
 import { OwnKeys } from '../keys/own-keys.js'
 import { askedJoin, askedPassphrase } from '../options.js'
@@ -122,11 +124,27 @@ export function startSeedKeeper(peer: PeerState): void {
   peer.seedKeeper.start()
 }
 
+/** A refusal fails a start. A running peer keeps its tasks, unless its node was removed. */
+async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): Promise<RenewAnswer> {
+  const addresses = [
+    ...new Set([...((await peer.seeds?.list()) ?? []), ...peer.managerAddresses().map(({ address }) => address)]),
+  ]
+  const [self, { transport }, { signal }] = [peer.known(), peer.network, peer.stopping]
+  try {
+    return await renewWithToken({ self, keys, token, addresses, transport, clock: peer.clock, random: systemRandom, signal })
+  } catch (error) {
+    const isFatal = peer.usableSinceMs === undefined ? isFinalRefusal(error) : isSkeinError(error, 'ERR_SKEIN_REMOVED')
+    if (isFatal) peer.startupWatch?.fail(error)
+    throw error
+  }
+}
+
 export function startKeyWork(peer: PeerState, choice: ManagerChoice): void {
+  const { token, dir } = peer
   const work = new KeyWork({
     own: peer.ownKeys(),
     pool: peer.thePool(),
-    dir: peer.dir,
+    dir,
     clock: peer.chores,
     random: systemRandom,
     logger: peer.options.logger,
@@ -139,6 +157,7 @@ export function startKeyWork(peer: PeerState, choice: ManagerChoice): void {
       for (const each of [peer.membership, peer.gossip?.networks, peer.ingress]) each?.remove(nodes)
       for (const each of [peer.gossip?.endpoints.announcements, peer.eventSources]) each?.remove(nodes)
     },
+    renewWithToken: token && dir && ((keys) => renewExpired(peer, token, keys)),
     renewed: async (keys, answer) => await peer.roles?.renewed(keys, answer),
   })
   work.start()

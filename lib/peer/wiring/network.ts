@@ -10,7 +10,7 @@ import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { Identity } from '../../protocol/security/index.js'
 import { Ingress } from '../../runtime/ingress/index.js'
-import { isOnBridge, namedAddress, widenedListen } from '../address/choose-address.js'
+import { hasAddress, isOnBridge, namedAddress, widenedListen } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
 import { hostAddresses, hostSourceTo } from '../host/system-world.js'
@@ -84,8 +84,10 @@ async function listenOn(peer: PeerState, listen: string): Promise<LinkPool> {
     onRefused: auditRefusals(() => peer.manager),
     onRaftFrame: (from: string, whole: Uint8Array) => onRaftFrame(peer, from, whole),
   }
-  const options = { clock: peer.chores, random: systemRandom, ...(transport && { transport }) }
-  return await openPool(listen, peer.known().role, host, options)
+  const { name, role, joining } = peer.known()
+  const isRenamed = role === 'worker' && joining !== true && peer.options.isNamed && peer.options.name !== name
+  const options = { clock: peer.chores, random: systemRandom, isRenamed, ...(transport && { transport }) }
+  return await openPool(listen, role, host, options)
 }
 
 function admit(peer: PeerState, identity: Identity, version: number, remote: string): SkeinError | undefined {
@@ -109,10 +111,11 @@ export async function chooseAddress(peer: PeerState): Promise<void> {
     ...((await peer.seeds?.list()) ?? []),
     ...peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address])),
   ]
-  const surroundings = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others }
+  const surroundings = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others, last: peer.stored?.address }
   const address = await advertisedAddress(peer.thePool(), peer.options.advertise, surroundings)
   if (peer.options.advertise === undefined && isOnBridge(address, surroundings.interfaces))
     peer.options.logger.warn({ address }, "other hosts cannot connect to the address of an engine's bridge; set --advertise")
+  if (surroundings.last && !hasAddress(surroundings.interfaces, surroundings.last)) peer.awaitedAddress = surroundings.last
   peer.identity.now = { ...peer.known(), address }
 }
 
@@ -127,7 +130,7 @@ export function watchAddress(peer: PeerState): void {
     await kept
   }
   const place = { interfaces: hostAddresses, sourceTo: hostSourceTo }
-  followAddress({ node, bound, advertise, told, clock, logger, signal, managers, moved, ...place })
+  followAddress({ node, bound, advertise, told, awaited: peer.awaitedAddress, clock, logger, signal, managers, moved, ...place })
 }
 
 export function startGossip(peer: PeerState): void {

@@ -58,6 +58,8 @@ export class PeerState {
   plan: Pick<Plan, 'invitation' | 'doubtful'> | undefined
   token: JoinToken | undefined
   seeds: Seeds | undefined
+  /** See `AddressWorld.awaited`. */
+  awaitedAddress: string | undefined
   seedKeeper: SeedKeeper | undefined
   directory: OwnDirectory | undefined
   blobStore: BlobStore | undefined

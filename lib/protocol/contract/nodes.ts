@@ -47,6 +47,8 @@ export interface Node extends Meta {
   readonly tasks: number
   /** The load that the node reports by gossip. Undefined if the node is down or has not reported for three minutes. */
   readonly load: NodeLoad | undefined
+  /** When the certificate of an absent worker ends or has ended. After that, it needs a join string to return. */
+  readonly certificateEnds?: Date
 }
 
 /**

@@ -4,8 +4,11 @@ import { lifetimes } from './authority.js'
 import type { Validity } from './certificate.js'
 import { isInTime } from './trust.js'
 
-/** The renewal window, as fractions of a certificate's lifetime. Nodes spread their renewals across the window. */
-export const renewalWindow = { from: 0.5, to: 0.8 } as const
+/**
+ * The renewal window, as fractions of a certificate's lifetime. Nodes spread their renewals across the window. It ends on day 9
+ * of 90, so a node that is switched off has more than 80 days left.
+ */
+export const renewalWindow = { from: 0.05, to: 0.1 } as const
 
 /** Retry delay as a fraction of the lifetime: short enough for a one-hour certificate, long enough for 1,000 nodes. */
 const retryShare = 0.02
@@ -18,6 +21,16 @@ const lookMs = 60_000
 export function renewalAtMs({ notBeforeMs, notAfterMs }: Validity, chance: number): number {
   const { from, to } = renewalWindow
   return notBeforeMs + (notAfterMs - notBeforeMs) * (from + (to - from) * chance)
+}
+
+/**
+ * True for one renewal in each half of a lifetime. The others keep the key, because a machine that is put back to a snapshot
+ * from before a change of key disagrees with the cluster about that key.
+ */
+export function isKeyDue({ notBeforeMs, notAfterMs }: Validity, nowMs: number): boolean {
+  const issuedMs = notBeforeMs + lifetimes.backdateMs
+  const periodMs = (notAfterMs - issuedMs) / 2
+  return Math.floor(issuedMs / periodMs) !== Math.floor(nowMs / periodMs)
 }
 
 /**

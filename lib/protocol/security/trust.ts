@@ -97,7 +97,7 @@ export function identify(
  */
 const behindMs = 23 * 3_600_000
 
-const again = 'a worker joins again with an empty directory, and a manager is started again'
+const again = 'start a worker on its directory with a join string (skein invite worker), and a manager without one'
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid (by more than `behindMs`) */
 export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): void {

@@ -22,6 +22,7 @@ import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeTroubles } from './probe-troubles.js'
 import type { Reporter } from './reporter.js'
+import { isAsAssigned } from './same-task.js'
 import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import { assignedOf, cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
@@ -174,7 +175,10 @@ export class Worker {
     this.#purgeLogs(assignments)
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
-    await inTurns(set, (some) => this.#assign(some))
+    await inTurns(set, (some) => {
+      if (assignments.checksSpecs) this.#forgetOthers(some)
+      return this.#assign(some)
+    })
     if (this.#closing) return
     if (type === 'complete') {
       const { db, logger } = this.#options
@@ -191,6 +195,17 @@ export class Worker {
       unwanted.filter((id) => !wanted.has(id)),
       async (some) => this.forget(some),
     )
+  }
+
+  /** Removes the tasks that run something else under these ids. `#assign` then queues the assigned ones behind them. */
+  #forgetOthers(tasks: readonly AssignedTask[]): void {
+    for (const task of tasks) {
+      const runner = this.#runners.get(task.id)
+      if (runner === undefined || isTerminal(runner.report.state) || this.#leaving.has(task.id)) continue
+      if (isStopWanted(task.desired) || isAsAssigned(runner.task, task)) continue
+      this.#options.logger.warn({ task: task.id }, 'replacing a task that differs from its assignment; was a manager restored?')
+      this.forget([task.id])
+    }
   }
 
   async #assign(tasks: readonly AssignedTask[]): Promise<void> {
@@ -482,6 +497,7 @@ export class Worker {
     const report = newReport(again)
     await this.#options.db.write({ put: [{ task: again, report }] })
     this.#begin(again, report, undefined)
+    this.#fence.look()
   }
 
   #saw(runner: TaskRunner): void {

@@ -45,6 +45,7 @@ import {
 import type { Op } from '../../../protocol/store/command.js'
 import { broughtLabelsBytesMax, labelsBytes } from '../../../protocol/store/labels.js'
 import type { Store } from '../../../protocol/store/store.js'
+import { isOnRecord } from './admit.js'
 
 /** Largest raft id: still an exact number in every encoding. */
 const raftIdBound = 2 ** 48 - 1
@@ -81,6 +82,7 @@ export class JoinServer implements JoinApi {
     await this.#refuseSecret(role, request.secret)
     checkProof('join', id, request, binding)
     this.#refuseRemoved(id)
+    if (request.isReturning) return await this.#takeBack(request)
     if (role === 'manager' && request.address === '') {
       const words = 'listen: a manager must accept connections; give it an address to listen on, or join as a worker'
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: 'none' })
@@ -99,6 +101,24 @@ export class JoinServer implements JoinApi {
       if (known === undefined && this.#world.store.view().node(id) !== undefined) return await this.join(request, binding)
       throw withWayToName(error, this.#world.store.view().nodeByName(request.name), id)
     }
+    return this.#admitted(id, certificate)
+  }
+
+  /** Certifies the recorded key of a node whose certificate has expired. The caller has checked the token and the proof. */
+  async #takeBack({ id, publicKey }: JoinRequest): Promise<JoinAnswer> {
+    // A refusal stops the peer, so it must not rest on stale tables.
+    await this.#world.confirm()
+    const view = this.#world.store.view()
+    const known = view.node(id)
+    if (known === undefined || known.isEphemeral) {
+      const words = `node ${id}: this cluster has no record of it; start it with an empty directory and a join string`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: id })
+    }
+    if (!isOnRecord(view, id, fingerprint(publicKey))) this.#refuseOtherKey(known, publicKey)
+    return this.#admitted(id, await this.#certify(known, { publicKey, keyBefore: undefined }, known.address))
+  }
+
+  #admitted(id: string, certificate: Uint8Array): JoinAnswer {
     const record = this.#node(id)
     return {
       certificate,

@@ -9,6 +9,7 @@ import { memory } from '../../../base/text/size-text.js'
 import { findLevel, softwareOf } from '../../../model/level.js'
 import { portsOf } from '../../../model/nodes/dials.js'
 import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
+import { lockedOutRemedy } from '../../../model/nodes/node.js'
 import { remedyUnlessLagging } from '../../../model/nodes/overload.js'
 import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
@@ -123,13 +124,19 @@ function findReleases({ status: { level = 1 }, nodes }: Facts): Finding {
 }
 
 function findCertificates(facts: Facts): Finding {
-  const { authority, nodes } = facts
+  const { authority, nodes, nowMs } = facts
+  const leftMs = ({ certificateEnds }: Node): number => (certificateEnds?.getTime() ?? Number.POSITIVE_INFINITY) - nowMs
+  const expired = nodes.filter((node) => leftMs(node) < 0)
   const renewing = nodes.filter(({ id }) => authority.waitingFor.includes(id))
   return findMeasured(facts, {
     check: 'certificates',
-    fine: (least) => `the first expires in ${span(least)}`,
+    fine: (least) => `the first expires in ${span(nodes.reduce((first, node) => Math.min(first, leftMs(node)), least))}`,
     without: 'none is shown',
-    more: [...remarkOn(renewing, 'renewal-pending', 'wait for it (skein ca show)'), ...remarksOnRoutes(authority)],
+    more: [
+      ...remarkOn(expired, 'certificates-expired', lockedOutRemedy),
+      ...remarkOn(renewing, 'renewal-pending', 'wait for it (skein ca show)'),
+      ...remarksOnRoutes(authority),
+    ],
   })
 }
 

@@ -53,6 +53,11 @@ export interface JoinRequest extends KeyRequest, TokenClaim {
   readonly labels: Readonly<Record<string, string>>
   /** The node has no data directory, so it cannot return after its process exits. */
   readonly isEphemeral?: boolean | undefined
+  /**
+   * The node exists, and its certificate has expired. The key must be on record, and the record decides everything else.
+   * Managers before release 0.8.0 refuse this field by name.
+   */
+  readonly isReturning?: boolean | undefined
 }
 
 /** The cluster's root certificates. */
@@ -133,6 +138,7 @@ const joinSchema = v.strictObject({
   availability: v.picklist(['active', 'pause', 'drain']),
   labels: mapOf(v.string(), v.string()),
   isEphemeral: v.optional(v.boolean()),
+  isReturning: v.optional(v.boolean()),
 })
 const keySchema = v.strictObject(key)
 const credentialSchema = v.strictObject({ ...key, id, token: v.nullish(v.strictObject(token)) })

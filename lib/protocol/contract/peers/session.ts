@@ -101,6 +101,8 @@ export interface AssignedTask {
   /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
   readonly ended?: TaskState
   readonly spec: ResolvedServiceSpec['task']
+  /** See `labelledParts`. Absent if there are none. */
+  readonly labelled?: readonly string[]
   /** The numbers on which the task listens, one for each of `spec.ports`. The worker adds them when it prepares the task. */
   readonly ownPorts?: readonly number[] | undefined
   /** The worker adds these too. */
@@ -132,6 +134,8 @@ export interface Assignments {
   readonly appliesTo: number
   readonly resultsIn: number
   readonly set: readonly AssignedTask[]
+  /** In a `complete` message: replace a task that differs from its assignment. Older managers send neither this nor `labelled`. */
+  readonly checksSpecs?: true
   /** Task ids to stop and forget. */
   readonly remove: readonly string[]
   /** Secrets for the tasks sent so far, each once per stream. A secret may arrive in a later message than its task. */

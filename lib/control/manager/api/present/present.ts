@@ -5,6 +5,7 @@ import { legacyNodeText } from '../../../../model/legacy-text/nodes.js'
 import { driverTroubles } from '../../../../model/nodes/driver-status.js'
 import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { Node as NodeRecord } from '../../../../model/nodes/node.js'
+import { returnsUntilMs } from '../../../../model/nodes/node.js'
 import { nodeReason } from '../../../../model/nodes/node-status.js'
 import type { TaskReason } from '../../../../model/reasons/task.js'
 import type { Autoscaled } from '../../../../model/spec/autoscale.js'
@@ -225,6 +226,7 @@ const silentNode = { state: 'unknown', why: legacyNodeText['no-leader'], reason:
 
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
   const troubles = node.state === 'ready' ? driverTroubles(node) : undefined
+  const endsMs = returnsUntilMs(node)
   return {
     id: node.id,
     name: node.name,
@@ -245,6 +247,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     description: node.description,
     ...reservationsOf(view, node.id),
     load: presentLoad(facts.load(node.id)),
+    ...(endsMs !== undefined && { certificateEnds: new Date(endsMs) }),
     ...(node.state !== 'down' && facts.isSilent?.(node) && silentNode),
   }
 }

@@ -1,0 +1,44 @@
+import { parseHostPort } from '../../base/host-port.js'
+import type { Rivalry } from '../../model/nodes/duplicates.js'
+import type { Answering } from './duplicate-ids.js'
+
+type Holder = Answering & { readonly remote: string }
+
+interface Claim {
+  readonly holder: Holder
+  /** The probe that the holder was sent after the first claim. */
+  readonly probe: number
+  readonly remote: string
+  readonly atMs: number
+}
+
+/** A refused process stops, so its claim is kept long enough for somebody to see it. */
+const rivalryMs = 600_000
+
+/** Remembers the nodes that a second process has claimed while the first one was alive. */
+export class Rivals {
+  readonly #claims = new Map<string, Claim>()
+
+  claimed(node: string, remote: string, holder: Holder, nowMs: number): void {
+    this.#expire(nowMs)
+    const last = this.#claims.get(node)
+    // A later claim may be the holder's own restart after a crash, so it needs a probe of its own.
+    const isOpen = last?.holder === holder && holder.answeredProbe < last.probe
+    this.#claims.set(node, { holder, probe: isOpen ? last.probe : holder.probe(), remote, atMs: nowMs })
+  }
+
+  list(nowMs: number): readonly Rivalry[] {
+    this.#expire(nowMs)
+    return [...this.#claims].flatMap(([node, { holder, probe, remote }]) =>
+      holder.answeredProbe >= probe ? { node, holder: hostOf(holder.remote), refused: hostOf(remote) } : [],
+    )
+  }
+
+  #expire(nowMs: number): void {
+    for (const [node, { atMs }] of this.#claims) if (nowMs - atMs >= rivalryMs) this.#claims.delete(node)
+  }
+}
+
+function hostOf(remote: string): string {
+  return parseHostPort(remote)?.host ?? remote
+}

@@ -1,0 +1,39 @@
+/** Renews a worker's expired certificate. That certificate opens no link, so the worker shows a join token and its own key. */
+
+import type { Clock } from '../../base/clock.js'
+import { isSkeinError } from '../../base/errors.js'
+import type { Random } from '../../base/random.js'
+import { clientPool } from '../../control/client/connection/client-pool.js'
+import { joinCluster } from '../../control/client/connection/join-requests.js'
+import type { Transport } from '../../overlay/transport/index.js'
+import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
+import { Credentials, type JoinToken, type KeyPair, trustOfToken } from '../../protocol/security/index.js'
+import type { StoredIdentity } from '../directory/state-dir.js'
+
+export interface ExpiredWorker {
+  readonly self: Pick<StoredIdentity, 'node' | 'name' | 'address'>
+  readonly keys: KeyPair
+  readonly token: JoinToken
+  readonly addresses: readonly string[]
+  readonly transport: Transport | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly signal: AbortSignal
+}
+
+/** @throws {SkeinError} as `joinCluster`, and ERR_SKEIN_NOT_FOUND if the cluster has no record of the node */
+export async function renewWithToken({ self, keys, token, transport, ...asking }: ExpiredWorker): Promise<RenewAnswer> {
+  const { clock, random } = asking
+  const { role, root, secret } = token
+  const { node: id, name, address } = self
+  const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
+  await using pool = clientPool(credentials, { clock, random, transport })
+  const request = { id, role, secret, name, address, availability: 'active', labels: {}, isReturning: true } as const
+  return { ...(await joinCluster({ ...asking, pool, keys, root, request })), was: 'newcomer' }
+}
+
+/** True if asking again with the same token and key cannot help. */
+export function isFinalRefusal(error: unknown): boolean {
+  const codes = ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_ALREADY_EXISTS', 'ERR_SKEIN_BAD_JOIN_SECRET'] as const
+  return codes.some((code) => isSkeinError(error, code))
+}

@@ -1,0 +1,26 @@
+/** Tells whether a task is the one that is assigned under its id. A manager that was put back to a snapshot reuses ids. Pure. */
+
+import { resolvedTaskFields } from '../../model/spec/resolved-fields.js'
+import { comparisonOf } from '../../model/spec/spec-change.js'
+import type { AssignedTask } from '../../protocol/contract/peers/session.js'
+
+const isSameProgram = comparisonOf({ level: 1, change: 'replace', fields: resolvedTaskFields }, ['replace'])
+
+export function isAsAssigned(present: AssignedTask, assigned: AssignedTask): boolean {
+  const { labelled = [] } = assigned
+  return isSameProgram(lastingPart(present, labelled), lastingPart(assigned, labelled))
+}
+
+/** Leaves out what the leader fills in from records that may change while the task runs: labels, networks and a job's runs. */
+function lastingPart({ spec }: AssignedTask, labelled: readonly string[]): unknown {
+  const { SKEIN_SCHEDULED_FOR: _, ...env } = spec.env
+  const lasting = {
+    ...spec,
+    env: Object.fromEntries(Object.entries(env).filter(([name]) => !labelled.includes(`env.${name}`))),
+    networks: spec.networks.map(({ id }) => ({ id })),
+    ...(labelled.includes('mounts') && { mounts: undefined }),
+    ...(labelled.includes('hostname') && { container: { ...spec.container, hostname: undefined } }),
+  }
+  // An unset field is missing, undefined or null, depending on whether it came from this process, a link or the disk.
+  return JSON.parse(JSON.stringify(lasting, (_key, value: unknown) => value ?? undefined))
+}
