@@ -77,6 +77,7 @@ const named = {
     'system/engine/off-site',
     'system/traffic/vite-shop',
     'virtual/long-migrations',
+    'virtual/years',
     'cluster/upgrade',
     'cluster/traffic/old-proxy',
     'cluster/app-deploys/',

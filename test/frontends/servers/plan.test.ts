@@ -265,3 +265,17 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
   t.match(warnings[1], 'if it was prod, run skein node rm h1')
   t.match(removalPlan({ ...base, staying: nodes.slice(1, 3) }).notes, [/two managers are left/])
 })
+
+t.test('a worker whose certificate has expired is restarted with a join string, and keeps its directory', async (t) => {
+  const servers = added(several(2))
+  const { cluster, wallMs } = situationOf(servers)
+  const endingIn = (ms: number) => {
+    const nodes = cluster?.nodes?.map((node) =>
+      node.role === 'worker' ? { ...node, certificateEnds: new Date(wallMs + ms) } : node,
+    )
+    return plan(servers, { cluster: { id: 'c1', nodes } })
+  }
+  t.match(endingIn(-1).works, [{ start: undefined }, { start: 'join', isNew: false, asideAs: undefined }])
+  t.match(endingIn(-1).servers, [{ steps: [/renew its expired certificate/] }])
+  t.strictSame(endingIn(1).servers, [])
+})

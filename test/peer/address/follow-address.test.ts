@@ -72,3 +72,31 @@ t.test('a peer with a fixed address does not poll', async (t) => {
   for (const fixed of [{ advertise: 'a.example:7946' }, { bound: '10.0.0.1:7946' }, { bound: '' }])
     t.equal(world(fixed).clock.pending, 0, JSON.stringify(fixed))
 })
+
+/** A host that started on its uplink, 192.168.1.10. Its VPN comes up later. */
+function lateVpn(manager: string, more: Partial<AddressWorld> = {}) {
+  const vpn = { isUp: false }
+  const addresses = () => ['192.168.1.10', ...(vpn.isUp ? ['10.0.0.1'] : [])]
+  const made = world({
+    told: '192.168.1.10:7946',
+    interfaces: () => addresses().map((address) => ({ address, family: 'IPv4', internal: false })),
+    sourceTo: async (host) => (vpn.isUp && host.startsWith('10.') ? '10.0.0.1' : '192.168.1.10'),
+    managers: () => [{ node: 'mb', address: manager }],
+    ...more,
+  })
+  return { ...made, vpn }
+}
+
+t.test('a peer that started before its VPN moves to the address that reaches its managers, and stays', async (t) => {
+  const cases = [
+    ['the route leads there', lateVpn('10.0.0.2:7946'), ['10.0.0.1:7946']],
+    ['the others are wrong too', lateVpn('192.168.2.10:7946', { awaited: '10.0.0.1:7946' }), ['10.0.0.1:7946']],
+    ['the VPN leads to no manager', lateVpn('203.0.113.2:7946'), []],
+  ] as const
+  for (const [what, { vpn, told, pass }, expected] of cases) {
+    await pass(4_000)
+    vpn.isUp = true
+    await pass(70_000)
+    t.same(told, expected, what)
+  }
+})

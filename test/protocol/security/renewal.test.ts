@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { renewalAtMs, renewalDelayMs, renewalWindow } from '../../../lib/protocol/security/index.js'
+import { isKeyDue, lifetimes, renewalAtMs, renewalDelayMs, renewalWindow } from '../../../lib/protocol/security/index.js'
 
 const hourMs = 3_600_000
 const lifeMs = 90 * 24 * hourMs
 const validity = { notBeforeMs: 0, notAfterMs: lifeMs }
 
-t.test('renewal always falls between 50 and 80 % of the lifetime', async (t) => {
+t.test('renewal always falls in its window, which leaves more than 80 days', async (t) => {
   fc.assert(
     fc.property(
       fc.integer({ min: hourMs, max: 10 * lifeMs }),
@@ -17,13 +17,21 @@ t.test('renewal always falls between 50 and 80 % of the lifetime', async (t) => 
       },
     ),
   )
-  t.equal(renewalAtMs(validity, 0), lifeMs / 2)
+  t.equal(renewalAtMs(validity, 0), lifeMs / 20)
+  t.ok(lifetimes.nodeMs * (1 - renewalWindow.to) > 80 * 24 * hourMs)
+})
+
+t.test('weekly renewals change the key every 45 days', async (t) => {
+  const weekMs = 7 * 24 * hourMs
+  const issued = Array.from({ length: 45 }, (_, week) => week * weekMs)
+  const changes = issued.filter((atMs) => isKeyDue({ notBeforeMs: atMs - hourMs, notAfterMs: atMs + lifeMs }, atMs + weekMs))
+  t.equal(changes.length, 7)
 })
 
 t.test('the delay ends when renewal is due, and never exceeds a minute', async (t) => {
   t.equal(renewalDelayMs(validity, 0, 0, 0), 60_000)
-  t.equal(renewalDelayMs(validity, 0, lifeMs / 2 - 5, 0), 5)
-  t.equal(renewalDelayMs(validity, 0, lifeMs / 2, 0), 0)
+  t.equal(renewalDelayMs(validity, 0, lifeMs / 20 - 5, 0), 5)
+  t.equal(renewalDelayMs(validity, 0, lifeMs / 20, 0), 0)
   t.equal(renewalDelayMs(validity, 0, lifeMs * 2, 0), 0, 'also when it is long over')
 })
 
@@ -37,7 +45,7 @@ t.test('a clock that jumps an hour either way moves the renewal by no more than 
       wall += delay
       if (steps === 100) wall += jump
     }
-    t.ok(wall >= lifeMs / 2 && wall <= 0.8 * lifeMs + hourMs, `after ${steps} looks`)
+    t.ok(wall >= lifeMs / 20 && wall <= 0.1 * lifeMs + hourMs, `after ${steps} looks`)
   }
 })
 

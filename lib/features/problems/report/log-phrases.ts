@@ -52,6 +52,7 @@ export const logPhrases: readonly string[] = [
   'others reach this host by IPv6, so it listens there too',
   'received a certificate',
   'refused calls could not be added to the audit trail',
+  'replacing a task that differs from its assignment; was a manager restored?',
   'sent files are not watched for data',
   'session ended',
   'session opened',

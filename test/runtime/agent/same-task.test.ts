@@ -1,0 +1,36 @@
+import t from 'tap'
+import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
+import { isAsAssigned } from '../../../lib/runtime/agent/same-task.js'
+import { bench } from './bench.js'
+import { aTask, complete } from './fakes.js'
+
+const plain = aTask('web.1.1')
+const withSpec = (spec: object, more?: object): AssignedTask => ({ ...plain, spec: { ...plain.spec, ...spec }, ...more })
+
+t.test('only what a rollout would replace makes a task differ', async (t) => {
+  const networks = plain.spec.networks.map((each) => ({ ...each, engine: { internal: true } }))
+  const cases = [
+    [withSpec({ env: { V: 'bad' } }), false],
+    [withSpec({ command: ['other'] }), false],
+    [withSpec({ image: 'app:2' }), false],
+    [withSpec({ secrets: [{ id: 's', target: 's' }] }), false],
+    [withSpec({ env: { V: 'bad' } }, { labelled: ['env.TEAM'] }), false],
+    [withSpec({ env: { ...plain.spec.env, TEAM: 'b' } }, { labelled: ['env.TEAM'] }), true],
+    [withSpec({ env: { ...plain.spec.env, SKEIN_SCHEDULED_FOR: 'noon' } }), true],
+    [withSpec({ workingDir: null, image: undefined, networks }), true],
+    [withSpec({}, { ownPorts: [80], desired: 'ready' }), true],
+  ] as const
+  for (const [assigned, isSame] of cases) t.equal(isAsAssigned(plain, assigned), isSame, JSON.stringify(assigned.spec))
+})
+
+t.test('a running task that differs from its assignment is stopped before the assigned one starts', async (t) => {
+  const { agent, manager, driver, loseLeader } = bench(t)
+  manager.first = complete([withSpec({ env: { V: 'bad' } })])
+  await agent.start()
+  await manager.until(() => manager.stateOf(plain.id) === 'running')
+  manager.first = { ...complete([withSpec({ env: { V: 'good' } })]), checksSpecs: true }
+  loseLeader()
+  const steps = () => driver.calls.map((call) => call.split(' ')[0]).filter((step) => step === 'start' || step === 'stop')
+  await manager.until(() => steps().length === 3 && agent.tasks()[0]?.state === 'running')
+  t.strictSame(steps(), ['start', 'stop', 'start'])
+})

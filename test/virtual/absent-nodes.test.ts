@@ -1,0 +1,154 @@
+/** Workers whose certificates expired while they were off, and machines that were restored or cloned. */
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join as pathOf } from 'node:path'
+import t, { type Test } from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import type { Peer, ServiceSpec } from '../../lib/index.js'
+import { attempts, found, leaderOf, Place } from '../cluster/places.js'
+import { Calendar, dayMs } from './calendar.js'
+import { eventually, freshDir, pass } from './support.js'
+
+async function setUp(t: Test, managerCount = 1) {
+  const calendar = new Calendar()
+  const placeOptions = { network: calendar.network(), options: { logger: silentLogger } }
+  const town = await found(t, managerCount, 1, placeOptions)
+  const [manager, worker] = [town.managers[0] as Place, town.workers[0] as Place]
+  const place = (name: string, copyOf?: Place): Place => {
+    const made = new Place(name, freshDir(t), placeOptions)
+    if (copyOf !== undefined) cpSync(copyOf.dir, made.dir, { recursive: true })
+    t.teardown(() => made.stop())
+    return made
+  }
+  const skip = async (days: number): Promise<void> => {
+    await manager.stop()
+    calendar.aheadMs += days * dayMs
+    await manager.start()
+  }
+  return { town, calendar, manager, worker, place, skip, join: await manager.peer.invite('worker') }
+}
+
+const problemsOf = async (peer: Peer) => (await peer.problems()).items
+const web = (env: Record<string, string>, more?: Partial<ServiceSpec>): ServiceSpec => ({
+  name: 'web',
+  task: { driver: 'inline', command: ['web'], env },
+  placement: { constraints: ['node.role==worker'] },
+  update: { monitorMs: 100 },
+  ...more,
+})
+
+t.test('an expired worker is named, gets nowhere by its certificate, and returns with a join string', async (t) => {
+  const { manager, worker, skip } = await setUp(t)
+  const { id } = worker.peer
+  await manager.peer.nodes.label('w1', { tier: 'web' })
+  await worker.stop()
+  await skip(120)
+  t.match(await problemsOf(manager.peer), [{ title: /w1 is locked out: its certificate has expired/, remedy: /join string/ }])
+  const finding = (await manager.peer.doctor()).findings.find(({ check }) => check === 'certificates')
+  t.match(finding, { text: /expired on w1/, remedy: /skein server add/ })
+
+  const giveUp = new AbortController()
+  const refused = t.rejects(worker.start({ signal: giveUp.signal }))
+  await pass(20_000)
+  t.equal((await manager.peer.nodes.get(id)).state, 'down')
+  giveUp.abort()
+  await refused
+
+  await worker.start({ join: await manager.peer.invite('manager'), name: 'other' })
+  t.match(await manager.peer.nodes.get(id), { name: 'w1', role: 'worker', state: 'ready', labels: { tier: 'web' } })
+  t.equal(worker.peer.role, 'worker', "a manager's join string does not promote it")
+})
+
+t.test('an expired worker waits for managers that start later', async (t) => {
+  const { calendar, manager, worker, join } = await setUp(t)
+  await worker.stop()
+  await manager.stop()
+  calendar.aheadMs += 120 * dayMs
+  const back = worker.start({ join })
+  await pass(100_000)
+  await manager.start()
+  t.equal((await manager.peer.nodes.get((await back).id)).state, 'ready')
+})
+
+t.test('a revoked token, another key and a removed node stay out', async (t) => {
+  const { manager, worker, place, skip, join: revoked } = await setUp(t)
+  const { id } = worker.peer
+  await worker.stop()
+  await manager.peer.tokens.rotate('worker')
+  const join = await manager.peer.invite('worker')
+  await skip(120)
+  await t.rejects(worker.start({ join: revoked }), { code: 'ERR_SKEIN_BAD_JOIN_SECRET' })
+
+  const stranger = place('w1')
+  const identity = JSON.parse(readFileSync(pathOf(worker.dir, 'identity.json'), 'utf8'))
+  await t.rejects(stranger.start({ join }), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'the name stays taken')
+  writeFileSync(pathOf(stranger.dir, 'identity.json'), JSON.stringify({ ...identity, joining: true }))
+  await t.rejects(stranger.start({ join }), { message: /belongs to another key/ })
+
+  const copy = place('w1', worker)
+  await worker.start({ join })
+  await manager.peer.ca.rotate()
+  await eventually('a new key', async () => (await manager.peer.ca.show()).roots[1]?.state === 'retired')
+  await worker.stop()
+  await worker.start()
+  await worker.stop()
+  await t.rejects(copy.start({ join: await manager.peer.invite('worker') }), { message: /belongs to another key/ })
+
+  await manager.peer.nodes.remove(id)
+  await skip(120)
+  await t.rejects(worker.start({ join: await manager.peer.invite('worker') }), { code: 'ERR_SKEIN_REMOVED' })
+  t.equal((await manager.peer.nodes.list()).items.length, 1)
+})
+
+t.test('a worker replaces the task whose id a restored manager has given to another version', async (t) => {
+  const { manager, worker, place } = await setUp(t)
+  await manager.peer.services.create(web({ V: 'good' }), { wait: true })
+  await manager.stop()
+  const snapshot = place('m1', manager)
+  await manager.start()
+  await manager.peer.services.update('web', () => web({ V: 'bad' }), { wait: true })
+  const [bad] = worker.executing
+  await manager.stop()
+  rmSync(manager.dir, { recursive: true })
+  cpSync(snapshot.dir, manager.dir, { recursive: true })
+  // The id is given out again before the worker hears of the restore.
+  worker.faults.set(manager.peer.id, 'silent')
+  worker.faults.set(manager.peer.address, 'silent')
+  await manager.start()
+  await manager.peer.services.update('web', () => web({ V: 'better' }, { update: { order: 'start-first', monitorMs: 100 } }))
+  await eventually('the id is reused', async () => (await attempts(manager.peer)).all.includes(bad as string))
+  worker.faults.heal(manager.peer.id)
+  worker.faults.heal(manager.peer.address)
+  await eventually('another task has begun', async () => worker.begun.length === 3 && worker.executing.size === 1)
+  t.strictSame([...worker.executing], worker.begun.slice(2))
+})
+
+t.test('an election replaces no task, also after a change of a label that its environment shows', async (t) => {
+  const { town, manager, worker } = await setUp(t, 3)
+  const labelled = (team: string) => web({ TEAM: '{{.Service.Labels.team}}' }, { labels: { team } })
+  await manager.peer.services.create(labelled('a'), { wait: true })
+  await manager.peer.services.update('web', () => labelled('b'), { wait: true })
+  const leader = await leaderOf(town)
+  await leader.stop()
+  await leader.start()
+  await pass(10_000)
+  t.strictSame([worker.begun.length, worker.executing.size], [1, 1])
+})
+
+t.test('a lone clone keeps the node, yields it to the original, and is listed', async (t) => {
+  const { manager, worker, place } = await setUp(t, 3)
+  const { id } = worker.peer
+  await worker.stop()
+  const clone = place('w2', worker)
+  await clone.start({ listen: '127.0.0.1:39001' })
+  await pass(70_000)
+  t.match(await manager.peer.nodes.get(id), { name: 'w1', state: 'ready', address: clone.peer.address })
+  t.strictSame(await problemsOf(manager.peer), [])
+
+  await worker.start()
+  t.match(await clone.peer.ended, { code: 'ERR_SKEIN_ALREADY_EXISTS' })
+  await pass(5_000)
+  t.match(await manager.peer.nodes.get(id), { state: 'ready', address: worker.peer.address })
+  t.match(await problemsOf(manager.peer), [{ title: 'Two machines claim to be w1', remedy: /empty its directory/ }])
+  await t.rejects(clone.start(), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'it does not get the node back')
+  t.ok(worker.peer.ready())
+})
