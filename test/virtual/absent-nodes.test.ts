@@ -58,6 +58,24 @@ t.test('an expired worker is named, gets nowhere by its certificate, and returns
   t.equal(worker.peer.role, 'worker', "a manager's join string does not promote it")
 })
 
+t.test('doctor shows the new expiry after a renewal, before the next regular report', async (t) => {
+  const { manager, worker, skip } = await setUp(t)
+  await worker.stop()
+  await skip(75)
+  await pass(5_000)
+  const text = async () => (await manager.peer.doctor()).findings.find(({ check }) => check === 'certificates')?.text
+  t.match(await text(), /first expires in 1[45] days/, 'the absent worker counts')
+  await worker.start()
+  await pass(10_000)
+  t.match(await text(), /first expires in (89|90) days/)
+  await manager.peer.ca.rotate()
+  await pass(15_000)
+  const { items } = await manager.peer.nodes.list()
+  const reported = items.find(({ name }) => name === 'w1')?.load?.certificateEnds
+  await worker.stop()
+  t.strictSame(reported, (await manager.peer.nodes.get('w1')).certificateEnds)
+})
+
 t.test('an expired worker waits for managers that start later', async (t) => {
   const { calendar, manager, worker, join } = await setUp(t)
   await worker.stop()
@@ -119,7 +137,7 @@ t.test('a worker replaces the task whose id a restored manager has given to anot
   worker.faults.heal(manager.peer.id)
   worker.faults.heal(manager.peer.address)
   await eventually('another task has begun', async () => worker.begun.length === 3 && worker.executing.size === 1)
-  t.strictSame([...worker.executing], worker.begun.slice(2))
+  t.strictSame([[...worker.executing], worker.begun.slice(1)], [[bad], [bad, bad]])
 })
 
 t.test('an election replaces no task, also after a change of a label that its environment shows', async (t) => {
