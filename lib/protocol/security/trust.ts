@@ -97,7 +97,7 @@ export function identify(
  */
 const behindMs = 23 * 3_600_000
 
-const again = 'start a worker on its directory with a join string (skein invite worker), and a manager without one'
+const again = 'a worker joins again on its directory with a join string, and a manager is started again'
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_CERTIFICATE: expired, not-yet-valid (by more than `behindMs`) */
 export function checkTime({ notBeforeMs, notAfterMs }: Validity, nowMs: number): void {

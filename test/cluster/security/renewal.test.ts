@@ -73,7 +73,7 @@ async function settled(transport: Watched): Promise<ReadonlySet<Connection>> {
 
 // Alone, because an election would fail it.
 await t.test(
-  'certificates are renewed between 50 and 80 % of their lifetime without losing a link or a node',
+  'certificates are renewed between 5 and 10 % of their lifetime without losing a link or a node',
   { timeout: 180_000 },
   async (t) => {
     const calendar = new Calendar()
@@ -107,12 +107,12 @@ await t.test(
     })()
     const term = (await first.clusterStatus()).term
 
-    calendar.turn(44 * dayMs)
+    calendar.turn(4 * dayMs)
     const links = await settled(transport)
     t.ok(links.size >= 5, `${links.size} links`)
-    t.same(await serials(), before, 'none before half of the life is over')
+    t.same(await serials(), before, 'none before the window begins')
 
-    calendar.turn(29 * dayMs) // past the end of the renewal window
+    calendar.turn(6 * dayMs) // past the end of the renewal window
     await eventually('everybody has another one', async () => {
       const now = await serials()
       return now.every((serial, at) => serial !== before[at])
@@ -126,7 +126,7 @@ await t.test(
     t.same(new Set(states.filter((state) => state !== 'ready')), new Set(), 'nobody was missed')
 
     // The original certificates expire now, so only renewed ones can work.
-    calendar.turn(20 * dayMs)
+    calendar.turn(83 * dayMs)
     const late = await start({ name: 'w3', join: asWorker })
     await late.kv.put('still', 'one cluster')
     t.equal((await second.nodes.list()).items.length, 5)
@@ -175,14 +175,14 @@ t.test(
         (der) => Date.parse(new X509Certificate(der ?? new Uint8Array()).validTo) > calendar.wallMs() + 89 * dayMs,
       )
     })
-    // A worker cannot issue itself a certificate. It logs the problem, and the operator must rejoin it.
+    // A worker cannot issue itself a certificate. It logs the problem, and needs a join string.
     const said: string[] = []
     const hear = (about: object, words: string): number => said.push(`${JSON.stringify(about)} ${words}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
     const over = new AbortController()
     const old = { name: 'w1', dir: workerDir, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
-    const isTold = (words: string): boolean => /\(expired\).*a worker joins again with an empty directory/.test(words)
+    const isTold = (words: string): boolean => /\(expired\).*a worker joins again on its directory with a join string/.test(words)
     await eventually('the worker logs why it is refused', async () => said.some(isTold))
     over.abort()
     await trying
@@ -194,7 +194,7 @@ t.test(
 )
 
 t.test(
-  'no node adopts an unusable certificate while the leader’s clock is ten days ahead, and work resumes once it is fixed',
+  'no node adopts an unusable certificate while the leader’s clock is three days ahead, and work resumes once it is fixed',
   { timeout: 180_000 },
   async (t) => {
     const [leaders, others] = [new Calendar(), new Calendar()]
@@ -210,7 +210,7 @@ t.test(
     const certificate = async (): Promise<Uint8Array | undefined> => (await new KeyStore(dir).read(undefined))?.certificate
     const before = await certificate()
 
-    leaders.turn(10 * dayMs)
+    leaders.turn(3 * dayMs)
     const day = (clock: Calendar): string => new Date(clock.wallMs()).toISOString().slice(0, 10)
     const names = new RegExp(`a manager whose clock says ${day(leaders)}.*this machine’s clock says ${day(others)}`)
     const joining = createPeerOver({ clock: others }, { name: 'w2', dir: freshDir(t), join })
@@ -221,7 +221,7 @@ t.test(
     t.same(await certificate(), before, 'the node keeps its old certificate')
     t.equal(worker.role, 'worker')
 
-    leaders.turn(-10 * dayMs)
+    leaders.turn(-3 * dayMs)
     await eventually('it is one', async () => worker.role === 'manager')
     await worker.kv.put('still', 'one cluster')
     const newcomer = await createPeerOver({ clock: others }, { name: 'w3', dir: freshDir(t), join })
