@@ -27,9 +27,13 @@ export async function renewWithToken({ self, keys, token, transport, ...asking }
   const { role, root, secret } = token
   const { node: id, name, address } = self
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
-  await using pool = clientPool(credentials, { clock, random, transport })
+  const pool = clientPool(credentials, { clock, random, transport })
   const request = { id, role, secret, name, address, availability: 'active', labels: {}, isReturning: true } as const
-  return { ...(await joinCluster({ ...asking, pool, keys, root, request })), was: 'newcomer' }
+  try {
+    return { ...(await joinCluster({ ...asking, pool, keys, root, request })), was: 'newcomer' }
+  } finally {
+    await pool.stop()
+  }
 }
 
 /** True if asking again with the same token and key cannot help. */
