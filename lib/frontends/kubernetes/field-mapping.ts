@@ -79,6 +79,8 @@ const routes: FieldMapping<Route> = {
   requestHeaders: byController,
   responseHeaders: byController,
   sticky: byController,
+  preferLocal: byController,
+  http2: byController,
   assets: 'an Ingress does not retry a missing file on another version; serve the assets of both versions from a CDN',
   compress: byController,
   timeouts: byController,

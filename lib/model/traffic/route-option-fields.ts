@@ -123,6 +123,7 @@ export const routeOptionFields = {
       domain: { ...option, schema: text(/^[-\w.]{1,253}$/, 'a domain') },
     },
   },
+  preferLocal: { ...option, level: 8, schema: flag() },
   assets: { ...option, level: 7, schema: text(pathForm, 'a path such as /assets') },
   compress: {
     ...option,
@@ -137,4 +138,5 @@ export const routeOptionFields = {
     ...option,
     fields: { responseMs: { ...option, schema: someMilliseconds }, idleMs: { ...option, schema: milliseconds } },
   },
+  http2: { ...option, level: 8, schema: flag() },
 } as const satisfies Table<RouteOptions>

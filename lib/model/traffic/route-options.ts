@@ -26,6 +26,11 @@ export interface RouteOptions {
   /** Sticky sessions: a cookie routes each client to the same task. Default false. */
   readonly sticky?: boolean | StickyCookie
   /**
+   * Sends a request to a task on the node that has received it, and to another node only if no task there can serve. A sticky
+   * cookie and a canary's share come first. Default false.
+   */
+  readonly preferLocal?: boolean
+  /**
    * The URL path below which files are named after their content, such as `/assets`. While two versions serve, a GET or HEAD
    * there that gets status 404 is retried once on the other version. Default: no retries.
    */
@@ -34,6 +39,8 @@ export interface RouteOptions {
   readonly compress?: boolean | Compression
   /** How long the proxy waits for the task. */
   readonly timeouts?: RouteTimeouts
+  /** Whether HTTPS clients are offered HTTP/2. False on one route turns it off for all routes of that host. Default true. */
+  readonly http2?: boolean
 }
 
 /** The other origins whose pages may call a route, and what they may send and read. */

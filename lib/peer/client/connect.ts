@@ -5,6 +5,7 @@ import { systemClock, systemRandom } from '../../base/system.js'
 import { ClientLinks, type ClientNetwork } from '../../control/client/connection/client-links.js'
 import { LinkCaller } from '../../control/client/connection/link-caller.js'
 import { ManagerChoice } from '../../control/client/connection/manager-choice.js'
+import { Shortcut } from '../../control/client/connection/shortcut.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -29,7 +30,7 @@ export async function connect(url: string, o: ClientOptions = {}): Promise<Clien
 
 /** Like `connect`, over a custom network. @internal */
 export async function connectOver(network: ClientNetwork, url: string, o: ClientOptions = {}): Promise<Client> {
-  const { links, world } = clientParts(network, url, o.reread, checkConnect(url, o))
+  const { links, choice, world } = clientParts(network, url, o.reread, checkConnect(url, o))
   const app = new AppSide(world)
   const stop = async (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
@@ -44,7 +45,7 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
     await stop()
     throw error
   }
-  if (o.discover === true) void links.discoverManagers()
+  if (o.discover === true) void links.discoverManagers(choice)
   return { ...app.api, stop, [Symbol.asyncDispose]: stop }
 }
 
@@ -64,8 +65,9 @@ export function checkConnect(url: string, o: ClientOptions): Logger {
 export function clientParts(network: ClientNetwork, url: string, reread: ClientOptions['reread'], logger: Logger) {
   const { clock } = network
   const links = new ClientLinks(network, url, reread)
-  const choice = new ManagerChoice(links)
+  const shortcut = new Shortcut({ clock, candidates: (than) => links.candidates(than), dial: (address) => links.dial(address) })
+  const choice = new ManagerChoice(links, shortcut)
   const caller = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const self = { node: `client-${makeId(systemRandom)}` }
-  return { links, world: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }
+  return { links, choice, world: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }
 }

@@ -20,11 +20,11 @@ export function serve(): void {
       return await new HostedPeer(host).start(start, signal)
     },
     async startClient({ url, discover, rereads }, signal) {
-      const { links, world } = clientParts({ clock: systemClock }, url, rereads ? rereader(host) : undefined, host.logger)
+      const { links, choice, world } = clientParts({ clock: systemClock }, url, rereads ? rereader(host) : undefined, host.logger)
       host.serveCluster(world)
       host.channel.serve({ stop: () => links.stop() })
       await links.open(signal)
-      if (discover) void links.discoverManagers()
+      if (discover) void links.discoverManagers(choice)
       return world.self()
     },
   })

@@ -89,6 +89,8 @@ interface Stream<Params, Item> {
   readonly servedBy: 'manager' | 'leader'
   /** Lets the stream continue on another manager. Without a cursor, a broken stream fails. */
   cursor?(params: Params): Cursor<Params, Item> | undefined
+  /** Its reader opens it again after a break, and misses nothing. So it can follow the calls to another manager. */
+  readonly isReopened?: true
 }
 
 /** A reader's position in a stream. */
@@ -97,6 +99,8 @@ export interface Cursor<Params, Item> {
   request(): Params
   /** Moves past an item. False if the reader has already received it. */
   isNew(item: Item): boolean
+  /** Whether `request` would now resume without any gap. Default: never. */
+  isExact?(): boolean
 }
 
 interface Returns<Result> {

@@ -161,6 +161,7 @@ function versionCursor<Params extends { readonly since?: Version }>(params: Para
   let { since } = params
   return {
     request: () => (since === undefined ? params : { ...params, since }),
+    isExact: () => since !== undefined,
     isNew({ version }) {
       since = version
       return true

@@ -13,6 +13,8 @@ export interface Choice {
   readonly source?: string | undefined
   /** The id of a task that is chosen as long as it takes traffic, whatever the policy. Any other id is ignored. */
   readonly prefer?: string | undefined
+  /** The id of a node whose tasks come first, within the version whose turn it is. The `source` policy ignores it. */
+  readonly near?: string | undefined
 }
 
 /** Chooses among the ready tasks of a service. Tasks that failed just now, or whose node seems dead, are the last resort. */
@@ -42,16 +44,18 @@ export class Balancer {
 
   /** @param tried Ids of tasks to leave out. */
   pick(choice: Choice, nowMs: number, tried?: ReadonlySet<string>): CatalogTask | undefined {
-    const { service, balance, source = '', prefer } = choice
+    const { service, balance, source = '', prefer, near } = choice
     const all = this.#candidates(service, nowMs, tried)
     if (all.length <= 1) return all[0]
     const preferred = prefer === undefined ? undefined : all.find(({ id }) => id === prefer)
     if (preferred !== undefined) return preferred
-    const tasks = this.#ofOneVersion(all, choice)
+    const ofVersion = this.#ofOneVersion(all, choice)
+    // Every node must choose the same task for one source.
+    if (balance === 'source') return bySource(ofVersion, source)
+    const tasks = near === undefined ? ofVersion : nearest(ofVersion, near)
     if (tasks.length === 1) return tasks[0]
-    if (balance === 'source') return bySource(tasks, source)
     return balance === 'round-robin'
-      ? this.#nextInTurn(service, tasks, tasks !== all && tasks[0]?.canary ? this.#canaryTurns : this.#turns)
+      ? this.#nextInTurn(service, tasks, ofVersion !== all && tasks[0]?.canary ? this.#canaryTurns : this.#turns)
       : this.#lessBusyOfTwo(tasks)
   }
 
@@ -123,6 +127,11 @@ export class Balancer {
     const [a, b] = [tasks[first] as CatalogTask, tasks[second] as CatalogTask]
     return (this.#busy.get(b.id) ?? 0) < (this.#busy.get(a.id) ?? 0) ? b : a
   }
+}
+
+function nearest(tasks: readonly CatalogTask[], near: string): readonly CatalogTask[] {
+  const local = tasks.filter(({ node }) => node === near)
+  return local.length > 0 ? local : tasks
 }
 
 /** Rendezvous hashing: every node picks the same task for a client, and the loss of a task moves only that task's clients. */

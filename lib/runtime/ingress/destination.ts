@@ -15,6 +15,8 @@ export interface Destination extends Choice {
   chosenPort?(): PortRef
   /** Default 'tcp'. */
   readonly carries?: Carries
+  /** The dialling node becomes `near`. */
+  readonly prefersLocal?: boolean
   /** Connect to this task only, by id. */
   readonly task?: string | undefined
   /** The request has been dialled and counted before. */

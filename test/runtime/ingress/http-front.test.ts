@@ -22,6 +22,7 @@ for (const [client, scheme, bytes, limits, counter] of [
         counters,
         certificateFor: () => undefined,
         certificateAt: () => undefined,
+        offersHttp2: () => true,
         isTrusted: () => false,
         serve: () => undefined,
       },
@@ -37,7 +38,14 @@ for (const [client, scheme, bytes, limits, counter] of [
 
 t.test("a balancer's check is no failed handshake", async (t) => {
   const [counters, none] = [new Counters(), () => undefined]
-  const front = new Front({ counters, certificateFor: none, certificateAt: none, isTrusted: () => false, serve: none })
+  const front = new Front({
+    counters,
+    certificateFor: none,
+    certificateAt: none,
+    offersHttp2: () => true,
+    isTrusted: () => false,
+    serve: none,
+  })
   const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
   t.teardown(() => void server.close())
   const { port } = server.address() as AddressInfo

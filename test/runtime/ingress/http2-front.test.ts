@@ -18,7 +18,14 @@ async function start(t: Test, limits: Partial<typeof httpLimits> = {}) {
     if (downstream.head.url === '/large') downstream.write(Buffer.alloc(3_000_000))
     else downstream.end([])
   }
-  const world = { counters, serve, certificateFor: () => undefined, certificateAt: () => undefined, isTrusted: () => false }
+  const world = {
+    counters,
+    serve,
+    certificateFor: () => undefined,
+    certificateAt: () => undefined,
+    offersHttp2: () => true,
+    isTrusted: () => false,
+  }
   const front = new Front(world, { ...httpLimits, ...limits })
   const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
   server.on('connection', (socket) => void front.accept(socket.on('error', ignore), 'http'))

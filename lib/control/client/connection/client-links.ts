@@ -19,7 +19,7 @@ import {
 } from '../../../protocol/security/index.js'
 import { clientPool } from './client-pool.js'
 import { askCredential, managersAsOf } from './join-requests.js'
-import type { ManagersInReach, OtherManager } from './manager-choice.js'
+import type { ManagerChoice, ManagersInReach, OtherManager } from './manager-choice.js'
 import { Seeds } from './seeds.js'
 
 /** The dial timeout per address in the first and second pass. Setting up a link takes about five round trips. */
@@ -132,15 +132,22 @@ export class ClientLinks implements ManagersInReach {
       .map((address) => ({ address }))
   }
 
+  /** The addresses of the URL and the discovered ones. None if each dial costs a login. */
+  async candidates({ dialledAt }: Link): Promise<readonly string[]> {
+    if (this.#loginMs > 0) return []
+    return [...new Set([...(await this.#seeds.list()), ...this.#discovered])].filter((address) => address !== dialledAt)
+  }
+
   async dial(address: string): Promise<Link> {
     await this.#renew()
     return await this.#dialOne(address, { deadlineMs: promptMs, purpose: 'bulk' })
   }
 
   /** Keeps the addresses of all managers as fallbacks, until the client stops. Never rejects. */
-  async discoverManagers(): Promise<void> {
+  async discoverManagers(choice: Pick<ManagerChoice, 'chosen'>): Promise<void> {
     while (!this.stopping.aborted) {
-      const named = this.#current?.isUp === true ? await managersAsOf(this.#current) : []
+      const link = choice.chosen ?? this.#current
+      const named = link?.isUp === true ? await managersAsOf(link) : []
       if (named.length > 0) this.#discovered = named.slice(0, knownMax)
       await pause(this.#clock, discoverEveryMs, this.stopping)
     }

@@ -19,7 +19,14 @@ import {
   unknownOutcome,
   type Verb,
 } from '../../../protocol/contract/control.js'
+import type { Cursor } from '../../../protocol/contract/define.js'
 import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
+
+/** New calls no longer use a link: because its manager has failed, or because the leader answers faster. */
+export interface Move {
+  readonly from: Link
+  readonly reason: 'failure' | 'speed'
+}
 
 /** Chooses the manager that receives calls. */
 export interface LinkChoice {
@@ -30,6 +37,10 @@ export interface LinkChoice {
   link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link>
   /** If the manager at `than` knows no leader, switches to a manager that does. True if it switched. Never rejects. */
   better(than: Link): Promise<boolean>
+  /** Reports how long a successful call took. */
+  answered?(link: Link, tookMs: number): void
+  /** Returns an unsubscribe function. */
+  onMove?(observer: (move: Move) => void): () => void
 }
 
 export interface LinkCallerWorld {
@@ -126,7 +137,10 @@ export class LinkCaller implements ControlCaller {
     })
     try {
       const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(verb) }
-      return await link.call(methodOf(verb), envelope, options)
+      const sentMs = clock.now()
+      const answer = await link.call(methodOf(verb), envelope, options)
+      choice.answered?.(link, clock.now() - sentMs)
+      return answer
     } catch (error) {
       if (!elsewhere.signal.aborted || o.signal?.aborted) throw error
       const { node } = link.identity
@@ -170,7 +184,7 @@ export class LinkCaller implements ControlCaller {
         link = await this.#world.choice.link(10_000, signal)
         refuseOldPeer(link, head)
         const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
-        for await (const item of link.stream(methodOf(verb), envelope, { ...(signal && { signal }) })) {
+        for await (const item of this.#read(link, verb, envelope, signal, cursor)) {
           attempt = 0
           if (cursor?.isNew(item) ?? true) yield item as Result<V>
         }
@@ -182,6 +196,50 @@ export class LinkCaller implements ControlCaller {
         if (link?.isUp) await this.#hasBetter(link, 10_000, signal)
         await pause(this.#world.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#world.random), signal)
       }
+    }
+  }
+
+  /**
+   * Reads a stream from one manager. A stream that can be resumed is broken off when the calls leave that manager.
+   * @throws {SkeinError} ERR_SKEIN_LINK_LOST (broken off) and the errors of `Link.stream`
+   */
+  async *#read(
+    link: Link,
+    verb: StreamVerb,
+    envelope: object,
+    signal: AbortSignal | undefined,
+    cursor: Pick<Cursor<unknown, unknown>, 'isExact'> | undefined,
+  ): AsyncGenerator<unknown> {
+    if (cursor === undefined && !('isReopened' in traitsOf(verb)))
+      return yield* link.stream(methodOf(verb), envelope, { ...(signal && { signal }) })
+    const elsewhere = new AbortController()
+    let reason: Move['reason'] | undefined
+    const moveIfDue = (): void => {
+      // Speed is not worth a gap. The stream stays until it has an exact position.
+      if (reason === 'failure' || (reason === 'speed' && (cursor === undefined || cursor.isExact?.()))) elsewhere.abort()
+    }
+    const unobserve = this.#world.choice.onMove?.((move) => {
+      if (move.from !== link) return
+      reason = move.reason
+      moveIfDue()
+    })
+    try {
+      const either = signal === undefined ? elsewhere.signal : AbortSignal.any([signal, elsewhere.signal])
+      for await (const item of link.stream(methodOf(verb), envelope, { signal: either })) {
+        yield item
+        moveIfDue()
+      }
+    } catch (error) {
+      if (!elsewhere.signal.aborted) throw error
+      const { node } = link.identity
+      throw new SkeinError(
+        'ERR_SKEIN_LINK_LOST',
+        `the calls have moved from manager ${node} to another`,
+        { node },
+        { cause: error },
+      )
+    } finally {
+      unobserve?.()
     }
   }
 }

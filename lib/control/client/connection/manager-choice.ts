@@ -1,14 +1,12 @@
 import { SkeinError } from '../../../base/errors.js'
 import type { Random } from '../../../base/random.js'
 import type { Link, LinkPool } from '../../../overlay/transport/index.js'
-import { methodOf } from '../../../protocol/contract/authorize.js'
-import { callEnvelope } from '../../../protocol/contract/envelope.js'
 import type { ManagerAddress } from '../../../protocol/contract/peers/session.js'
-import type { Status } from '../../../protocol/contract/status.js'
+import type { Move } from './link-caller.js'
+import { knowsLeader } from './manager-status.js'
+import type { Shortcut } from './shortcut.js'
 
 const dialMs = 2_000
-/** A manager that does not report its status within this time is treated as having no leader. */
-const answerMs = 2_000
 
 /** An alternative manager. Its address is dialled if there is no link yet. */
 export interface OtherManager {
@@ -26,30 +24,93 @@ export interface ManagersInReach {
   dial(address: string): Promise<Link>
 }
 
-/** Chooses the manager for a caller's verbs. Switches only if the current manager knows no leader and another manager does. */
+/**
+ * Chooses the manager for a caller's verbs. Switches if the current manager knows no leader and another manager does, or if the
+ * `Shortcut` finds the leader faster. No switch for speed leads to a follower, so the choice cannot swing.
+ */
 export class ManagerChoice {
   readonly #managers: ManagersInReach
+  readonly #shortcut: Shortcut | undefined
   #chosen: Link | undefined
   #looking: Promise<boolean> | undefined
   /** Every link that was dialled and chosen, by address. Old links stay open because streams may still use them. */
   readonly #dialled = new Map<string, Link>()
+  /** The links that were left only for speed, each with its running check. */
+  readonly #detours = new WeakMap<Link, Promise<boolean> | undefined>()
+  readonly #observers = new Set<(move: Move) => void>()
 
-  constructor(managers: ManagersInReach) {
+  constructor(managers: ManagersInReach, shortcut?: Shortcut) {
     this.#managers = managers
+    this.#shortcut = shortcut
+  }
+
+  /** The link of the latest switch, while it is up. */
+  get chosen(): Link | undefined {
+    return this.#chosen?.isUp === true ? this.#chosen : undefined
   }
 
   /** @throws as `ManagersInReach.any` */
   async link(deadlineMs: number, signal: AbortSignal | undefined): Promise<Link> {
-    return this.#chosen?.isUp === true ? this.#chosen : await this.#managers.any(deadlineMs, signal)
+    return this.chosen ?? (await this.#managers.any(deadlineMs, signal))
   }
 
   /** True if `link` now returns a better link than `than`. Concurrent callers share one search. Never rejects. */
   better(than: Link): Promise<boolean> {
-    if (this.#chosen?.isUp === true && this.#chosen !== than) return Promise.resolve(true)
+    if ((this.chosen ?? than) !== than) return this.#detours.has(than) ? this.#hasFailed(than) : Promise.resolve(true)
     this.#looking ??= this.#look(than).finally(() => {
       this.#looking = undefined
     })
     return this.#looking
+  }
+
+  onMove(observer: (move: Move) => void): () => void {
+    this.#observers.add(observer)
+    return () => this.#observers.delete(observer)
+  }
+
+  answered(link: Link, tookMs: number): void {
+    if ((this.chosen ?? link) === link && this.#shortcut?.isDueAfter(tookMs)) void this.#shorten(link, this.#shortcut)
+  }
+
+  async #shorten(from: Link, shortcut: Shortcut): Promise<void> {
+    const direct = await shortcut.find(from, [...this.#dialled.values()])
+    if (direct === undefined) return
+    for (const link of [from, direct]) this.#remember(link)
+    if ((this.chosen ?? from) !== from) return // a failure has decided meanwhile
+    this.#detours.set(from, undefined)
+    this.#choose(direct, { from, reason: 'speed' })
+  }
+
+  /** A balanced address may lead to several managers, so its earlier link keeps an entry of its own. */
+  #remember(link: Link): void {
+    if ([...this.#dialled.values()].includes(link)) return
+    const { dialledAt = '', identity } = link
+    this.#dialled.set(this.#dialled.get(dialledAt)?.isUp ? identity.node : dialledAt, link)
+  }
+
+  #choose(link: Link, move: Move): void {
+    this.#chosen = link
+    this.#detours.delete(link)
+    this.#announce(move)
+  }
+
+  #announce(move: Move): void {
+    for (const observer of [...this.#observers]) observer(move)
+  }
+
+  /** Calls that are under way on a detour end there, unless its manager fails. Not every call can be sent again. */
+  #hasFailed(detour: Link): Promise<boolean> {
+    const check = async (): Promise<boolean> => {
+      const isWell = await knowsLeader(detour)
+      if (!this.#detours.has(detour)) return false // it was chosen again
+      this.#detours.set(detour, undefined)
+      if (isWell || this.chosen === undefined) return false
+      this.#announce({ from: detour, reason: 'failure' })
+      return true
+    }
+    const checking = this.#detours.get(detour) ?? check()
+    this.#detours.set(detour, checking)
+    return checking
   }
 
   /** Asks all other managers in parallel, so that unreachable managers cannot use up the time. */
@@ -70,25 +131,12 @@ export class ManagerChoice {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `${address} knows no leader, or another one was found`, { leader: undefined })
     }
     try {
-      this.#chosen = await Promise.any(this.#managers.others(than).map(ask))
+      this.#choose(await Promise.any(this.#managers.others(than).map(ask)), { from: than, reason: 'failure' })
       return true
     } catch {
       // No manager is better, or this process has stopped its links.
       return false
     }
-  }
-}
-
-/** True if this manager can get writes committed. A leader without a majority does not count, as it will soon step down. */
-async function knowsLeader(link: Link): Promise<boolean> {
-  const envelope = callEnvelope({}, { requestId: 'status', deadlineMs: answerMs }, 'direct')
-  // The session channel overtakes ordinary calls. A large call that takes seconds to send must not make this probe fail.
-  const o = { deadlineMs: answerMs, channel: 'session' } as const
-  try {
-    const { leader, node, quorum } = (await link.call(methodOf('status'), envelope, o)) as Status
-    return typeof leader === 'string' && (leader !== node || quorum.reachable > quorum.voters / 2)
-  } catch {
-    return false
   }
 }
 

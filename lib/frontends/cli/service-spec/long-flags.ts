@@ -82,6 +82,8 @@ const routeKeys: Keys = {
   'guard-prefix': field('guardPrefix', isOn),
   'request-header': header('requestHeaders'),
   'response-header': header('responseHeaders'),
+  'prefer-local': field('preferLocal', isOn),
+  http2: field('http2', isOn),
   assets: field('assets'),
   sticky: toggled('sticky'),
   'sticky-cookie': within('sticky', field('cookie')),

@@ -317,6 +317,7 @@ export const leaseVerbs = {
     result: returns<Grant>(),
     effect: 'stream',
     servedBy: 'leader',
+    isReopened: true,
     access: 'everybody',
     keyRole: 'coordinator',
     level: 3,

@@ -397,6 +397,7 @@ export const queueVerbs = {
     result: returns<WorkerNotice>(),
     effect: 'stream',
     servedBy: 'leader',
+    isReopened: true,
     ...ofApps,
     lane: 'grants',
   }),
@@ -406,6 +407,7 @@ export const queueVerbs = {
     result: returns<readonly JobEnding[]>(),
     effect: 'stream',
     servedBy: 'leader',
+    isReopened: true,
     ...ofApps,
   }),
   'queues.list': verb({

@@ -61,9 +61,11 @@ export function routeOptionReaders(readSecret: Reader<string>) {
       same_site: choiceOf('lax', 'strict', 'none'),
       domain: readText,
     }),
+    prefer_local: readFlag,
     assets: readText,
     compress: shortOr(readFlag, { min_size: readMemory, types: readWords, except_types: readWords }),
     timeouts: section({ response: readDuration, idle: readDuration }),
+    http2: readFlag,
   }
 }
 

@@ -281,11 +281,11 @@ export class Exchange implements Receiver {
       return stream
     }
     try {
-      const { client, preferredTask, balance = this.#forwarded.to.balance } = request
+      const { client, preferredTask, prefersLocal, balance = this.#forwarded.to.balance } = request
       const [source, prefer, isRepeat] = [client.address, this.#refusedBy.at(-1) ?? preferredTask, request.isDialled]
       request.isDialled = true
       this.#connected = await dialer.dial(
-        { service, port, chosenPort, balance, source, prefer, reuse, isRepeat, carries: 'http' },
+        { service, port, chosenPort, balance, source, prefer, prefersLocal, reuse, isRepeat, carries: 'http' },
         carrier,
       )
     } catch (error) {

@@ -16,12 +16,16 @@ export interface FrontWorld {
   certificateFor(host: string): SecureContext | undefined
   /** The PEM text for a client that sends no server name, and has reached this local address. */
   certificateAt(address: string): string | undefined
+  /** @param host The client's server name, or else the local address that it has reached. */
+  offersHttp2(host: string): boolean
   isTrusted(address: string): boolean
   serve(downstream: Downstream, origin: Origin): void
 }
 
 /** How a client with prior knowledge begins HTTP/2 without TLS (RFC 9113 §3.4). */
 const preface = Buffer.from('PRI * HTTP/2.0')
+
+const http1 = ['http/1.1', 'http/1.0']
 
 const statusOfError: Readonly<Record<string, number>> = { HPE_HEADER_OVERFLOW: 431, ERR_HTTP_REQUEST_TIMEOUT: 408 }
 
@@ -44,8 +48,8 @@ export class Front {
   readonly #world: FrontWorld
   readonly #limits: typeof httpLimits
   readonly #http: Server
-  /** By the certificate for clients without a server name, which Node takes from the server. */
-  readonly #tls = new Map<string | undefined, TlsServer>()
+  /** By local address, which decides for clients without a server name. Node takes their certificate from the server. */
+  readonly #tls = new Map<string, TlsServer>()
   readonly #clients = new Map<Socket, Client>()
   readonly #http2Clients = new Set<Http2Client>()
   /** Clients whose protocol is not known yet. */
@@ -167,16 +171,17 @@ export class Front {
   }
 
   #tlsServerFor({ localAddress = '' }: Socket): TlsServer {
-    const pem = this.#world.certificateAt(plainAddress(localAddress))
-    const server = this.#tls.get(pem) ?? this.#tlsServer(pem)
-    this.#tls.set(pem, server)
+    const address = plainAddress(localAddress)
+    const server = this.#tls.get(address) ?? this.#tlsServer(address, this.#world.certificateAt(address))
+    this.#tls.set(address, server)
     return server
   }
 
-  #tlsServer(pem: string | undefined): TlsServer {
+  #tlsServer(address: string, pem: string | undefined): TlsServer {
     const server = createTlsServer({
       handshakeTimeout: this.#limits.handshakeMs,
-      ALPNProtocols: ['h2', 'http/1.1', 'http/1.0'],
+      ALPNCallback: ({ servername, protocols }) =>
+        (this.#world.offersHttp2(servername || address) ? ['h2', ...http1] : http1).find((name) => protocols.includes(name)),
       ...(pem !== undefined && { cert: pem, key: pem }),
       SNICallback: (host, done) => {
         const context = this.#world.certificateFor(host)

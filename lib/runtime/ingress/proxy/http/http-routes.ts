@@ -154,12 +154,23 @@ export class HttpRoutes implements ProxyPart {
     this.#front ??= new Front({
       counters: this.#context.counters,
       certificateFor: (host) => this.#certifiedEntry(plainHost(host))?.context,
-      // Behind address translation, the local address is not the address that the client used.
-      certificateAt: (local) => this.#certifiedEntry(this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*'))?.pem,
+      certificateAt: (local) => this.#certifiedEntry(this.#hostAt(local))?.pem,
+      offersHttp2: (host) => this.#offersHttp2(isIP(host) === 0 ? plainHost(host) : this.#hostAt(host)),
       isTrusted: this.#context.isTrusted,
       serve: (downstream, origin) => this.#serve(downstream, origin),
     })
     return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => void this.#front?.accept(client, scheme) }
+  }
+
+  /** Behind address translation, the local address is not the address that the client used. */
+  #hostAt(local: string): string {
+    return this.#addresses.includes(local) ? local : (this.#addresses[0] ?? '*')
+  }
+
+  /** The protocol is agreed before any path is known. A wildcard's choice does not bind a host with routes of its own. */
+  #offersHttp2(host: string): boolean {
+    const entries = this.#index.ofHost(host)
+    return !entries.some((entry) => entry.http2 === false && entry.host === entries[0]?.host)
   }
 
   #certifiedEntry(host: string): Entry | undefined {
@@ -193,6 +204,8 @@ export class HttpRoutes implements ProxyPart {
       // The client has reused another host's connection. After 421 it connects anew, perhaps to another server (RFC 9110 §15.5.20).
       const isMisdirected = (origin.serverName ?? target.host) !== target.host && this.#index.ofHost(target.host).length === 0
       request.answer(isMisdirected ? 421 : 404, { cause, body: `${cause}\n` })
+    } else if ((origin.serverName ?? target.host) !== target.host && !this.#offersHttp2(target.host)) {
+      request.answer(421, { cause: 'the host has HTTP/2 turned off, and the connection was made for another host' })
     } else if (origin.scheme === 'http' && this.#index.redirects(target.host, entry)) {
       request.answer(308, { cause: 'the route redirects to HTTPS', headers: ['Location', this.#secureUrl(target)] })
     } else {

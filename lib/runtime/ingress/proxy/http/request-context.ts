@@ -57,6 +57,8 @@ export class RequestContext implements Outcome {
   path = ''
   /** The id of the task that gets the request if it is ready. */
   preferredTask: string | undefined
+  /** Without a preferred task, the tasks on this node come first. */
+  prefersLocal = false
   /** Replaces the port's policy for a request without a preferred task. */
   balance: Balance | undefined
   /** The time from the end of the request to the head of the response, after which the client gets 504. Default: no limit. */

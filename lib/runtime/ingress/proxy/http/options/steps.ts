@@ -10,6 +10,7 @@ import { cors } from './cors.js'
 import { forwardAuth } from './forward-auth.js'
 import { responseHeaders } from './headers.js'
 import { otherSpellings } from './other-spellings.js'
+import { preferLocal } from './prefer-local.js'
 import type { RateLimits } from './rate-limit.js'
 import { redirect } from './redirect.js'
 import { sticky } from './sticky.js'
@@ -42,6 +43,7 @@ export function stepsOf(
       ...logins,
       otherSpellings(route, guarded),
       sticky(route, service, context.catalog),
+      preferLocal(route),
       compress(route),
       timeouts(route),
     ].filter((step) => step !== undefined),
