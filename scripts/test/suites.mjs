@@ -32,6 +32,7 @@ const coveredInCi = [
   'virtual/elections', // features/problems/failovers
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/bug-report', // cluster/insight/bug-report
+  'cluster/distance', // virtual/distance
   'cluster/roles-kill', // cluster/roles
   'control/dispatcher/leader-change', // cluster/leader-change
   'overlay/gossip/large', // overlay/gossip/comparison

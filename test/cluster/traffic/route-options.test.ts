@@ -5,6 +5,7 @@ import { createRequire } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
+import { connect as connectTls } from 'node:tls'
 import { brotliDecompressSync, createGunzip, gunzipSync } from 'node:zlib'
 import t from 'tap'
 import { WebSocket } from 'ws'
@@ -71,7 +72,7 @@ apr1:$apr1$12345678$MxNyyL5tzVx/mu2DW7PX1/
 sha:{SHA}I7dElEdfX4dJgLdnbVEeI9iG2mQ=`
 
 await a.secrets.create({ name: 'users', data: users })
-const pem = selfSigned('DNS:two.test')
+const pem = selfSigned('DNS:two.test,DNS:old.test')
 await a.secrets.create({ name: 'pem', data: pem })
 const forwardAuth = { url: 'http://web/verify', responseHeaders: ['X-User', 'X-Groups'] }
 const routes: Route[] = [
@@ -94,6 +95,8 @@ const routes: Route[] = [
   { host: '*.moved.test', redirectTo: 'www.moved.test', responseHeaders: { 'X-Frame-Options': 'DENY' } },
   { host: 'headers.test', requestHeaders: { 'X-Key': 'hush', 'X-Debug': '' }, responseHeaders: { Server: '', 'X-A': 'b' } },
   { host: 'two.test', tls: { secret: 'pem' }, forwardAuth, sticky: { cookie: 'pin' }, compress: true },
+  { host: 'near.test', preferLocal: true },
+  { host: 'old.test', tls: { secret: 'pem' }, http2: false },
   { host: 'small.test', compress: true },
   { host: 'slow.test', timeouts: { responseMs: 50 } },
 ]
@@ -123,6 +126,32 @@ function upgrade(host: string, options: WebSocket.ClientOptions = {}): Promise<n
     socket.on('unexpected-response', (_request, response) => resolve(response.statusCode))
   }).finally(() => socket.terminate())
 }
+
+t.test('a route that prefers local tasks uses only those of the node that is asked', async (t) => {
+  const { items } = await a.tasks.list({ service: 'web' })
+  for (const [address, peer] of [
+    [near, a],
+    [far, b],
+  ] as const) {
+    const own = items.filter(({ node }) => node === peer.id).map(({ id }) => id)
+    for (let round = 0; round < 10; round++) t.ok(own.includes((await get(address, url('near.test'))).seen.task))
+  }
+})
+
+t.test('a host with HTTP/2 turned off agrees on HTTP/1.1, and is not served on the connection of another', async (t) => {
+  const tls = (servername: string) => ({ host: far, port: httpsPort, servername, ca: pem, ALPNProtocols: ['h2', 'http/1.1'] })
+  for (const [host, protocol] of Object.entries({ 'old.test': 'http/1.1', 'two.test': 'h2' })) {
+    const socket = connectTls(tls(host))
+    await once(socket, 'secureConnect')
+    t.equal(socket.alpnProtocol, protocol)
+    socket.destroy()
+  }
+  t.equal((await get(far, `https://old.test:${httpsPort}/`, { ca: pem })).status, 200)
+  const session = connectHttp2(`https://${far}:${httpsPort}`, { createConnection: () => connectTls(tls('two.test')) })
+  t.teardown(() => session.destroy())
+  const [head] = await once(session.request({ ':authority': 'old.test' }).resume(), 'response')
+  t.equal(head[':status'], 421)
+})
 
 t.test('socket.io works on three replicas with the defaults of its server and its client', async (t) => {
   const { io } = require('socket.io-client')

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { ManagerChoice } from '../../../lib/control/client/connection/manager-choice.js'
 import type { Link } from '../../../lib/overlay/transport/index.js'
@@ -5,7 +6,7 @@ import type { Link } from '../../../lib/overlay/transport/index.js'
 type Says = { readonly leader: string | undefined; readonly reachable?: number } | 'nothing'
 
 /** Fake managers whose addresses equal their names. The first manager is the initial choice. */
-function choiceOf(says: Record<string, Says>) {
+function choiceOf(says: Record<string, Says>, faster = '') {
   const dials: string[] = []
   const closed: string[] = []
   const linkTo = (node: string): Link => {
@@ -29,14 +30,18 @@ function choiceOf(says: Record<string, Says>) {
   }
   const names = Object.keys(says)
   const first = linkTo(names[0] as string)
-  const choice = new ManagerChoice({
-    any: async () => first,
-    others: (than) => names.filter((name) => name !== than.identity.node).map((address) => ({ address })),
-    async dial(address) {
-      dials.push(address)
-      return linkTo(address)
+  const shortcut = { isDueAfter: () => true, find: async () => linkTo(faster) }
+  const choice = new ManagerChoice(
+    {
+      any: async () => first,
+      others: (than) => names.filter((name) => name !== than.identity.node).map((address) => ({ address })),
+      async dial(address) {
+        dials.push(address)
+        return linkTo(address)
+      },
     },
-  })
+    shortcut as never,
+  )
   const chosen = async (): Promise<string> => (await choice.link(1_000, undefined)).identity.node
   return { choice, first, says, chosen, dials, closed }
 }
@@ -93,4 +98,17 @@ t.test('a process that has stopped its links finds no better manager', async (t)
   const choice = new ManagerChoice({ any: stopped, others: stopped, dial: stopped })
   const link = { identity: { node: 'm1', role: 'manager' }, call: async () => stopped() } as unknown as Link
   t.equal(await choice.better(link), false)
+})
+
+t.test('after a move for speed, calls under way stay on the detour until its manager fails', async (t) => {
+  const { choice, first, says, chosen } = choiceOf({ m1: { leader: 'm2' }, m2: { leader: 'm2' } }, 'm2')
+  const reasons: string[] = []
+  choice.onMove(({ reason }) => reasons.push(reason))
+  choice.answered(first, 300)
+  await setImmediate()
+  t.equal(await chosen(), 'm2')
+  t.equal(await choice.better(first), false)
+  says.m1 = 'nothing'
+  t.same(await Promise.all([choice.better(first), choice.better(first)]), [true, true])
+  t.same(reasons, ['speed', 'failure'])
 })

@@ -64,3 +64,28 @@ t.test('a task of an earlier version finds its own number for a port', async (t)
   t.equal(findPort([http], { protocol, target: 8080 }), undefined)
   t.equal(findPort([http], { protocol: 'udp', target: 80, isOnly: true }), undefined)
 })
+
+t.test('a near task comes first, unless another is named, or it has failed or drains', async (t) => {
+  const { balancer, picks } = balancerOver('abc')
+  const near = { near: 'b', balance: 'round-robin' } as const
+  t.equal(picks(4, near), 'bbbb')
+  t.equal(picks(2, { ...near, prefer: 'c' }), 'cc')
+  t.equal(picks(3, { ...near, near: 'x' }), 'abc')
+  t.equal(picks(30, { ...near, balance: 'source' }), picks(30, { balance: 'source' }))
+  t.match(balancer.pick({ service: 'web', ...near }, 0, new Set('b'))?.id, /[ac]/)
+  balancer.avoid('b', 10)
+  t.match(picks(4, near), /^(ac|ca)+$/)
+  t.equal(picks(2, near, 10), 'bb')
+  balancer.withdraw('b')
+  t.match(picks(4, near, 10), /^(ac|ca)+$/)
+})
+
+t.test('a distant canary keeps its share', async (t) => {
+  const catalog = new Catalog()
+  const task = (id: string) => ({ id, service: 'web', node: id, address: '', state: 'ready' as const })
+  const services = [{ id: 'web', name: 'web', ports: [], canary: { percent: 25 } }]
+  catalog.apply({ ...emptyCatalog, services, tasks: [task('a'), task('b'), { ...task('c'), canary: 'current' }] } as never)
+  const balancer = new Balancer(catalog, seededRandom(1))
+  const picks = Array.from({ length: 8 }, () => balancer.pick({ service: 'web', near: 'a' }, 0)?.id)
+  t.equal(picks.sort().join(''), 'aaaaaacc')
+})

@@ -1,6 +1,5 @@
 /** Finds out whether a client's calls would be faster on the leader than through its follower. */
 import type { Clock } from '../../../base/clock.js'
-import { isSkeinError } from '../../../base/errors.js'
 import type { Link } from '../../../overlay/transport/index.js'
 import { methodOf } from '../../../protocol/contract/authorize.js'
 import { callEnvelope } from '../../../protocol/contract/envelope.js'
@@ -53,7 +52,8 @@ export class Shortcut {
       this.#searched = { leader, pauseMs: waitMs }
       const known = open.find((link) => link.isUp && link.identity.node === leader)
       const direct = known ?? (await this.#dialLeader(leader, addresses))
-      const [detourMs, directMs] = await Promise.all([this.#timeOf(current), this.#timeOf(direct)])
+      // In turn, because a read that arrives during another's round of heartbeats waits for the next.
+      const [detourMs, directMs] = [await this.#timeOf(current), await this.#timeOf(direct)]
       if (isWorthMoving(detourMs, directMs)) return direct
       if (known === undefined) direct.close('the leader is no faster')
       return undefined
@@ -90,8 +90,8 @@ export class Shortcut {
       const beginMs = clock.now()
       try {
         await link.call(methodOf('queues.get'), envelope, { deadlineMs: readMs, channel: 'session' })
-      } catch (error) {
-        if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return undefined
+      } catch {
+        return undefined
       }
       bestMs = Math.min(bestMs, clock.now() - beginMs)
     }
@@ -99,7 +99,7 @@ export class Shortcut {
   }
 }
 
-export function isWorthMoving(detourMs: number | undefined, directMs: number | undefined): boolean {
+function isWorthMoving(detourMs: number | undefined, directMs: number | undefined): boolean {
   if (detourMs === undefined || directMs === undefined) return false
   return detourMs - directMs >= Math.max(leastGain.ms, leastGain.part * detourMs)
 }

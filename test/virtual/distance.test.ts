@@ -1,0 +1,115 @@
+/** Three managers and a client, on hosts that are 100 ms apart. */
+import t, { type Test } from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { createQueue } from '../../lib/features/queues/index.js'
+import type { Client, Peer } from '../../lib/index.js'
+import { Switchboard, type Transport } from '../../lib/overlay/transport/index.js'
+import { connectOver } from '../../lib/peer/client/connect.js'
+import { createPeerOver } from '../../lib/peer/index.js'
+import { network } from './network.js'
+import { clock, eventually, freePorts, pass } from './support.js'
+
+const tripMs = 100
+const [leader, follower, third, app] = ['127.0.1.1', '127.0.1.2', '127.0.1.3', '127.0.1.4'] as const
+
+async function start(t: Test, given: readonly string[], discover = false) {
+  const board = new Switchboard(clock)
+  const [port] = await freePorts(1)
+  const peers: Peer[] = []
+  let client: Client | undefined
+  t.teardown(async () => {
+    for (const host of [leader, follower, third]) board.heal(app, host)
+    await client?.stop()
+    await Promise.all(peers.map((peer) => peer.stop()))
+  })
+  let join: string | undefined
+  for (const host of [leader, follower, third]) {
+    const own = { ...network, transport: board.host(host), triage: async () => 'accepting' as const }
+    const peer = await createPeerOver(own, {
+      listen: `${host}:${port}`,
+      drivers: [],
+      logger: silentLogger,
+      ...(join && { join }),
+    })
+    peers.push(peer)
+    join ??= await peer.invite('manager')
+  }
+  const first = peers[0] as Peer
+  await eventually('all vote', async () => first.status().quorum.voters === 3)
+  const hosts = [leader, follower, third, app]
+  for (const a of hosts) for (const b of hosts) if (a < b) board.delay(a, b, tripMs / 2)
+  const dialled: string[] = []
+  const transport: Transport = {
+    ...board.host(app),
+    dial(address, ...rest) {
+      dialled.push(address.replace(/:.*/, ''))
+      return board.host(app).dial(address, ...rest)
+    },
+  }
+  const url = `${join?.replace(/@.*/, '')}@${given.map((host) => `${host}:${port}`).join(',')}`
+  const cluster = await connectOver({ clock, transport }, url, { discover, logger: silentLogger })
+  client = cluster
+  /** The round trips of the last of these puts. */
+  const tripsAfter = async (puts: number): Promise<number> => {
+    let beginMs = 0
+    for (let count = 0; count < puts; count++) {
+      beginMs = clock.now()
+      await cluster.kv.put('key', String(count))
+    }
+    return Math.round((clock.now() - beginMs) / tripMs)
+  }
+  return { board, first, cluster, dialled, tripsAfter }
+}
+
+t.test('a client moves to the leader once, and no call or change is lost or repeated', async (t) => {
+  const { board, first, cluster, dialled, tripsAfter } = await start(t, [follower, leader, third])
+  const since = await first.kv.put('start', '')
+  const [seen, written, over] = [[] as number[], [] as number[], new AbortController()]
+  const watching = (async () => {
+    for await (const { version } of cluster.kv.watch('n/', { since, signal: over.signal })) seen.push(version)
+  })()
+  t.equal(await tripsAfter(1), 3)
+  await Promise.all(
+    [0, 1, 2].map(async (writer) => {
+      await pass(30 * writer)
+      for (let count = 0; count < 15; count++) written.push(await cluster.kv.put(`n/${writer}`, String(count)))
+    }),
+  )
+  t.equal(await tripsAfter(1), 2)
+  const dials = dialled.length
+  board.cut(app, follower)
+  const cutMs = clock.now()
+  written.push(await cluster.kv.put('n/last', ''))
+  await eventually('the watch has all', async () => seen.length >= written.length)
+  t.ok(clock.now() - cutMs < 10 * tripMs, 'the watch had moved too')
+  t.same(
+    seen,
+    written.sort((a, b) => a - b),
+  )
+  await pass(11_000)
+  t.equal(await tripsAfter(10), 2)
+  t.equal(dialled.length, dials, 'it stays')
+  over.abort()
+  await watching
+})
+
+t.test('a client finds a leader that its URL lacks only with discover', async (t) => {
+  const plain = await start(t, [follower, third])
+  t.equal(await plain.tripsAfter(20), 3)
+  t.notOk(plain.dialled.includes(leader))
+  t.equal(await (await start(t, [follower], true)).tripsAfter(20), 2)
+})
+
+t.test('a client stays with a follower that is faster, and its queue moves when that goes silent', async (t) => {
+  const { board, cluster, tripsAfter } = await start(t, [follower, leader, third])
+  board.delay(app, leader, 1.5 * tripMs)
+  t.equal(await tripsAfter(30), 3)
+  const queue = createQueue(cluster, 'mail')
+  queue.work(() => clock.now())
+  await (await queue.add({})).result()
+  await pass(500)
+  board.cut(app, follower)
+  const job = await queue.add({})
+  const addedMs = clock.now()
+  t.ok(Number(await job.result()) - addedMs < 20 * tripMs, 'the worker does not wait for the old link to time out')
+})
