@@ -66,7 +66,8 @@ t.test('a client moves to the leader once, and no call or change is lost or repe
   const since = await first.kv.put('start', '')
   const [seen, written, over] = [[] as number[], [] as number[], new AbortController()]
   const watching = (async () => {
-    for await (const { version } of cluster.kv.watch('n/', { since, signal: over.signal })) seen.push(version)
+    for await (const { type, version } of cluster.kv.watch('n/', { since, signal: over.signal }))
+      if (type === 'set') seen.push(version)
   })()
   t.equal(await tripsAfter(1), 3)
   await Promise.all(

@@ -153,6 +153,20 @@ t.test('a host with HTTP/2 turned off agrees on HTTP/1.1, and is not served on t
   t.equal(head[':status'], 421)
 })
 
+t.test('git 2.39 is sent to HTTP/1.1 before it pushes, and other clients are not', async (t) => {
+  const createConnection = () =>
+    connectTls({ host: far, port: httpsPort, servername: 'two.test', ca: pem, ALPNProtocols: ['h2'] })
+  const session = connectHttp2(`https://two.test:${httpsPort}`, { createConnection })
+  t.teardown(() => session.destroy())
+  const push = { ':path': '/a.git/info/refs?service=git-receive-pack', 'user-agent': 'git/2.39.5', cookie: 'session=good' }
+  const outcome = (more: object) =>
+    once(session.request({ ...push, ...more }).resume(), 'response').then(([head]) => head[':status'], String)
+  t.match(await outcome({}), /HTTP_1_1_REQUIRED/)
+  t.equal(await outcome({ 'user-agent': 'git/2.47.3' }), 200)
+  t.equal(await outcome({ ':path': '/a.git/info/refs?service=git-upload-pack' }), 200)
+  t.equal(await outcome({ 'x-forwarded-for': '192.0.2.1' }), 200)
+})
+
 t.test('socket.io works on three replicas with the defaults of its server and its client', async (t) => {
   const { io } = require('socket.io-client')
   for (let round = 0; round < 8; round++) {

@@ -6,6 +6,7 @@ import { ignore } from '../splice.js'
 import type { Downstream } from './downstream.js'
 import { Http2Downstream } from './http2-downstream.js'
 import type { httpLimits } from './limits.js'
+import { needsHttp1 } from './needs-http1.js'
 
 export interface Http2World {
   readonly counters: Counters
@@ -78,6 +79,11 @@ export class Http2Client {
     const { limits, counters } = this.#world
     stream.on('error', ignore)
     if (stream.closed || stream.destroyed) {
+      this.#countReset()
+      return
+    }
+    if (this.#session.encrypted === true && needsHttp1(fields)) {
+      stream.close(http2.constants.NGHTTP2_HTTP_1_1_REQUIRED)
       this.#countReset()
       return
     }
