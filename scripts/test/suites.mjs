@@ -33,6 +33,7 @@ const coveredInCi = [
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/bug-report', // cluster/insight/bug-report
   'cluster/distance', // virtual/distance
+  'system/traffic/git-push', // cluster/traffic/route-options
   'cluster/roles-kill', // cluster/roles
   'control/dispatcher/leader-change', // cluster/leader-change
   'overlay/gossip/large', // overlay/gossip/comparison

@@ -15,7 +15,7 @@ import { AppSide } from './app-side.js'
 export interface ClientOptions {
   /** Stops the client when aborted. */
   readonly signal?: AbortSignal | undefined
-  /** Also fails over to managers that the URL does not name. */
+  /** Also uses managers that the URL does not name: after a failure, and to reach the leader directly. */
   readonly discover?: boolean | undefined
   /** Default: warnings go to stderr. */
   readonly logger?: Logger | undefined
