@@ -114,3 +114,18 @@ t.test('a client stays with a follower that is faster, and its queue moves when 
   const addedMs = clock.now()
   t.ok(Number(await job.result()) - addedMs < 20 * tripMs, 'the worker does not wait for the old link to time out')
 })
+
+t.test('a lock stays held during the move, and each job runs once', async (t) => {
+  const { board, cluster, tripsAfter } = await start(t, [follower, leader])
+  const [queue, ran] = [createQueue(cluster, 'mail'), [] as unknown[]]
+  const lock = await cluster.locks.acquire('one')
+  queue.work(({ data }) => void ran.push(data))
+  for (let count = 0; count < 6; count++) await (await queue.add(count)).result()
+  t.equal(await tripsAfter(1), 2)
+  board.cut(app, follower)
+  const cutMs = clock.now()
+  await (await queue.add(6)).result()
+  t.ok(clock.now() - cutMs < 10 * tripMs, 'nothing depends on the follower')
+  t.same(ran, [0, 1, 2, 3, 4, 5, 6])
+  t.notOk(lock.signal.aborted)
+})

@@ -275,3 +275,11 @@ t.test('any values in labels give notes or routes that the model accepts', async
   })
   t.doesNotThrow(() => fc.assert(holds, { seed: 1, numRuns: 300 }))
 })
+
+t.test('prefer_local and http2 are keys and flags of level 8', async (t) => {
+  const route = { host: 'a.test', preferLocal: true, http2: false }
+  t.strictSame(read({ 'x-skein-routes': [{ host: 'a.test', prefer_local: true, http2: false }] }).routes, [route])
+  t.strictSame(routeIn('host=a.test,prefer-local,http2=false'), route)
+  for (const option of [{ preferLocal: true }, { http2: false }])
+    t.match(newestFieldOf(specOf({ host: 'a.test', ...option }) as ServiceSpec), { level: 8 })
+})
