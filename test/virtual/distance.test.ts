@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import type { Client, Peer } from '../../lib/index.js'
-import { Switchboard, type Transport } from '../../lib/overlay/transport/index.js'
+import { type Connection, Switchboard, type Transport } from '../../lib/overlay/transport/index.js'
 import { connectOver } from '../../lib/peer/client/connect.js'
 import { createPeerOver } from '../../lib/peer/index.js'
 import { network } from './network.js'
@@ -12,8 +12,26 @@ import { clock, eventually, freePorts, pass } from './support.js'
 const tripMs = 100
 const [leader, follower, third, app] = ['127.0.1.1', '127.0.1.2', '127.0.1.3', '127.0.1.4'] as const
 
-async function start(t: Test, given: readonly string[], discover = false) {
+/** The switchboard's own delay lets a message arrive early, together with the one before it. This delays each in full. */
+function delayed(transport: Transport, oneWayMs: (to: string) => number): Transport {
+  const slow = (connection: Connection): Connection => {
+    const send = connection.send.bind(connection)
+    connection.send = (message) => {
+      const copy = message.slice()
+      clock.after(oneWayMs(connection.remote.replace(/:.*/, '')), () => send(copy))
+    }
+    return connection
+  }
+  return {
+    dial: async (...request) => slow(await transport.dial(...request)),
+    listen: (address, credentials, accept) => transport.listen(address, credentials, (connection) => accept(slow(connection))),
+  }
+}
+
+async function start(t: Test, given: readonly string[], { discover = false, leaderTripMs = tripMs } = {}) {
   const board = new Switchboard(clock)
+  const at = (host: string) =>
+    delayed(board.host(host), (to) => ([host, to].sort().join() === [leader, app].join() ? leaderTripMs : tripMs) / 2)
   const [port] = await freePorts(1)
   const peers: Peer[] = []
   let client: Client | undefined
@@ -24,7 +42,7 @@ async function start(t: Test, given: readonly string[], discover = false) {
   })
   let join: string | undefined
   for (const host of [leader, follower, third]) {
-    const own = { ...network, transport: board.host(host), triage: async () => 'accepting' as const }
+    const own = { ...network, transport: at(host), triage: async () => 'accepting' as const }
     const peer = await createPeerOver(own, {
       listen: `${host}:${port}`,
       drivers: [],
@@ -36,14 +54,12 @@ async function start(t: Test, given: readonly string[], discover = false) {
   }
   const first = peers[0] as Peer
   await eventually('all vote', async () => first.status().quorum.voters === 3)
-  const hosts = [leader, follower, third, app]
-  for (const a of hosts) for (const b of hosts) if (a < b) board.delay(a, b, tripMs / 2)
   const dialled: string[] = []
   const transport: Transport = {
-    ...board.host(app),
+    ...at(app),
     dial(address, ...rest) {
       dialled.push(address.replace(/:.*/, ''))
-      return board.host(app).dial(address, ...rest)
+      return at(app).dial(address, ...rest)
     },
   }
   const url = `${join?.replace(/@.*/, '')}@${given.map((host) => `${host}:${port}`).join(',')}`
@@ -98,12 +114,11 @@ t.test('a client finds a leader that its URL lacks only with discover', async (t
   const plain = await start(t, [follower, third])
   t.equal(await plain.tripsAfter(20), 3)
   t.notOk(plain.dialled.includes(leader))
-  t.equal(await (await start(t, [follower], true)).tripsAfter(20), 2)
+  t.equal(await (await start(t, [follower], { discover: true })).tripsAfter(20), 2)
 })
 
 t.test('a client stays with a follower that is faster, and its queue moves when that goes silent', async (t) => {
-  const { board, cluster, tripsAfter } = await start(t, [follower, leader, third])
-  board.delay(app, leader, 1.5 * tripMs)
+  const { board, cluster, tripsAfter } = await start(t, [follower, leader, third], { leaderTripMs: 3 * tripMs })
   t.equal(await tripsAfter(30), 3)
   const queue = createQueue(cluster, 'mail')
   queue.work(() => clock.now())
