@@ -128,7 +128,8 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
     throw unexpectedOption('dir', resolved.dir, 'the path of a directory')
   if (typeof resolved.random !== 'function')
     throw unexpectedOption('random', resolved.random, 'a function giving numbers in [0, 1)')
-  if (typeof resolved.entriesOf !== 'function') throw unexpectedOption('entriesOf', resolved.entriesOf, 'a function')
+  for (const hook of ['entriesOf', 'onSnapshotFailed'] as const)
+    if (typeof resolved[hook] !== 'function') throw unexpectedOption(hook, resolved[hook], 'a function')
   for (const [name, methods] of Object.entries(parts)) part(resolved, name as keyof typeof parts, methods)
   return Object.freeze(resolved)
 }

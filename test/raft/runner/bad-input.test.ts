@@ -89,6 +89,7 @@ t.test('everything else among the options is refused when it is not what it must
     ['clock', [null, Date, { now: () => 0 }]],
     ['random', [null, 0.5, {}]],
     ['entriesOf', [null, {}]],
+    ['onSnapshotFailed', [null, 'warn']],
     ['files', [null, {}, 'node:fs']],
   ]
   for (const [option, values] of rows) {
@@ -114,6 +115,7 @@ t.test('the test tables cover every option', (t) => {
     'clock',
     'random',
     'entriesOf',
+    'onSnapshotFailed',
     'files',
   ]
   const known = new Set([...Object.keys(wholeNumbers), ...others, ...flags])

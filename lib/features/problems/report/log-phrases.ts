@@ -4,6 +4,7 @@
  */
 export const logPhrases: readonly string[] = [
   'UDP traffic between this node and others is blocked: probes use TCP until UDP works again',
+  'a Raft snapshot failed, so the log keeps growing',
   'a blob was not copied',
   'a controller failed',
   'a controller failed; trying again',
@@ -57,7 +58,7 @@ export const logPhrases: readonly string[] = [
   'session ended',
   'session opened',
   'set aside what a process wrote into its folder',
-  'some tasks did not move before the shutdown',
+  'some tasks did not move or finish before the shutdown',
   'still waiting',
   'stopping a task that must not run without a manager',
   'task logs are not being stored',
@@ -81,7 +82,6 @@ export const logPhrases: readonly string[] = [
   'the proxy of this build does not start, so the earlier proxy keeps running',
   'the proxy will not outlive this peer',
   'the stored members are unreadable; the managers will resend them',
-  'a Raft snapshot failed, so the log keeps growing',
   'the task table in db/ was damaged; tasks that may have started are replaced',
   'the webhook failed',
   'the whole cluster stops: its tasks stop with it',
