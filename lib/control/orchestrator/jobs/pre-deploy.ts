@@ -44,7 +44,9 @@ export function preDeployGate(view: View, service: Service): Gate {
   const failed = run?.failed[0]
   if (!isAwaited(job, service)) {
     // An earlier version's command may be a migration. It is neither interrupted nor run beside the next one.
-    return { state: 'wait', reason, ops: failed ? [{ op: 'service.remove', id: job.id }] : [] }
+    if (failed) return { state: 'wait', reason, ops: [{ op: 'service.remove', id: job.id }] }
+    const earlier = `waits for the pre-deploy task of an earlier version; to stop that task, use skein service rm ${job.spec.name}`
+    return { state: 'wait', reason: earlier, ops: [] }
   }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
   if (run?.succeeded.length) {
