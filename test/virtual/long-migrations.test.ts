@@ -1,5 +1,6 @@
 /** Migrations that take minutes, or hang. */
 import t from 'tap'
+import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
 import { depends_on, endOf, inline, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { eventually, pass, startCluster } from './support.js'
 
@@ -65,6 +66,21 @@ for (const [kind, settings] of kinds) {
     }
   })
 
+  t.test(`a first deploy and a rollback succeed if their ${kind} is restarted as advised`, async (t) => {
+    const { peer, deploy } = await startShop(t, 20_000)
+    const restartDuring = async (call: Promise<unknown>) => {
+      const end = endOf(call)
+      await pass(3_000)
+      await peer.services.restart('shop_migrate')
+      return [await end, await endOf(peer.stacks.follow('shop')), (await outcomesOf(peer)).at(-1)]
+    }
+    t.strictSame(await restartDuring(deploy(2, settings)), ['succeeds', 'succeeds', 'succeeded'])
+    void endOf(deploy(2, settings, {}, { migrate: inline('migrate2', { deploy: settings, environment: { AGAIN: '1' } }) }))
+    await pass(1_000)
+    const rollback = peer.stacks.rollback('shop', { wait: false }).then(() => peer.stacks.follow('shop'))
+    t.strictSame(await restartDuring(rollback), ['succeeds', 'succeeds', 'succeeded'])
+  })
+
   t.test(`a drain lets a ${kind} finish`, async (t) => {
     const shop = new Shop(90_000)
     const { client, places } = await startCluster(t, { managers: 1, workers: 0, options: { drivers: [shop.driver()] } })
@@ -110,4 +126,43 @@ t.test("a stack's first migration is neither replaced nor pruned while it runs",
     if (next === 'rollback') await pass(95_000)
     t.equal(log[0], '2 done')
   }
+})
+
+t.test('a deploy has converged although an operator has removed a held service', async (t) => {
+  const { peer, deploy } = await startShop(t, 5_000)
+  await deploy(1)
+  const second = deploy(2)
+  await pass(1_000)
+  await peer.services.remove('shop_report')
+  t.match(await second, { converged: true, warnings: [{ why: /shop_report was removed/ }] })
+})
+
+t.test('a deploy that times out during its migration says what follows, and blames no service', async (t) => {
+  const { peer, deploy, serving } = await startShop(t, 10_000)
+  const notes: string[] = []
+  const onProgress = (event: StackEvent) => void ('text' in event && notes.push(event.text))
+  await deploy(1, job, {}, { old: inline('serve3') })
+  await t.rejects(deploy(2, job, { prune: true, deadlineMs: 3_000, onProgress }), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+  t.match(notes.at(-1), /goes on, and updates .*shop_web.* when the migration has succeeded; see skein stack follow shop/)
+  await eventually('the second version serves', async () => serving.has(2))
+  await pass(1_000)
+  notes.length = 0
+  await t.rejects(peer.stacks.follow('shop', { onProgress }), { message: /timed out, so nothing more is stopped or pruned/ })
+  t.notMatch(notes.join(), /waiting for the migration/)
+})
+
+t.test("a deploy that waits for an earlier version's pre-deploy task names a command that ends the wait", async (t) => {
+  const { peer, deploy, log } = await startShop(t, hourMs)
+  const only = (version: number) => {
+    const web = inline(`serve${version}`, { 'x-skein-pre-deploy': [`migrate${version}`] })
+    return deploy(version, job, {}, { migrate: undefined, report: undefined, web })
+  }
+  await only(1)
+  void endOf(only(2))
+  await pass(1_000)
+  const third = endOf(only(3))
+  await pass(1_000)
+  t.match((await peer.services.get('shop_web')).why, /an earlier version; .*skein service rm shop_web-pre-deploy/)
+  await peer.services.remove('shop_web-pre-deploy')
+  t.strictSame([await third, log], ['succeeds', ['1 done', '2 killed', '3 done']])
 })

@@ -93,7 +93,10 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
   if (service === undefined) return 'superseded'
   if ((service.rollout?.specVersion ?? 0) > specVersion) {
     const { verdict } = service.kept?.find((kept) => kept.specVersion >= specVersion) ?? {}
-    return verdict === 'good' ? 'succeeded' : verdict === 'failed' ? 'failed' : 'superseded'
+    // A restart is the way to end a hung migration, and the new run takes its place.
+    const isRerun = service.restartedVersion === service.rollout?.specVersion && isMigration(view, service)
+    if (verdict === 'good' || verdict === 'failed') return verdict === 'good' ? 'succeeded' : 'failed'
+    if (!isRerun) return 'superseded'
   }
   const { job, gate, rollout, desired, running } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'

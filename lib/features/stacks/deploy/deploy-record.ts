@@ -16,6 +16,8 @@ export class DeployRecord {
   readonly outcomes: ServiceOutcomes
   readonly release: Pick<OpenRelease, 'number'>
   unchanged: readonly string[] = []
+  /** The services that an operator has rolled back or removed during a migration. The release leaves them alone. */
+  readonly discarded = new Set<string>()
   readonly ended: GoalOutcome[] = []
   /** By the name of the service. */
   readonly addresses = new Map<string, readonly string[]>()
@@ -64,6 +66,7 @@ export class DeployRecord {
     const names = (kind: StackChange['kind'], action: StackChange['action']): readonly string[] =>
       [...this.#changes.values()].filter((each) => each.kind === kind && each.action === action).map(({ name }) => name)
     const services = this.outcomes.entries().map((each) => ({ ...each, addresses: this.addresses.get(each.service.name) ?? [] }))
+    const accounted = new Set([...services.map(({ service }) => service.name), ...this.discarded]).size
     return {
       stack: this.#stack.name,
       ...(this.release.number !== undefined && { release: this.release.number }),
@@ -82,7 +85,7 @@ export class DeployRecord {
       notHonoured: this.#stack.notHonoured,
       warnings: warningsSoFar(this.#flow, this.#stack),
       converged:
-        services.length === (this.#stack.services?.length ?? Math.max(1, services.length)) &&
+        accounted === (this.#stack.services?.length ?? Math.max(1, accounted)) &&
         services.every(({ state }) => state === 'converged'),
       services,
       ended: [...this.ended],

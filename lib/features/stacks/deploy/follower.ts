@@ -98,6 +98,11 @@ export class ReleaseFollower {
       do this.#last = await this.#readOnce({ deadlineMs })
       while (stopsServices && this.#last.run && isOpen() && !this.#last.stale)
       const { run } = this.#withServices(this.#last)
+      const next = nextStep(run)
+      if (isMigrationStep(next) && !stopsServices) {
+        const words = `the release goes on, and updates ${next.migration.held.join(', ')} when the migration has succeeded`
+        this.#flow.note('rollout', `${words}; see skein stack follow ${this.#ref.stack}`)
+      }
       return run?.failure && revivedError(run.failure.error)
     } catch {
       this.#flow.note('rollout', `the cluster may still complete this release; see skein stack follow ${this.#ref.stack}`)

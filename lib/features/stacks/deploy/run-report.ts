@@ -64,7 +64,7 @@ export class RunReport {
     const hasWaited = run.steps.some(({ type }) => type === 'prove')
     const { outcomes } = this.#record
     const waitExcept = (names: readonly string[]) =>
-      outcomes.wait((service) => (names.includes(service.name) ? undefined : goalIn(versions, service)))
+      outcomes.wait((service) => (names.includes(service.name) ? undefined : goalIn(versions, service, outcomes.services)))
     if ((wait || hasWaited) && !endsProven(run)) {
       const queued = run.intent.isRollback ? outcomes.services.filter(isQueued) : []
       await waitExcept(queued.map(({ name }) => name))
@@ -74,11 +74,14 @@ export class RunReport {
     if (wait) this.#record.ended.push(...(await waitUntilEnded(this.#flow, removed)))
   }
 
-  #report({ intent }: ReportedRun, step: Step, { service, error, warning }: StepResult): void {
+  #report(run: ReportedRun, step: Step, { service, error, warning }: StepResult): void {
+    const { intent, steps } = run
     const record = this.#record
     const note = (text: string): void => this.#flow.note('handover', text)
-    if ('text' in step) this.#flow.emit({ type: step.type, about: step.about, text: step.text })
+    const isPastWait = step.type === 'note' && isMigrationStep(steps[this.count + 1]) && nextStep(run) === undefined
+    if ('text' in step && !isPastWait) this.#flow.emit({ type: step.type, about: step.about, text: step.text })
     if (warning !== undefined) this.#flow.warn('rollout', warning)
+    if (step.type === 'write' && service === undefined && warning !== undefined) record.discarded.add(step.name)
     if (step.type === 'end') this.setRestoring(false)
     if (error !== undefined)
       note(

@@ -184,7 +184,9 @@ class LeaderRun {
     const isEndedWait = type === 'wait' && (isMigrationStep(step) ? !outlastsCaller(run, step) : phase !== 'applying')
     if (run.isCancelled && (isDestructive || type === 'prove' || isEndedWait))
       return new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${stack} was aborted by its caller`, { what: 'stacks.deploy' })
-    if (!isDestructive || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
+    // A migration may have used up the caller's time. Services that have had no time to start have not failed.
+    const isLateProof = type === 'prove' && run.steps.some((each) => outlastsCaller(run, each))
+    if (!(isDestructive || isLateProof) || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
     const words = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`
     return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
   }

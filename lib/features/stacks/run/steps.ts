@@ -6,6 +6,7 @@ import { goalAfter, type ServiceGoal } from '../../../control/client/follow/goal
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import type { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { awaitsCompletion } from '../../../model/spec/migration.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import {
@@ -78,10 +79,18 @@ export function foundService({ id, version, specVersion, spec, ports = [], desir
   return { id, version, specVersion, spec, ports, replicas: desired, isRolling: isUnderWay(rollout) }
 }
 
-/** Waits for the version that the release wrote, which may have been rolled back before the service was read. */
-export function goalIn(versions: ReadonlyMap<string, { readonly specVersion?: number }>, service: Service): ServiceGoal {
+/**
+ * Waits for the version that the release wrote, which may have been rolled back before the service was read.
+ * @param others If one of these awaits the service as a migration, any run will do, because an operator restarts one that hangs.
+ */
+export function goalIn(
+  versions: ReadonlyMap<string, { readonly specVersion?: number }>,
+  service: Service,
+  others: readonly Service[] = [],
+): ServiceGoal {
   const [{ specVersion: _, ...goal }, { specVersion }] = [goalAfter('deploy', service), versions.get(service.name) ?? service]
-  return { ...goal, ...(specVersion !== undefined && { specVersion }) }
+  const isOneShot = service.job === undefined && others.some(({ spec }) => awaitsCompletion(spec, service.name))
+  return { ...goal, ...(specVersion !== undefined && !isOneShot && { specVersion }) }
 }
 
 async function prove(
@@ -99,7 +108,7 @@ async function prove(
   const olderThan = (service: Service) => old.filter(({ createdAt }) => createdAt < service.createdAt)
   // A service that is newer than one that gives way may be its successor, and so must pass its whole monitor period.
   await outcomes.wait((service) => ({
-    ...goalIn(versions, service),
+    ...goalIn(versions, service, outcomes.services),
     ...(olderThan(service).length > 0 && { awaitsProof: true }),
   }))
   // A global service that suits no node converges without a task.
