@@ -1,5 +1,6 @@
 /** Migrations that take minutes, or hang. */
 import t from 'tap'
+import { progressOfEnds } from '../../lib/control/client/follow/progress.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
 import { depends_on, endOf, inline, job, outcomesOf, Shop, shopOf, startShop } from './migrating-shop.js'
 import { eventually, pass, startCluster } from './support.js'
@@ -88,7 +89,10 @@ for (const [kind, settings] of kinds) {
     await client.stacks.deploy(shopOf(2, settings), { wait: false })
     await pass(1_000)
     await client.nodes.drain(places[0]?.name ?? '', { timeoutMs: 5_000 })
-    await pass(95_000)
+    await pass(10_000)
+    const { items } = await client.tasks.list({ service: 'shop_migrate' })
+    t.match(progressOfEnds(items).progress.ending, [{ name: 'shop_migrate.1', isKept: true }])
+    await pass(85_000)
     t.strictSame(shop.log, ['1 done', '2 done'])
   })
 }

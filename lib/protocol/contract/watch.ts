@@ -113,6 +113,8 @@ export interface TaskRest {
   readonly node: string
   /** The state that was last reported. */
   readonly state: TaskState
+  /** True if a drain has not told the task to stop, because it awaits its replacement or is a migration. */
+  readonly isKept?: boolean
 }
 
 /** What `follow` waits for. */

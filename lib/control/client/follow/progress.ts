@@ -181,8 +181,8 @@ function restsOf(tasks: readonly Task[]): Pick<Progress, 'ending' | 'away'> {
   return { ...(ending.length > 0 && { ending }), ...(away.length > 0 && { away }) }
 }
 
-function restOf({ id, name, node = '', nodeName = node, observed }: Task): TaskRest {
-  return { task: id, name, node: nodeName, state: observed }
+function restOf({ id, name, node = '', nodeName = node, observed, desired }: Task): TaskRest {
+  return { task: id, name, node: nodeName, state: observed, ...(desired === 'running' && { isKept: true }) }
 }
 
 /** A slot whose newest attempt failed and that will not be tried again. */

@@ -1,7 +1,7 @@
 /** Shows progress on stderr: a redrawn block on a terminal, otherwise one line per change. */
 
 import { hasReason } from '../../../model/tasks/task-status.js'
-import type { Progress } from '../../../protocol/contract/watch.js'
+import type { Progress, TaskRest } from '../../../protocol/contract/watch.js'
 import type { Session } from '../session.js'
 import { cut, type Paint, paintFor, printable, widthOf } from './print.js'
 
@@ -100,10 +100,10 @@ export class Lines implements View {
 
   #nameEnding(said: Said): void {
     said.cancelNaming = undefined
-    for (const { task, name, node } of said.last.ending ?? []) {
-      if (said.named.has(task)) continue
-      said.named.add(task)
-      this.#say(endingText(name, node))
+    for (const rest of said.last.ending ?? []) {
+      if (said.named.has(rest.task)) continue
+      said.named.add(rest.task)
+      this.#say(endingText(rest))
     }
   }
 
@@ -152,7 +152,7 @@ export class Block implements View {
     const texts = [
       ...(reason === undefined ? [] : [{ tone: 'waiting' as const, text: reason }]),
       ...away.map((task) => ({ tone: 'waiting' as const, text: awayText(task.name, task.node) })),
-      ...ending.map((task) => ({ tone: 'waiting' as const, text: endingText(task.name, task.node) })),
+      ...ending.map((task) => ({ tone: 'waiting' as const, text: endingText(task) })),
       ...sorted.map((slot) => ({
         tone: slot.state === 'running' ? ('good' as const) : ('waiting' as const),
         text: `${name}.${slot.slot}  ${slotText(slot)}`,
@@ -168,7 +168,8 @@ function reasonText({ phase, reason }: Progress): string | undefined {
   return reason && `${phase === 'rolling-back' ? 'is rolling back' : 'is blocked'}: ${reason}`
 }
 
-function endingText(name: string, node: string): string {
+function endingText({ name, node, isKept }: TaskRest): string {
+  if (isKept) return `${name} still runs on ${node}, until it is replaced or, if it is a migration, has finished`
   return `${name} is stopping on ${node}: its process has not exited yet`
 }
 
