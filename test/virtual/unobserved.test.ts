@@ -145,6 +145,19 @@ t.test('a first deploy says why it waits, and a version that is replaced meanwhi
   )
 })
 
+t.test('a broken update returns to a first version that an outage left unproven', async (t) => {
+  const { services, specOf, reaches, begin, deploy } = await setUp(t)
+  await services.create(specOf('good'))
+  await reaches(1)
+  const end = begin('away')
+  await pass(20_000)
+  const deployed = deploy(specOf('exits'))
+  await reaches(2)
+  end()
+  t.equal(await deployed, 'ERR_SKEIN_ROLLED_BACK')
+  t.strictSame((await services.get('web')).spec.task.command, ['good'])
+})
+
 t.test('an outage holds up no other service, and no wait for tasks that have passed', async (t) => {
   const { services, specOf, begin } = await setUp(t)
   await services.create(specOf('good'), { wait: true })

@@ -10,9 +10,10 @@ export { type CheckName, claims, type RunCounts, SimViolation } from './checks.j
 export { FAILOVER_TICKS_MAX, type FailoverOptions, type Incident, simulateFailover } from './failover.js'
 export type { Value } from './linearizability/history.js'
 export { type CheckOptions, checkHistory, type HistoryVerdict, type Operation, parseHistory } from './linearizability/index.js'
-export { type SimOptions, simulate, type Verdict } from './raft-sim.js'
+export { simulate, type Verdict } from './raft-sim.js'
 export { type Shorter, shrink } from './shrink.js'
 export type { Damage } from './sim-disk.js'
+export type { SimOptions } from './sim-options.js'
 export {
   type DiskPlan,
   type Ingredient,

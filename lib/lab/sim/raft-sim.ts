@@ -3,35 +3,17 @@ import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'
-import { checkedOptions } from './check-options.js'
 import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { EventQueue } from './event-queue.js'
 import { SimNetwork } from './sim-network.js'
 import { bootSnapshot, SimNode } from './sim-node.js'
-import { calmed, chanceFor, type Ingredient, planFor, type SimPlan, TICK } from './sim-plan.js'
+import { checkedOptions, type SimOptions } from './sim-options.js'
+import { calmed, chanceFor, planFor, type SimPlan, TICK } from './sim-plan.js'
 import type { SimEvent, SimHooks, SimWorld } from './sim-world.js'
 import { canLose, chooseCore } from './survivors.js'
 import { describeEvent } from './trace.js'
 import { type SimGroup, Workload } from './workload.js'
-
-/** The seed that determines a simulation, and the faults and checks that it leaves out. */
-export interface SimOptions {
-  /** A whole number; the same one gives the same run. */
-  readonly seed: number
-  /** Events of the safety phase. Default 2,500. */
-  readonly eventsMax?: number | undefined
-  /** What is left out of the run. Default nothing. */
-  readonly without?: Iterable<Ingredient> | undefined
-  /** Checks that do not fail the run, to see what else notices. Default none. */
-  readonly skip?: Iterable<CheckName> | undefined
-  /** Bugs to put in, or another core. */
-  readonly hooks?: SimHooks | undefined
-  /** Changes the plan that the seed gave, to look at one corner more closely. */
-  readonly adjust?: ((plan: SimPlan) => SimPlan) | undefined
-  /** Takes one line for everything that happens. */
-  readonly trace?: ((line: string) => void) | undefined
-}
 
 export const EVENTS_DEFAULT = 2_500
 

@@ -1,4 +1,5 @@
-import { type SimOptions, simulate, type Verdict } from './raft-sim.js'
+import { simulate, type Verdict } from './raft-sim.js'
+import type { SimOptions } from './sim-options.js'
 import { type Ingredient, ingredients } from './sim-plan.js'
 
 /** A run that breaks the same check with fewer ingredients. */

@@ -28,6 +28,7 @@ t.test('every write has a target, or a reason to have none', async (t) => {
     'audit.report',
     'builds.start',
     'cache.batch',
+    'queues.note',
     'releases.enter',
     'topics.send',
     'topics.poll',

@@ -4,7 +4,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { dataWords } from '../../../model/data/volume.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import { isUnready } from '../../../model/spec/health.js'
-import { lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
+import { type KeptVersion, lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { hasReason, taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -157,14 +157,21 @@ function halt(context: RolloutContext, step: RolloutStep, { reason, task }: Fail
   const { onFailure, canary } = service.spec.update ?? {}
   if (policy.onFailure !== 'rollback' || (isSlow && onFailure === undefined && canary === undefined))
     return pause(context, step, { reason, task })
-  const good = lastGood(service.kept)
-  if (good === undefined) return pause(context, step, { reason: `${reason}; no earlier version was good`, task })
+  const earlier = lastGood(service.kept) ?? lastUnobserved(service)
+  if (earlier === undefined) return pause(context, step, { reason: `${reason}; no earlier version was good`, task })
   try {
-    return halted(rollbackOp(view, service, { to: good.specVersion, failure: reason, ...(task && { failedTask: taskId(task) }) }))
+    return halted(
+      rollbackOp(view, service, { to: earlier.specVersion, failure: reason, ...(task && { failedTask: taskId(task) }) }),
+    )
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     return pause(context, step, { reason: `${reason}; ${error.message}`, task })
   }
+}
+
+/** A version that an outage may have kept from its proof. It has not failed, and must pass its monitor period when restored. */
+function lastUnobserved({ kept = [], unobserved }: RolloutContext['service']): KeptVersion | undefined {
+  return kept.findLast(({ verdict, specVersion }) => verdict === 'unproven' && specVersion <= (unobserved?.specVersion ?? 0))
 }
 
 function pause({ service }: RolloutContext, step: RolloutStep, { reason, task }: Failure): RolloutVerdict {

@@ -1,9 +1,26 @@
-/** Refuses options that a simulation would ignore. A run without its planted bug would pass, and prove nothing. */
+/** The options of a simulation. Unknown ones are refused, because a run without its planted bug would pass, and prove nothing. */
 import { SkeinError } from '../../base/errors.js'
-import { claims } from './checks.js'
-import type { SimOptions } from './raft-sim.js'
-import { ingredients } from './sim-plan.js'
+import { type CheckName, claims } from './checks.js'
+import { type Ingredient, ingredients, type SimPlan } from './sim-plan.js'
 import type { SimHooks } from './sim-world.js'
+
+/** The seed that determines a simulation, and the faults and checks that it leaves out. */
+export interface SimOptions {
+  /** A whole number; the same one gives the same run. */
+  readonly seed: number
+  /** Events of the safety phase. Default 2,500. */
+  readonly eventsMax?: number | undefined
+  /** What is left out of the run. Default nothing. */
+  readonly without?: Iterable<Ingredient> | undefined
+  /** Checks that do not fail the run, to see what else notices. Default none. */
+  readonly skip?: Iterable<CheckName> | undefined
+  /** Bugs to put in, or another core. */
+  readonly hooks?: SimHooks | undefined
+  /** Changes the plan that the seed gave, to look at one corner more closely. */
+  readonly adjust?: ((plan: SimPlan) => SimPlan) | undefined
+  /** Takes one line for everything that happens. */
+  readonly trace?: ((line: string) => void) | undefined
+}
 
 /** A hook is a function, or one of some words. */
 const hooks: Record<keyof SimHooks, readonly string[] | 'function'> = {
