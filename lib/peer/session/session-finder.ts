@@ -11,6 +11,7 @@ import type {
   Assignments,
   BeatAnswer,
   ManagerAddress,
+  Observation,
   SessionApi,
   SessionHello,
   SessionOpened,
@@ -311,7 +312,8 @@ export class SessionFinder {
   }
 
   /** Heartbeats use their own channel, so that large messages cannot make this node look silent. */
-  async #beat(manager: string, params: unknown): Promise<unknown> {
+  async #beat(manager: string, session: string, observation?: Observation): Promise<unknown> {
+    const params = { session, ...(observation && { observation }) }
     return await this.#world.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
   }
 
@@ -342,7 +344,7 @@ export class SessionFinder {
         }
       },
       beat: async (_node, session, _agoMs, observation) =>
-        (await counted(this.#beat(way.manager.node, { session, ...(observation && { observation }) }))) as BeatAnswer,
+        (await counted(this.#beat(way.manager.node, session, observation))) as BeatAnswer,
       assignments: (_node, session, signal) => this.#assignments(way, session, signal),
       report: async (_node, session, reports: readonly TaskReport[]) =>
         (await call('session.report', { session, reports })) as { forget: readonly string[] },
