@@ -17,7 +17,7 @@ import {
   cacheLevel,
   isScan,
 } from '../../model/apps/cache.js'
-import { busyPauseMs } from '../../protocol/contract/call.js'
+import { busyPauseMs, type CallHead } from '../../protocol/contract/call.js'
 import { callClockOf, type HolderWorld } from '../coordination/world.js'
 
 export type BatcherWorld = Pick<HolderWorld, 'caller' | 'clock' | 'callClock' | 'logger' | 'busy'>
@@ -46,6 +46,8 @@ interface Waiting {
 /** Silence is counted in ticks, so an app that blocks its event loop does not mistake that for an unresponsive leader. */
 const [tickMs, silentTicksMax] = [50, 5]
 const attemptMs = 5_000
+/** Every release's leader answers a list of keys with its confirmed version. This list is empty. */
+const unusedPrefix = 'skein.cache-level'
 const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
 
 export class Batcher {
@@ -150,10 +152,21 @@ export class Batcher {
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
       // If only a relaying worker is old, the leader may hold entries, and a delete must not appear to succeed.
-      const { level = 1, stale } = await caller.call('status', {}, head)
-      if (stale || level >= cacheLevel) throw error
+      const version = request.ops.every(mayMiss) ? 0 : (await caller.call('kv.list', { prefix: unusedPrefix }, head)).version
+      if ((await this.#levelSince(version, head)) >= cacheLevel) throw error
       return { results: request.ops.map(() => null) }
     }
+  }
+
+  /** Any manager answers `status` from its own tables, which may lack a level that the leader has reached. */
+  async #levelSince(version: number, head: CallHead): Promise<number> {
+    const endMs = this.clock.now() + attemptMs
+    while (this.clock.now() < endMs) {
+      const { level = 1, appliedIndex } = await this.#world.caller.call('status', {}, head)
+      if (appliedIndex >= version) return level
+      await pause(this.clock, tickMs)
+    }
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', 'cache: a manager is behind the leader', { what: 'cache', timeoutMs: attemptMs })
   }
 
   #warnOfLevel(): undefined {
