@@ -38,26 +38,29 @@ export function cacheBackend(cache: Cache, call: CacheCall): Backend {
 }
 
 export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend {
+  const inOrder = writeOrder()
+  // Of several callers only one gets true, so an app can use up a one-time token.
+  const remove = async (key: string): Promise<boolean> => {
+    for (;;) {
+      const found = await kv.get(scope + key, call)
+      if (found === undefined) return false
+      try {
+        await kv.delete(scope + key, { ...call, ifVersion: found.version })
+        return true
+      } catch (error) {
+        if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+      }
+    }
+  }
   return {
     get: async (key) => unpackData((await kv.get(scope + key, call))?.value),
     async set(key, data, ttlMs) {
       const value = packed('keyvStore', data)
-      await (value === undefined ? kv.delete(scope + key, call) : kv.put(scope + key, value, { ...call, ttlMs }))
+      if (value === undefined) await inOrder(key, 'set', () => kv.delete(scope + key, call))
+      else await inOrder(key, 'set', () => kv.put(scope + key, value, { ...call, ttlMs }))
       return value !== undefined
     },
-    // Of several callers only one gets true, so an app can use up a one-time token.
-    async delete(key) {
-      for (;;) {
-        const found = await kv.get(scope + key, call)
-        if (found === undefined) return false
-        try {
-          await kv.delete(scope + key, { ...call, ifVersion: found.version })
-          return true
-        } catch (error) {
-          if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
-        }
-      }
-    },
+    delete: (key) => inOrder(key, 'delete', () => remove(key)),
     async clear(prefix) {
       const writes: { readonly key: string; readonly delete: true }[] = []
       const flush = () => kv.transaction([], writes.splice(0), call)
@@ -68,5 +71,27 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
     async *entries(prefix) {
       for await (const { key, value } of kv.list(scope + prefix, call)) yield [key.slice(scope.length), unpackData(value)]
     },
+  }
+}
+
+interface OpenWrites {
+  readonly kind: 'set' | 'delete'
+  /** The earlier writes of the other kind. */
+  readonly before: Promise<void> | undefined
+  readonly done: Promise<void>
+}
+
+/** A delete reads first, so it could remove a later set or miss an earlier one. Writes of one kind do not wait for each other. */
+function writeOrder(): <T>(key: string, kind: OpenWrites['kind'], write: () => Promise<T>) => Promise<T> {
+  const open = new Map<string, OpenWrites>()
+  return (key, kind, write) => {
+    const last = open.get(key)
+    const before = last?.kind === kind ? last.before : last?.done
+    const result = before === undefined ? write() : before.then(write)
+    const done: Promise<void> = Promise.allSettled([last?.done, result]).then(() => {
+      if (open.get(key)?.done === done) open.delete(key)
+    })
+    open.set(key, { kind, before, done })
+    return result
   }
 }

@@ -105,7 +105,9 @@ function storeOver(backend: Backend, usualTtlMs: number | undefined): KeyvStore 
     has: async (key) => (await store.get(key)) !== undefined,
     hasMany: (keys) => Promise.all(keys.map((key) => store.has(key))),
     async set(key, value, given) {
-      const ttlMs = given || usualTtlMs
+      // Keyv 5 passes on text, such as a variable of the environment, and does not enforce it.
+      const ttlMs = Number(given) || usualTtlMs
+      if (given && Number.isNaN(Number(given))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', given)
       if (ttlMs !== undefined && ttlMs < 0) return await store.delete(key).then(() => true)
       // Keyv itself enforces a lifetime that is too long for skein.
       const storedTtlMs = ttlMs !== undefined && ttlMs <= ttlMsMax ? ttlMs : undefined

@@ -78,6 +78,18 @@ for (const durable of [false, true]) {
     await eventually('the default lifetime ends', async () => !(await brief.has('k')))
   })
 
+  await t.test(`writes keep their order, and a lifetime may be text, durable: ${durable}`, async (t) => {
+    const store = storeOf('order')
+    await store.set('renewed', 'old')
+    await Promise.all([store.delete('renewed'), store.set('renewed', 'new'), store.set('ended', 'old'), store.delete('ended')])
+    t.strictSame(await store.getMany(['renewed', 'ended']), ['new', undefined])
+
+    const keyv = new Keyv({ store: storeOf('text'), throwOnErrors: true })
+    await t.rejects(keyv.set('k', 1, '1h' as never), { message: /ttl: expected milliseconds/ })
+    t.equal(await keyv.set('k', 1, '20' as never), true)
+    await eventually('the lifetime ends', async () => !(await keyv.has('k')))
+  })
+
   await t.test(`cache-manager and NestJS, durable: ${durable}`, async (t) => {
     const stores = () => [new Keyv({ store: storeOf('nest'), throwOnErrors: true })]
     const app = await NestFactory.createApplicationContext(CacheModule.register({ stores: stores() }), { logger: false })
