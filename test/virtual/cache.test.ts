@@ -104,6 +104,16 @@ t.test('callers share a load until its key is written', async (t) => {
   t.equal(await cache.get('k'), null)
 })
 
+t.test('a load that hangs gets no more callers after 10 s', async (t) => {
+  const cache = createCache<string>(await startPeer(t, {}), 'c')
+  const hung = deferred<string>()
+  const first = cache.getOrSet('k', () => hung.promise)
+  await pass(10_100)
+  t.equal(await cache.getOrSet('k', () => 'second'), 'second')
+  hung.resolve('first')
+  t.strictSame([await first, await cache.get('k')], ['first', 'second'])
+})
+
 t.test('a leader that is cut off serves no old value, and acknowledges no write', async (t) => {
   const town = await startCluster(t)
   const old = await leaderOf(town)

@@ -13,9 +13,18 @@ import type { Cache, CacheCall, CacheDefaults } from './types.js'
 /** What all caches of one peer or client share within a namespace. */
 interface Shared {
   readonly batcher: Batcher
-  /** The loads in progress, by their tickets. Each resolves with a function that gives a caller its own copy of the value. */
-  readonly loads: Map<string, Promise<() => unknown>>
+  /** The newest load in progress for each ticket. */
+  readonly loads: Map<string, Load>
 }
+
+interface Load {
+  readonly startedMs: number
+  /** Resolves with a function that gives a caller its own copy of the value. */
+  readonly done: Promise<() => unknown>
+}
+
+/** An older load may hang, for example on a dead connection, so it gets no more callers. */
+const sharedForMs = 10_000
 
 const sharedByWorld = new WeakMap<BatcherWorld, Shared>()
 const writeOptions = ['ttlMs']
@@ -48,7 +57,7 @@ export function createCache<Value = unknown>(
 export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
   const shared: Shared = sharedByWorld.get(world) ?? { batcher: new Batcher(world), loads: new Map() }
   sharedByWorld.set(world, shared)
-  const { batcher, loads } = shared
+  const { batcher } = shared
   const scope = `${name}/`
   const patienceOf = (call: string, o: CacheCall | undefined, own?: readonly string[]): Patience => {
     const { requestId, deadlineMs, signal } = headOf(call, o, own)
@@ -92,12 +101,7 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
         return () => read(value)
       }
       // A load may have read its data before a write. It is shared only if the leader has just confirmed its ticket.
-      if (ticket !== null && !loads.has(ticket))
-        loads.set(
-          ticket,
-          loadAndFill().finally(() => loads.delete(ticket)),
-        )
-      const loaded = (ticket === null ? undefined : loads.get(ticket)) ?? loadAndFill()
+      const loaded = ticket === null ? loadAndFill() : sharedLoad(shared, ticket, loadAndFill)
       return (await unlessAborted(loaded, patience))() as Value
     },
     async delete(key, o) {
@@ -118,6 +122,16 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
       } while (cursor !== undefined)
     },
   }
+}
+
+function sharedLoad({ batcher, loads }: Shared, ticket: string, start: () => Load['done']): Load['done'] {
+  const [open, startedMs] = [loads.get(ticket), batcher.clock.now()]
+  if (open !== undefined && startedMs - open.startedMs < sharedForMs) return open.done
+  const done: Load['done'] = start().finally(() => {
+    if (loads.get(ticket)?.done === done) loads.delete(ticket)
+  })
+  loads.set(ticket, { startedMs, done })
+  return done
 }
 
 function unlessAborted<T>(work: Promise<T>, { signal }: Patience): Promise<T> {
