@@ -110,6 +110,21 @@ t.test('a client moves to the leader once, and no call or change is lost or repe
   await watching
 })
 
+t.test('puts that are not awaited keep their order during the move', async (t) => {
+  const { cluster, tripsAfter } = await start(t, [follower, leader])
+  const puts: Promise<number>[] = []
+  for (let count = 0; count < 400; count++) {
+    puts.push(cluster.kv.put('progress', String(count)))
+    await pass(15)
+  }
+  const versions = await Promise.all(puts)
+  t.same(
+    versions.filter((version, at) => version < (versions[at - 1] ?? 0)),
+    [],
+  )
+  t.equal(await tripsAfter(1), 2)
+})
+
 t.test('a client finds a leader that its URL lacks only with discover', async (t) => {
   const plain = await start(t, [follower, third])
   t.equal(await plain.tripsAfter(20), 3)

@@ -21,6 +21,7 @@ import {
 } from '../../../protocol/contract/control.js'
 import type { Cursor } from '../../../protocol/contract/define.js'
 import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
+import { WriteOrder } from './write-order.js'
 
 /** New calls no longer use a link: because its manager has failed, or because the leader answers faster. */
 export interface Move {
@@ -65,9 +66,12 @@ const noQuorumMs = 3_000
 export class LinkCaller implements ControlCaller {
   readonly #world: LinkCallerWorld
   readonly #cancellers = new Cancellers()
+  readonly #order: WriteOrder
 
   constructor(world: LinkCallerWorld) {
     this.#world = world
+    this.#order = new WriteOrder(world.clock)
+    world.choice.onMove?.(({ reason }) => reason === 'speed' && this.#order.moved())
   }
 
   get stopping(): AbortSignal {
@@ -91,7 +95,9 @@ export class LinkCaller implements ControlCaller {
       const envelope = callEnvelope(params, { ...head, deadlineMs: leftMs }, 'direct')
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
-      return (await this.#ask(link, verb, envelope, o)) as Result<V>
+      const chosen = link
+      const ask = (): Promise<unknown> => this.#ask(chosen, verb, envelope, o)
+      return (await (writes ? this.#order.send(ask) : ask())) as Result<V>
     }
     return await retry(attempt, async (error, retries) => {
       const misleading = this.#isMisled(error) ? link : undefined
