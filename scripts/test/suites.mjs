@@ -80,6 +80,7 @@ const named = {
     'system/traffic/vite-shop',
     'virtual/long-migrations',
     'virtual/years',
+    'virtual/future-certificates',
     'cluster/upgrade',
     'cluster/traffic/old-proxy',
     'cluster/app-deploys/',

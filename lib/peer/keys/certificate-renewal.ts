@@ -20,7 +20,7 @@ export interface CertificateKeeperWorld {
   readonly credentials: Credentials
   /** Switches to a self-issued certificate if the current one is not valid now and the peer can issue one. True if it did. */
   bridge(): boolean
-  /** True if the certificate is not valid now, and only the present key can get another. */
+  /** True if the certificate has expired, and only the present key can get another. */
   isLockedOut?(): boolean
   /** This peer may be a copy. By changing the key, it would keep its original from ever renewing. */
   readonly mayBeCopy?: boolean

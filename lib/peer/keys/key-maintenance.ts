@@ -203,9 +203,8 @@ export class KeyWork {
 
   #needsToken(): boolean {
     const { own, clock, self, renewWithToken } = this.#world
-    const { certificate } = own.credentials
-    if (renewWithToken === undefined || certificate === undefined || self().role !== 'worker') return false
-    return !isInTime(certificate, clock.wallMs())
+    const endsMs = own.credentials.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY
+    return renewWithToken !== undefined && self().role === 'worker' && clock.wallMs() > endsMs
   }
 
   async #renew(keys: KeyPair): Promise<RenewAnswer> {

@@ -74,10 +74,11 @@ export function identify(
     throw bad('unknown-root', `no root that this peer trusts has issued it; ${remedyOfUnknown(trust, leaf)}`)
   }
   if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
-  // Check the leaf before the chain, because a wrong clock shows there first.
-  checkTime(leaf, nowMs)
-  checkTime(anchor, nowMs)
   const role = roleOf(leaf)
+  // A certificate from a clock that was ahead begins in the future. Its worker needs a link to renew it, so the record vouches.
+  if (role === 'worker' && nowMs < leaf.notBeforeMs && isOnRecord(name, leaf.fingerprint)) checkTime(anchor, leaf.notBeforeMs)
+  // Check the leaf before the chain, because a wrong clock shows there first.
+  else for (const validity of [leaf, anchor]) checkTime(validity, nowMs)
   if (role === undefined)
     throw bad('wrong-role', `its role ${leaf.subject.unit || 'none'} is not one of a cluster’s peers and clients`)
   const takesNoLinks = isClient({ role })

@@ -99,6 +99,15 @@ t.test('expired, not yet valid and foreign certificates each get their own error
   })
 })
 
+t.test('a recorded key excuses a worker’s certificate that has not begun, and never one that has expired', async (t) => {
+  const recorded = (who: Credentials) => identify(trust, shown(who), 'dialler', nowMs, () => true)
+  t.match(recorded(make('worker', 'node00000001', -30 * dayMs)), { role: 'worker' })
+  t.throws(() => recorded(make('worker', 'node00000001', 91 * dayMs)), {
+    code: 'ERR_SKEIN_BAD_CERTIFICATE',
+    detail: { reason: 'expired' },
+  })
+})
+
 t.test('a certificate is accepted with a clock a day behind the issuer’s or hours ahead', async (t) => {
   const fresh = make('worker')
   t.match(judge(trust, fresh, 'dialler', nowMs - 24 * hourMs + 1000), { role: 'worker' })
