@@ -3,7 +3,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
-import type { Peer, ServiceSpec } from '../../lib/index.js'
+import { inlineDriver, type Peer, type ServiceSpec } from '../../lib/index.js'
 import { attempts, found, leaderOf, Place } from '../cluster/places.js'
 import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
@@ -139,6 +139,40 @@ t.test('a worker replaces the task whose id a restored manager has given to anot
   await eventually('another task has begun', async () => worker.begun.length === 3 && worker.executing.size === 1)
   t.strictSame([[...worker.executing], worker.begun.slice(1)], [[bad], [bad, bad]])
 })
+
+for (const next of ['first', 'second'])
+  t.test(`a job runs although an ended task has its id: the ${next} command after a restore`, async (t) => {
+    const { manager, worker, place } = await setUp(t)
+    const ran: unknown[] = []
+    const drivers = [inlineDriver({ functions: { web: async ({ env }) => void ran.push(env.V) } })]
+    const job = (V: string): ServiceSpec => {
+      const { update: _, ...spec } = web({ V }, { mode: { job: {} } })
+      return spec
+    }
+    const completed = async () => (await manager.peer.tasks.list()).items.filter(({ observed }) => observed === 'complete').length
+    await worker.stop()
+    await worker.start({ drivers })
+    await manager.peer.services.create(job('seed'), { wait: true })
+    await manager.stop()
+    const snapshot = place('m1', manager)
+    await manager.start()
+    await manager.peer.services.update('web', () => job('first'), { wait: true })
+    await manager.stop()
+    rmSync(manager.dir, { recursive: true })
+    cpSync(snapshot.dir, manager.dir, { recursive: true })
+    for (const name of [manager.peer.id, manager.peer.address]) worker.faults.set(name, 'silent')
+    await manager.start()
+    await manager.peer.services.update('web', () => job(next))
+    await eventually('the id is reused', async () => (await attempts(manager.peer)).all.length === 2)
+    for (const name of [manager.peer.id, manager.peer.address]) worker.faults.heal(name)
+    await eventually('the job is reported as complete', async () => (await completed()) === 2)
+    t.strictSame(ran, ['seed', 'first', next])
+
+    await Promise.all([manager.stop(), worker.stop()])
+    await Promise.all([manager.start(), worker.start({ drivers })])
+    await pass(10_000)
+    t.equal(ran.length, 3, 'restarts run nothing again')
+  })
 
 t.test('an election replaces no task, also after a change of a label that its environment shows', async (t) => {
   const { town, manager, worker } = await setUp(t, 3)

@@ -136,6 +136,7 @@ export class AssignmentFeed {
       service: task.service,
       serviceName: spec.name,
       slot: task.slot,
+      createdAtMs: task.createdAtMs,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
       ...told,

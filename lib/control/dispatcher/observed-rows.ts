@@ -4,7 +4,8 @@
  * 1. Only raft creates tasks and sets desired states. A row for an unknown task is ignored. When the worker reports that task
  *    over its session, `term` instructs it to forget the task.
  * 2. A row counts only if it comes from the task's assigned node. A task id includes the generation, and each generation is
- *    assigned once, so a row from an earlier attempt cannot affect a later attempt.
+ *    assigned once, so a row from an earlier attempt cannot affect a later attempt. A manager that went back to a snapshot
+ *    reuses generations, so the creation times must match too.
  * 3. Observed states only advance, and terminal states are final.
  * 4. A row's age is the time since its owner's last update, measured on the local clock.
  *
@@ -12,7 +13,7 @@
  */
 
 import type { TaskObservation } from '../../model/command.js'
-import { canAdvance } from '../../model/tasks/task.js'
+import { canAdvance, isOtherTask } from '../../model/tasks/task.js'
 import { type LoadRow, loadPeriodMs, type TaskRow } from '../../protocol/contract/peers/worker-rows.js'
 import type { View } from '../../protocol/store/view.js'
 
@@ -31,7 +32,8 @@ export function findInRows(rows: Iterable<ObservedRow>, view: View): readonly Ta
   for (const { owner, key, value } of rows) {
     const task = view.taskById(key)
     if (task === undefined || task.node !== owner || !canAdvance(task.observed, value.state)) continue
-    updates.push({ task: task.handle, ...value })
+    const { createdAtMs, ...stored } = value
+    if (!isOtherTask(task, { createdAtMs })) updates.push({ task: task.handle, ...stored })
   }
   return updates
 }

@@ -11,7 +11,7 @@ import { levelOf } from '../../model/level.js'
 import { checkNodeDescription } from '../../model/nodes/check-node.js'
 import type { NodeDescription } from '../../model/nodes/node.js'
 import { changesHealth, isDelayed } from '../../model/spec/health.js'
-import { canAdvance, type TaskState, taskId } from '../../model/tasks/task.js'
+import { canAdvance, isOtherTask, type TaskState, taskId } from '../../model/tasks/task.js'
 import type { CatalogService } from '../../model/traffic/catalog.js'
 import type { Evidence } from '../../overlay/transport/transport.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
@@ -26,7 +26,7 @@ import {
   type TaskReport,
 } from '../../protocol/contract/peers/session.js'
 import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
-import { taskRowOf } from '../../protocol/contract/peers/worker-rows.js'
+import { storedPartOf } from '../../protocol/contract/peers/worker-rows.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { Change, Store } from '../../protocol/store/index.js'
 import { AssignmentFeed, type OpenSecret } from './assignments.js'
@@ -353,7 +353,9 @@ export class Term {
         forget.push(id)
         continue
       }
-      const update = { task: task.handle, ...taskRowOf(report) }
+      // The worker replaces that task when it receives the assignment.
+      if (isOtherTask(task, report)) continue
+      const update = { task: task.handle, ...storedPartOf(report) }
       // Older managers would skip a change of health, and their tables would diverge.
       const level = isDelayed(task) || isDelayed(update) ? 5 : 3
       const isHealthChange = levelOf(view.cluster) >= level && changesHealth(task, update)

@@ -81,6 +81,13 @@ export function taskId(task: Pick<Task, 'service' | 'slot' | 'generation'>): str
   return `${task.service}.${task.slot}.${task.generation}`
 }
 
+/** A manager that went back to a snapshot reuses ids. True if the creation times prove that these are two tasks. */
+export function isOtherTask(one: Created, other: Created): boolean {
+  return one.createdAtMs !== undefined && other.createdAtMs !== undefined && one.createdAtMs !== other.createdAtMs
+}
+
+type Created = { readonly createdAtMs?: number | undefined }
+
 /** Returns the parts of a task id, or undefined if the id is malformed. */
 export function parseTaskId(id: string): { service: string; slot: number; generation: number } | undefined {
   const parts = /^([0-9a-z]{12})\.(\d{1,9})\.(\d{1,9})$/.exec(id)

@@ -42,6 +42,7 @@ const report = v.object({
   // A newer worker's reason must not make its whole report invalid.
   reason: v.optional(v.unknown()),
   exitCode: v.optional(v.pipe(v.number(), v.safeInteger())),
+  createdAtMs: v.optional(v.number()),
 })
 const helloSchema = v.object({
   address: short,

@@ -1,7 +1,7 @@
 import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { changesHealth } from '../../model/spec/health.js'
-import { canAdvance, isTerminal } from '../../model/tasks/task.js'
+import { canAdvance, isOtherTask, isTerminal } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
 import type { TaskReport } from '../../protocol/contract/peers/session.js'
 
@@ -37,7 +37,8 @@ export class Reporter {
   /** Queues a report. Returns false and drops the report if it brings neither a later state nor a change of health. */
   update(report: TaskReport): boolean {
     const last = this.#latest.get(report.id)
-    if (last !== undefined && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
+    const isFirst = last === undefined || isOtherTask(last, report)
+    if (!isFirst && !canAdvance(last.state, report.state) && !changesHealth(last, report)) return false
     this.#latest.set(report.id, report)
     this.#due.add(report.id)
     if (!this.#hasSession || isTerminal(report.state)) this.#sink?.set(report)
@@ -47,8 +48,9 @@ export class Reporter {
 
   /** Reports a running task as failing, because its program has exited and that state is not stored yet. */
   exited(id: string): void {
-    if (this.#latest.get(id)?.state === 'running')
-      this.update({ id, state: 'running', ...taskStatus({ code: 'program-exited' }) })
+    const { state, createdAtMs } = this.#latest.get(id) ?? {}
+    if (state === 'running')
+      this.update({ id, state, ...taskStatus({ code: 'program-exited' }), ...(createdAtMs !== undefined && { createdAtMs }) })
   }
 
   /** Calls the listener when the leader has recorded a running task. Returns a function that unsubscribes. */
@@ -109,7 +111,10 @@ export class Reporter {
     }
     if (batch.some(({ state }) => state === 'running')) for (const listener of this.#startListeners) listener()
     this.#wake()
-    return forget
+    // The id may have been assigned again while the response was on its way. That new task must stay.
+    const outdated = batch.filter(({ id, createdAtMs }) => this.#latest.get(id)?.createdAtMs !== createdAtMs)
+    const spared = new Set(outdated.map(({ id }) => id))
+    return forget.filter((id) => !spared.has(id))
   }
 
   #nextBatch(): TaskReport[] {

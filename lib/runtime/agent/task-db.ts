@@ -222,6 +222,7 @@ const assignedTask: Reader<AssignedTask> = object({
   service: string,
   serviceName: string,
   slot: natural,
+  createdAtMs: optional(number),
   desired: oneOf('ready', 'running', 'shutdown', 'remove'),
   spec: taskSpec,
   ownPorts: optional(array(natural)),

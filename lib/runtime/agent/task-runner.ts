@@ -170,6 +170,11 @@ export class TaskRunner {
     return true
   }
 
+  /** Continues as the task that a restored manager has created under the same id and spec. */
+  continueAs({ createdAtMs }: AssignedTask): void {
+    this.#task = { ...this.#task, createdAtMs }
+  }
+
   /** Stops the task because the agent shuts down. This counts neither as a failure nor as a restart attempt. */
   async halt(why: HaltReason): Promise<void> {
     this.#halted ??= why

@@ -8,7 +8,7 @@ import { describeTaskReason } from '../../model/reasons/task.js'
 import { effectiveHealth, isFailing } from '../../model/spec/health.js'
 import type { Resources } from '../../model/spec/resources.js'
 import { outlivesPeer } from '../../model/tasks/outliving.js'
-import { isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
+import { isOtherTask, isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
 import { taskStatus } from '../../model/tasks/task-status.js'
 import { emptyCatalog } from '../../model/traffic/catalog.js'
 import { type AssignedTask, type Assignments, reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
@@ -106,7 +106,7 @@ export class Worker {
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_BAD_MESSAGE, and what a driver's `recover` throws
    */
   async open(): Promise<void> {
-    const { db, reporter } = this.#options
+    const { db } = this.#options
     const rows = await db.load()
     const units = await this.#recover(rows)
     await this.#findKept()
@@ -120,7 +120,7 @@ export class Worker {
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
     await inTurns(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
-        reporter.update(report)
+        this.#report(task, report)
         if (units.has(task.id)) this.observer.adopted(task.id)
         this.#begin(task, report, units.get(task.id))
       }
@@ -176,7 +176,7 @@ export class Worker {
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
     await inTurns(set, (some) => {
-      if (assignments.checksSpecs) this.#forgetOthers(some)
+      this.#forgetOthers(some, assignments.checksSpecs === true)
       return this.#assign(some)
     })
     if (this.#closing) return
@@ -197,12 +197,16 @@ export class Worker {
     )
   }
 
-  /** Removes the tasks that run something else under these ids. `#assign` then queues the assigned ones behind them. */
-  #forgetOthers(tasks: readonly AssignedTask[]): void {
+  /** Removes the tasks that cannot serve as the ones assigned under their ids. `#assign` then queues those behind them. */
+  #forgetOthers(tasks: readonly AssignedTask[], checksSpecs: boolean): void {
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
-      if (runner === undefined || isTerminal(runner.report.state) || this.#leaving.has(task.id)) continue
-      if (isStopWanted(task.desired) || isAsAssigned(runner.task, task)) continue
+      if (runner === undefined || this.#leaving.has(task.id)) continue
+      const hasEnded = isTerminal(runner.report.state)
+      const differs = isOtherTask(runner.task, task)
+        ? hasEnded || runner.isStopping || !isAsAssigned(runner.task, task)
+        : checksSpecs && !hasEnded && !isStopWanted(task.desired) && !isAsAssigned(runner.task, task)
+      if (!differs) continue
       this.#options.logger.warn({ task: task.id }, 'replacing a task that differs from its assignment; was a manager restored?')
       this.forget([task.id])
     }
@@ -212,20 +216,28 @@ export class Worker {
     if (this.#closing) return
     const { db } = this.#options
     const put: TaskRow[] = []
+    const continued: TaskRunner[] = []
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
       if (this.#leaving.has(task.id)) this.#leaving.set(task.id, task)
       else if (runner === undefined) put.push({ task, report: newReport(task, db.hasForgotten) })
-      else if (runner.desire(task.desired)) {
+      else {
+        const isOther = isOtherTask(runner.task, task)
+        if (isOther) {
+          runner.continueAs(task)
+          continued.push(runner)
+        }
+        if (!runner.desire(task.desired) && !isOther) continue
         put.push({ task: runner.task, report: runner.report })
         this.#saw(runner)
       }
     }
     await this.#remembered(db.write({ put }))
+    for (const { task, report } of continued) this.#report(task, report)
     for (const { task, report } of put) {
       if (this.#runners.has(task.id)) continue
       // The task counts as failed because this node lost its rows. The managers do not know that yet.
-      if (task.ended === undefined && isTerminal(report.state)) this.#options.reporter.update(report)
+      if (task.ended === undefined && isTerminal(report.state)) this.#report(task, report)
       this.#begin(task, report, undefined)
     }
     if (put.length > 0) this.#fence.look()
@@ -421,7 +433,7 @@ export class Worker {
       ending: this.#ending.signal,
       healthChanged: () => {
         this.#saw(runner)
-        this.#options.reporter.update(runner.report)
+        this.#report(runner.task, runner.report)
         // A kept task must not return to the traffic through a restart of the peer. If the write fails, the first probes decide.
         if (task.spec.ready) this.#options.db.write({ put: [{ task: runner.task, report: runner.report }] }).catch(() => {})
       },
@@ -474,12 +486,17 @@ export class Worker {
     if (rank(report.state) >= rank('ready')) await db.write({ put: [{ task, report }] }).finally(cancel)
     if (isTerminal(report.state)) this.#generic.release(report.id)
     // Use the current desired state, which may have changed during the write.
-    this.#options.witness?.saw(this.#runners.get(report.id)?.task ?? task, report)
-    if (!this.#leaving.has(report.id)) reporter.update(report)
+    const current = this.#runners.get(report.id)?.task ?? task
+    this.#options.witness?.saw(current, report)
+    this.#report(current, report)
     if (isTerminal(report.state)) this.#options.folders?.sweep()
     // Only now, because heartbeats would otherwise vouch for the task before its end is on its way to the leader.
     if (isTerminal(report.state)) this.observer.forget(report.id)
     this.#options.logs?.reached(report.id, report.state)
+  }
+
+  #report({ id, createdAtMs }: AssignedTask, report: TaskReport): void {
+    if (!this.#leaving.has(id)) this.#options.reporter.update(createdAtMs === undefined ? report : { ...report, createdAtMs })
   }
 
   async #remove(id: string, runner: TaskRunner): Promise<void> {

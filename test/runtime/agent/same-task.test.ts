@@ -23,6 +23,17 @@ t.test('only what a rollout would replace makes a task differ', async (t) => {
   for (const [assigned, isSame] of cases) t.equal(isAsAssigned(plain, assigned), isSame, JSON.stringify(assigned.spec))
 })
 
+t.test('a running task continues as the equal task that a restored manager has created under its id', async (t) => {
+  const { agent, manager, driver, loseLeader } = bench(t)
+  manager.first = complete([{ ...plain, createdAtMs: 1 }])
+  await agent.start()
+  await manager.until(() => manager.stateOf(plain.id) === 'running')
+  manager.first = { ...complete([{ ...plain, createdAtMs: 2 }]), checksSpecs: true }
+  loseLeader()
+  await manager.until(() => manager.reportOf(plain.id)?.createdAtMs === 2)
+  t.equal(driver.calls.filter((call) => /^(start|stop) /.test(call)).length, 1)
+})
+
 t.test('a running task that differs from its assignment is stopped before the assigned one starts', async (t) => {
   const { agent, manager, driver, loseLeader } = bench(t)
   manager.first = complete([withSpec({ env: { V: 'bad' } })])

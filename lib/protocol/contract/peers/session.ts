@@ -97,6 +97,8 @@ export interface AssignedTask {
   readonly service: string
   readonly serviceName: string
   readonly slot: number
+  /** Tells apart tasks that share an id, because a manager went back to a snapshot. Absent before release 0.8.0. */
+  readonly createdAtMs?: number | undefined
   readonly desired: DesiredState
   /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
   readonly ended?: TaskState
@@ -174,4 +176,6 @@ export interface TaskReport extends TaskStatus {
   readonly id: string
   readonly state: TaskState
   readonly exitCode?: number
+  /** See `AssignedTask`. The leader ignores a report about another task with the same id. */
+  readonly createdAtMs?: number | undefined
 }

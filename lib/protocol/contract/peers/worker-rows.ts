@@ -17,7 +17,7 @@ import {
 import type { TaskState } from '../../../model/tasks/task.js'
 import { reportedStatus, type TaskStatus } from '../../../model/tasks/task-status.js'
 import { type ClosedPort, closedPortsMax } from '../../../model/traffic/closed-port.js'
-import { reportedStates } from './session.js'
+import { reportedStates, type TaskReport } from './session.js'
 
 /** The gossip scope that every manager replicates and to which workers send their rows. */
 export const managersScope = 'managers'
@@ -28,6 +28,8 @@ export const loadTable = 'load'
 export interface TaskRow extends TaskStatus {
   readonly state: TaskState
   readonly exitCode?: number
+  /** See `TaskReport`. */
+  readonly createdAtMs?: number
 }
 
 /** Nodes report their load at least this often, so that readers can detect a stale report. */
@@ -80,7 +82,13 @@ const reported = oneOf(...reportedStates)
 const shortened = refine(string, (message) => message.slice(0, messageLengthMax))
 
 export const readTaskRow = refine(
-  object({ state: reported, message: string, reason: optional(anything), exitCode: optional(integer) }),
+  object({
+    state: reported,
+    message: string,
+    reason: optional(anything),
+    exitCode: optional(integer),
+    createdAtMs: optional(number),
+  }),
   taskRowOf,
 )
 
@@ -110,8 +118,15 @@ export const readLoadRow = object({
   wallMs: optional(moment),
 }) as Reader<LoadRow>
 
+type Reported = Omit<TaskReport, 'id' | 'reason'> & { readonly reason?: unknown }
+
+export function taskRowOf(report: Reported): TaskRow {
+  const { createdAtMs } = report
+  return { ...storedPartOf(report), ...(createdAtMs !== undefined && { createdAtMs }) }
+}
+
 /** The part of a report that the cluster stores, validated and truncated. */
-export function taskRowOf(report: Omit<TaskRow, 'reason'> & { readonly reason?: unknown }): TaskRow {
+export function storedPartOf(report: Reported): Omit<TaskRow, 'createdAtMs'> {
   const { state, exitCode } = report
   return { state, ...reportedStatus(report), ...(exitCode !== undefined && { exitCode }) }
 }
