@@ -2,6 +2,7 @@
 
 import { resolvedTaskFields } from '../../model/spec/resolved-fields.js'
 import { comparisonOf } from '../../model/spec/spec-change.js'
+import { isTerminal, type TaskState } from '../../model/tasks/task.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
 const isSameProgram = comparisonOf({ level: 1, change: 'replace', fields: resolvedTaskFields }, ['replace'])
@@ -9,6 +10,14 @@ const isSameProgram = comparisonOf({ level: 1, change: 'replace', fields: resolv
 export function isAsAssigned(present: AssignedTask, assigned: AssignedTask): boolean {
   const { labelled = [] } = assigned
   return isSameProgram(lastingPart(present, labelled), lastingPart(assigned, labelled))
+}
+
+/** Whether a task can serve as the one that a restored manager has created under its id. */
+export function canContinue(present: AssignedTask, state: TaskState, isStopping: boolean, assigned: AssignedTask): boolean {
+  const time = present.spec.env.SKEIN_SCHEDULED_FOR
+  if (time !== assigned.spec.env.SKEIN_SCHEDULED_FOR || !isAsAssigned(present, assigned)) return false
+  // Only a scheduled time proves that the completed work is the work that is asked for now.
+  return isTerminal(state) ? state === 'complete' && time !== undefined : !isStopping
 }
 
 /** Leaves out what the leader fills in from records that may change while the task runs: labels, networks and a job's runs. */

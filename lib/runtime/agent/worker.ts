@@ -22,7 +22,7 @@ import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeTroubles } from './probe-troubles.js'
 import type { Reporter } from './reporter.js'
-import { isAsAssigned } from './same-task.js'
+import { canContinue, isAsAssigned } from './same-task.js'
 import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import { assignedOf, cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
@@ -202,10 +202,10 @@ export class Worker {
     for (const task of tasks) {
       const runner = this.#runners.get(task.id)
       if (runner === undefined || this.#leaving.has(task.id)) continue
-      const hasEnded = isTerminal(runner.report.state)
+      const { state } = runner.report
       const differs = isOtherTask(runner.task, task)
-        ? hasEnded || runner.isStopping || !isAsAssigned(runner.task, task)
-        : checksSpecs && !hasEnded && !isStopWanted(task.desired) && !isAsAssigned(runner.task, task)
+        ? !canContinue(runner.task, state, runner.isStopping, task)
+        : checksSpecs && !isTerminal(state) && !isStopWanted(task.desired) && !isAsAssigned(runner.task, task)
       if (!differs) continue
       this.#options.logger.warn({ task: task.id }, 'replacing a task that differs from its assignment; was a manager restored?')
       this.forget([task.id])

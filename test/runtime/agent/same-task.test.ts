@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
-import { isAsAssigned } from '../../../lib/runtime/agent/same-task.js'
+import { canContinue, isAsAssigned } from '../../../lib/runtime/agent/same-task.js'
 import { bench } from './bench.js'
 import { aTask, complete } from './fakes.js'
 
@@ -21,6 +21,21 @@ t.test('only what a rollout would replace makes a task differ', async (t) => {
     [withSpec({}, { ownPorts: [80], desired: 'ready' }), true],
   ] as const
   for (const [assigned, isSame] of cases) t.equal(isAsAssigned(plain, assigned), isSame, JSON.stringify(assigned.spec))
+})
+
+t.test('under a reused id, only a live task or the same scheduled run continues', async (t) => {
+  const at = (time: string) => withSpec({ env: { SKEIN_SCHEDULED_FOR: time } })
+  const cases = [
+    [plain, 'running', false, plain, true],
+    [plain, 'running', true, plain, false],
+    [plain, 'running', false, withSpec({ command: ['other'] }), false],
+    [plain, 'complete', true, plain, false],
+    [at('noon'), 'complete', true, at('noon'), true],
+    [at('noon'), 'failed', true, at('noon'), false],
+    [at('noon'), 'complete', true, at('night'), false],
+    [at('noon'), 'running', false, at('night'), false],
+  ] as const
+  for (const [present, state, isStopping, assigned, can] of cases) t.equal(canContinue(present, state, isStopping, assigned), can)
 })
 
 t.test('a running task continues as the equal task that a restored manager has created under its id', async (t) => {
