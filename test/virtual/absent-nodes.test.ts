@@ -76,6 +76,18 @@ t.test('doctor shows the new expiry after a renewal, before the next regular rep
   t.strictSame(reported, (await manager.peer.nodes.get('w1')).certificateEnds)
 })
 
+t.test('the only manager renews at its start, without a warning', async (t) => {
+  const { calendar, manager } = await setUp(t)
+  const warnings: unknown[] = []
+  await manager.stop()
+  calendar.aheadMs += 30 * dayMs
+  await manager.start({ logger: { ...silentLogger, warn: (...said: unknown[]) => void warnings.push(said) } })
+  await pass(5_000)
+  const { certificateEnds } = (await manager.peer.nodes.list()).items.find(({ name }) => name === 'm1')?.load ?? {}
+  t.equal(Math.round((Number(certificateEnds) - calendar.nowMs) / dayMs), 90)
+  t.notMatch(JSON.stringify(warnings), /renewed/)
+})
+
 t.test('an expired worker waits for managers that start later', async (t) => {
   const { calendar, manager, worker, join } = await setUp(t)
   await worker.stop()

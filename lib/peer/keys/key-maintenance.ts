@@ -228,6 +228,13 @@ export class KeyWork {
     // All known managers may have been demoted, so include those that `SeedKeeper` has found since.
     const found = pool.links.flatMap(({ identity, dialledAt }) => (identity.role === 'manager' ? (dialledAt ?? []) : []))
     const addresses = [...new Set([...known, ...found])]
+    if (addresses.length === 0 && manager !== undefined) {
+      // The only manager is about to elect itself.
+      const waiting = new AbortController()
+      const cancel = clock.after(renewTimeoutMs, () => waiting.abort())
+      await leads(manager, AbortSignal.any([signal, waiting.signal])).finally(cancel)
+      if (manager.leading) return await askItself(manager)
+    }
     if (addresses.length === 0) throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'no other manager is known', { address: 'none' })
     const over = new AbortController()
     const options = { pool, addresses, clock, random, node: id, what: 'renew', timeoutMs: renewTimeoutMs }
