@@ -3,9 +3,9 @@
 export const progressBytesMax = 4 * 1024
 /** A list of jobs leaves out a larger progress. */
 export const listedProgressBytesMax = 256
-/** Of one job, over all its attempts. */
+/** The log lines of one job, over all its attempts. */
 export const logBytesMax = 16 * 1024
-/** Of all jobs together. */
+/** The progress and log lines of all jobs together. */
 export const notesBytesMax = 16 * 1024 * 1024
 
 /** What a line costs besides its text. It also bounds the number of lines. */

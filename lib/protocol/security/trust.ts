@@ -76,9 +76,9 @@ export function identify(
   if (trust.type === 'roots' && cluster !== trust.cluster) throw otherCluster(trust.cluster, cluster)
   const role = roleOf(leaf)
   // A certificate from a clock that was ahead begins in the future. Its worker needs a link to renew it, so the record vouches.
-  if (role === 'worker' && nowMs < leaf.notBeforeMs && isOnRecord(name, leaf.fingerprint)) checkTime(anchor, leaf.notBeforeMs)
+  const isEarly = role === 'worker' && nowMs < leaf.notBeforeMs && isOnRecord(name, leaf.fingerprint)
   // Check the leaf before the chain, because a wrong clock shows there first.
-  else for (const validity of [leaf, anchor]) checkTime(validity, nowMs)
+  for (const validity of [leaf, anchor]) checkTime(validity, isEarly ? leaf.notBeforeMs : nowMs)
   if (role === undefined)
     throw bad('wrong-role', `its role ${leaf.subject.unit || 'none'} is not one of a cluster’s peers and clients`)
   const takesNoLinks = isClient({ role })

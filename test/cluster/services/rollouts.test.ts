@@ -200,7 +200,7 @@ await t.test(
   async (t) => {
     write('key', 'b')
     write('locked')
-    t.match(await skein('deploy shop --yes'), { code: 4, err: /shop_nap was rolled back.*dependency shop_seed failed/ })
+    t.match(await skein('deploy shop --yes'), { code: 4, err: /shop_nap: not updated, because the migration has not succeeded/ })
     rmSync(join(fleet.dir, 'locked'))
     t.match(await skein('deploy shop --yes'), { code: 0 })
     t.equal(readFileSync(join(fleet.dir, 'order'), 'utf8'), 'seed a\nmigrate a\nnap a\nseed b\nmigrate b\nnap b\n')
