@@ -173,7 +173,10 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
       mode: { replicas: 3_000 },
       placement: { constraints: ['node.labels.gpu == yes'] },
     })
-    await panel('Needs attention').getByRole('link', { name: /^big/ }).press('Enter')
+    // The page replaces the list when it has loaded, so a key press could find the focus gone.
+    await panel('Needs attention')
+      .getByRole('link', { name: /^big/ })
+      .evaluate((link) => link.click())
     await panel('Tasks').getByText('Show more (2990 left)').waitFor()
     t.match(await panel('Needs attention').textContent(), /gpu|constraint/)
     t.ok((await page.locator('*').count()) < 1_000)
