@@ -1,4 +1,4 @@
-/** The options of a simulation. Unknown ones are refused, because a run without its planted bug would pass, and prove nothing. */
+/** The options of a simulation. Unknown hooks are refused, because a run without its planted bug would prove nothing. */
 import { SkeinError } from '../../base/errors.js'
 import { type CheckName, claims } from './checks.js'
 import { type Ingredient, ingredients, type SimPlan } from './sim-plan.js'
@@ -34,14 +34,15 @@ const hooks: Record<keyof SimHooks, readonly string[] | 'function'> = {
   syncFailure: ['stops-the-node', 'goes-unnoticed'],
   readDamaged: 'function',
 }
-const optionNames: readonly (keyof SimOptions)[] = ['seed', 'eventsMax', 'without', 'skip', 'hooks', 'adjust', 'trace']
 
 /** Reads each iterable once. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkedOptions(options: SimOptions): SimOptions {
   const { seed, eventsMax = 0, without = [], skip = [] } = options ?? {}
   if (!Number.isSafeInteger(seed)) throw invalid('seed', 'a whole number', seed)
   if (!Number.isSafeInteger(eventsMax) || eventsMax < 0) throw invalid('eventsMax', 'a whole number from 0', eventsMax)
-  oneOf('options', Object.keys(options), optionNames)
+  // Other fields are allowed, because programs spread a verdict or the result of `shrink` into the options.
+  const misplaced = Object.keys(options).find((name) => name === 'hook' || Object.hasOwn(hooks, name))
+  if (misplaced !== undefined) throw invalid('options', 'hooks inside the option hooks', misplaced)
   oneOf('hooks', Object.keys(options.hooks ?? {}), Object.keys(hooks))
   for (const [name, hook] of Object.entries(options.hooks ?? {}).filter(([, each]) => each !== undefined)) {
     const expected = hooks[name as keyof SimHooks]

@@ -33,6 +33,7 @@ t.test('simulate refuses what it would ignore', async (t) => {
     [{ without: ['los'] }, 'without'],
     [{ skip: ['safety'] }, 'skip'],
     [{ hook: {} }, 'options'],
+    [{ carry: () => undefined }, 'options'],
     [{ seed: '1' }, 'seed'],
   ] as const)
     t.throws(() => simulate({ seed: 1, ...given } as never), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })

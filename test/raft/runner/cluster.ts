@@ -46,7 +46,7 @@ export class ListMachine implements StateMachine {
     this.#changed()
   }
 
-  snapshot(): Iterable<Uint8Array> {
+  snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
     return this.texts.map((text) => Buffer.from(`${text}\n`))
   }
 

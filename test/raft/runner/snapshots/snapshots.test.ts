@@ -72,7 +72,12 @@ t.test('commands are applied while a large state is written, chunk by chunk', as
   /** Texts that were there whenever a chunk was asked for. */
   const seen: number[] = []
   class Large extends ListMachine {
-    override *snapshot(): Iterable<Uint8Array> {
+    /** An async iterable that is returned, unlike a generator method, is read while commands are applied. */
+    override snapshot() {
+      return this.#chunks()
+    }
+
+    async *#chunks() {
       for (let i = 0; i < 64; i++) {
         seen.push(this.texts.length)
         yield Buffer.alloc(MiB / 2)
