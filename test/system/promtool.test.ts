@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import t from 'tap'
 import { parse } from 'yaml'
+import { createCache } from '../../lib/features/cache/index.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { volumeMetrics } from '../../lib/peer/status/workload-metrics.js'
 import { Tables } from '../../lib/protocol/store/tables.js'
@@ -56,6 +57,7 @@ await first.services.create({ name: 'yearly', task: { command: ['true'] }, mode:
 await first.services.create({ name: 'loop', task: { command: ['false'] }, restart: { delayMs: 100, attemptsMax: 2 } })
 first.singleton('a/b "c"', () => Promise.reject(new Error('the bucket is gone')))
 await createQueue(first, 'mail').add('hello')
+await createCache(first, 'users').set('ada', 1)
 await first.secrets.create({ name: 'pem', data: selfSigned('DNS:safe.test') })
 const offSite = { url: pathToFileURL(freshDir(t)).href, passphrase: 'a long passphrase' }
 await first.backups.schedule(offSite)
