@@ -4,6 +4,7 @@ import { addAccessCommands } from './commands/access.js'
 import { addCacheCommands } from './commands/cache.js'
 import { addCertificateCommands } from './commands/certificate.js'
 import { addClusterCommands } from './commands/cluster.js'
+import { addComposeCommands } from './commands/compose/compose.js'
 import { addContextCommands } from './commands/context.js'
 import { addDashboardCommand } from './commands/dashboard.js'
 import { addBackupCommands } from './commands/data/backup.js'
@@ -66,6 +67,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   if (isWanted('rollout')) addRolloutCommands(program, act)
   if (isWanted('job')) addJobCommands(program, act)
   if (isWanted('stack', 'deploy')) addStackCommands(program, act)
+  if (isWanted('compose')) addComposeCommands(program, act)
   if (isWanted('task')) addTaskCommands(program, act)
   if (isWanted('top')) addTopCommand(program, act)
   if (isWanted('events', 'audit')) addHistoryCommands(program, act)

@@ -24,6 +24,7 @@ skein certificate ls
 skein certificate renew shop.example.com
 skein completion bash > ~/.local/share/bash-completion/completions/skein
 skein completion fish > ~/.config/fish/completions/skein.fish
+skein compose config
 skein config create nginx-1 nginx.conf
 skein config ls
 skein config inspect nginx-1

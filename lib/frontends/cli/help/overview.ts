@@ -5,6 +5,7 @@ const everyday = {
   up: 'start a peer on this machine; the first one bootstraps a cluster',
   server: 'install and upgrade skein on servers over SSH',
   deploy: 'deploy the compose.yaml in the current directory',
+  compose: "run Docker Compose's commands: up, down, pull, logs and more",
   run: 'run an image as a service',
   service: 'list, scale and update services, and read their logs',
   status: 'show cluster status and open problems',

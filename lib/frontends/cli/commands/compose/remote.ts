@@ -1,0 +1,33 @@
+/** An app's instructions are written for one machine. A forgotten `skein context use` must not aim them at production. */
+import { Option } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import { chosenContext } from '../../contexts.js'
+import type { Session } from '../../session.js'
+
+export function yesOption(): Option {
+  return new Option('-y, --yes', 'do not prompt before changing the cluster of the current context')
+}
+
+/** The context in use, unless the command line names it. */
+export function unnamedContext({ world, options }: Session): string | undefined {
+  return options.context === undefined ? chosenContext(world, options)?.name : undefined
+}
+
+/**
+ * Names the cluster and asks, if the command line does not name the context.
+ * @param action Such as "stop shop".
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION without a terminal or a yes
+ */
+export async function confirmRemote(session: Session, action: string, { yes }: { readonly yes?: boolean }): Promise<void> {
+  const { world, output } = session
+  const context = unnamedContext(session)
+  if (context === undefined) return
+  output.say(`this will ${action} on the cluster of context ${context}`)
+  if (yes) return
+  if (world.isTyped) {
+    world.stderr.write('Continue? [y/N] ')
+    if (/^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())) return
+  }
+  const why = world.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${why}; nothing was changed`, { option: 'yes' })
+}
