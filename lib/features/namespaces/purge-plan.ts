@@ -85,6 +85,7 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   blob: 'follows',
   release: 'follows',
   releasedSpec: 'follows',
+  keptService: 'follows',
   stackFence: 'follows',
   stackNode: 'follows',
   accessKey: 'follows',

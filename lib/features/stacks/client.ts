@@ -20,6 +20,8 @@ export function stacksClient(world: ClientWorld): Pick<Cluster, 'stacks'> {
     stacks: {
       deploy: async (source, o) => await (await loadDeploys()).deployStack(world, source, o),
       plan: async (source, o) => await (await loadDeploys()).planStack(world, source, o),
+      pull: async (source, o) => await (await loadDeploys()).pullStack(world, source, o),
+      build: async (source, o) => await (await loadDeploys()).buildStack(world, source, o),
       follow: async (name, o) => await (await loadDeploys()).followStack(world, name, o),
       history: releasesOver(world).history,
       rollback: async (name, o) => await (await loadDeploys()).rollBackStack(world, name, o),

@@ -12,6 +12,7 @@ import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import { isScheduled, migrationStepsLevel } from '../../model/spec/migration.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
+import { imageText } from '../../model/stacks/kept-service.js'
 import {
   fencesLevel,
   isClaimed,
@@ -21,6 +22,7 @@ import {
   releasesLevel,
   verdictsLevel,
 } from '../../model/stacks/release.js'
+import { refusePartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
@@ -30,6 +32,7 @@ import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack } from '../../protocol/store/nouns/release/capture.js'
 import { refuseOutdated } from '../../protocol/store/nouns/release/fence-ops.js'
 import { changedMeanwhile } from '../../protocol/store/nouns/release/ops.js'
+import { unfinishedRelease } from '../../protocol/store/nouns/release/queries.js'
 import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
 import type { View } from '../../protocol/store/view.js'
 import { lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
@@ -71,12 +74,20 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
       if (clock.now() >= endMs || context.signal?.aborted) throw changedMeanwhile(last, since)
     }
   }
-  const begin = async (op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>, context: CallContext): Promise<void> => {
+  const begin = async (
+    op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>,
+    selection: readonly string[] | undefined,
+    context: CallContext,
+  ): Promise<void> => {
     await awaitTurn(op, context)
     const [last, nowMs] = [view().releasesOf(op).at(-1), store.time.peek()]
     if (last !== undefined && last.version > op.since) throw changedMeanwhile(last, op.since)
     const replaced = last ? lastVerdictOn(view(), last, nowMs) : verdictOnFound(view(), servicesOfStack(view(), op), nowMs)
-    await submit([{ ...op, replaced }], context)
+    if (selection === undefined) return void (await submit([{ ...op, replaced }], context))
+    refusePartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
+    const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
+    const hasFailedRest = verdictOnFound(view(), rest, nowMs).outcome === 'failed'
+    await submit([{ ...op, replaced, partial: { selection, hasFailedRest } }], context)
   }
   return {
     'stacks.history': async ({ stack }, context) => {
@@ -88,15 +99,15 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
       const releases = releasesOf(stack, context)
       const target = targetOf(stack, releases, to)
       const scaled = new Set(releases.slice(releases.indexOf(target)).flatMap((each) => each.scaled))
-      const idOf = ({ kind, name }: Release['uses'][number]): string | undefined =>
-        (kind === 'network' ? view().networkByName(name, context.namespace) : view().payloadByName(kind, name, context.namespace))
-          ?.id
+      const isNamesake = ({ kind, name, id }: Release['uses'][number]): boolean =>
+        kind !== 'network' && (view().payloadByName(kind, name, context.namespace)?.id ?? id) !== id
       return {
         number: target.number,
         isNewest: target === releases.at(-1),
         specs: specsOf(view(), target),
         scaled: target.services.map(({ name }) => name).filter((name) => scaled.has(name)),
-        namesakes: target.uses.filter((use) => (idOf(use) ?? use.id) !== use.id).map(({ kind, name }) => ({ kind, name })),
+        // A network holds nothing, and each `compose down` removes it.
+        namesakes: target.uses.filter(isNamesake).map(({ kind, name }) => ({ kind, name })),
       }
     },
     'releases.enter': (_params, context) => submit([{ op: 'deploy.enter' }], context),
@@ -106,7 +117,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
       else refuseOutdated(view(), deploy, since)
       return null
     },
-    'releases.begin': async ({ stack, services, removed, ...params }, context) => {
+    'releases.begin': async ({ stack, services, removed, selection, ...params }, context) => {
       const [id, of] = [idFrom(context.requestId), stackIn(stack, context)]
       try {
         await once(context, () =>
@@ -119,6 +130,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
               id,
               by: callerName(view(), context),
             },
+            selection,
             context,
           ),
         )
@@ -192,7 +204,7 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
 
 /** Shows no spec, because a viewer may not see the values of variables. */
 function presentRelease(view: View, release: Release): StackRelease {
-  const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, uses } = release
+  const { stack, number, by, startedAtMs, outcome, reason, changes, rollbackTo, selection, uses } = release
   // The warnings about the files may quote the values of variables.
   const warnings = warningsOf(release).filter(({ about }) => about !== undefined)
   const names = (kind: string) => uses.filter((use) => use.kind === kind).map(({ name }) => name)
@@ -206,6 +218,7 @@ function presentRelease(view: View, release: Release): StackRelease {
     ...(reason !== '' && { reason }),
     ...(warnings.length > 0 && { warnings }),
     ...(rollbackTo !== undefined && { rollbackTo }),
+    ...(selection && { selection }),
     ...(release.id === '' && { isFound: true }),
     changes,
     services: specsOf(view, release).map(({ name, task }) => ({ name, ...imageOf(task) })),
@@ -215,8 +228,7 @@ function presentRelease(view: View, release: Release): StackRelease {
   }
 }
 
-/** An image without a registry's digest is known by its digest in the cluster, or by its id in an engine. */
-function imageOf({ image, localImage }: ServiceSpec['task']): { readonly image: string } | undefined {
-  const id = localImage?.stored ?? Object.values(localImage?.ids ?? {}).find((each) => each !== '')
-  return image === undefined ? undefined : { image: id === undefined ? image : `${image}@${id}` }
+function imageOf(task: ServiceSpec['task']): { readonly image: string } | undefined {
+  const image = imageText(task)
+  return image === undefined ? undefined : { image }
 }

@@ -1,6 +1,7 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import { releaseHandlers, restorationOps } from './handlers.js'
+import { memoryHandlers } from './memory-handlers.js'
 import { releaseRunHandlers } from './run/handlers.js'
 import { releaseKeeper } from './run/leader-run.js'
 import { surveyHandlers } from './survey-handler.js'
@@ -9,7 +10,12 @@ import { verdictKeeper } from './verdict-keeper.js'
 /** Records the releases of stacks, and executes those that clients submit. */
 export function stacksManager(world: FeatureWorld) {
   return managerFeature({
-    handlers: { ...releaseHandlers(world, world.writer), ...releaseRunHandlers(world), ...surveyHandlers(world) },
+    handlers: {
+      ...releaseHandlers(world, world.writer),
+      ...releaseRunHandlers(world),
+      ...surveyHandlers(world),
+      ...memoryHandlers(world),
+    },
     keepers: [() => releaseKeeper(world), () => verdictKeeper(world)],
     offers: { opsAfterWrite: restorationOps },
   })

@@ -43,7 +43,8 @@ type Moment = 'open' | 'closing' | 'after-failure'
 type Judged = Pick<ReleasedService, 'id' | 'specVersion'>
 
 function judge(view: View, release: Release, nowMs: number, moment: Moment): ReleaseVerdict {
-  const { outcome, reason, stage, services } = release
+  const { outcome, reason, stage, selection } = release
+  const services = release.services.filter(({ name }) => selection?.includes(name) ?? true)
   if (outcome === 'succeeded' || (stage !== 'written' && outcome !== 'under-way')) return recordedVerdict(release)
   if (stage === 'writing') return { outcome: isClaimed(release, nowMs) ? 'under-way' : 'interrupted', reason }
   const states = services.map((each) => stateOf(view, each, nowMs, outcome === 'failed' ? 'after-failure' : moment))

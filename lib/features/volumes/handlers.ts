@@ -33,6 +33,7 @@ import { restorePointsOf } from '../../protocol/store/nouns/backup/restore-point
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../protocol/store/nouns/namespace/quotas.js'
 import { unboundVolumesIn } from '../../protocol/store/nouns/namespace/volume-count.js'
+import { overtakingOfRemoval } from '../../protocol/store/nouns/release/fence-ops.js'
 import { refuseBusy } from '../../protocol/store/nouns/transfer/ends.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
@@ -41,6 +42,7 @@ import { within } from '../../protocol/store/within.js'
 import { holdsDatabase } from './database-files.js'
 import { isDescribed, knownCopies } from './disks/copies.js'
 import { fatesOf } from './fates.js'
+import { refuseOfflineNodes } from './offline-nodes.js'
 import { slotOf } from './slots/facts.js'
 import { refuseHiddenDatabase } from './slots/hidden-database.js'
 import { slotBindingNamed } from './slots/names.js'
@@ -83,6 +85,9 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         }
         refuseBusy(view(), [name])
         const isReached = !(await isLost(world, volume))
+        // The fence would refuse the write below, but by then the data would be gone.
+        const overtaking = context.deploy && overtakingOfRemoval(view(), { ...context.deploy, ...inNamespace(context.namespace) })
+        if (overtaking) throw overtaking
         // What a move has kept may be all that is left of a lost volume.
         const sources = [...view().spares()].filter(
           ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
@@ -96,6 +101,12 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         }
         await submit([...sources.map(({ id }): Op => ({ op: 'spare.release', id })), { op: 'volume.forget', name }], context)
       }),
+    'volumes.checkRemoval': async ({ names, isEverywhere }, context) => {
+      const bindings = names.map((given) => bindingNamed(view(), context, given))
+      refuseBusy(view(), bindings)
+      await refuseOfflineNodes(world, bindings, isEverywhere)
+      return null
+    },
     'volumes.bind': async ({ name: given, node, empty }, context) => {
       const name = bindingNamed(view(), context, given)
       await once(context, async () => {

@@ -68,3 +68,10 @@ export function sharedVolumeWarnings(
     return users.length === 0 ? [] : `volume ${volume} is also used by ${users.join(', ')}, so they share its data; ${remedy}`
   })
 }
+
+/** A deploy of selected services would overtake the release, and leave it half applied. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export function refusePartialDuring(stack: string, unfinished: number | undefined): void {
+  if (unfinished === undefined) return
+  const words = `release ${unfinished} of ${stack} is in progress; wait for it with skein stack follow ${stack}, or deploy all services; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release', reason: 'in-progress' })
+}

@@ -67,7 +67,10 @@ export interface Release extends InNamespace {
   readonly reason: string
   /** The code of the error with which a failed release rejects. Needs level 8, as do the next three fields. */
   readonly code?: string
-  /** A rollback has restored its services, and only the rerun of a migration has not succeeded. */
+  /**
+   * Overrides the outcome. True: a rollback has restored its services, and only the rerun of a migration has not succeeded.
+   * False: a service outside the `selection` had failed.
+   */
   readonly isRestorable?: boolean
   /** The client's warnings, up to `warningBytesMax`, and the number of those that did not fit. */
   readonly warnings?: readonly Note[]
@@ -88,6 +91,8 @@ export interface Release extends InNamespace {
   readonly run?: ReleaseRun
   /** From level 7, identifies the call of a rollback, so that its retry finds this release. */
   readonly request?: string
+  /** From level 8, the services of a partial deploy. The outcome judges only them. */
+  readonly selection?: readonly string[]
 }
 
 type HeldSpec = Pick<ReleasedService, 'name' | 'digest' | 'sizeBytes'>
@@ -111,7 +116,7 @@ export const warningBytesMax = 16 * 1024
 
 /** True if a rollback may return to this release by default. */
 export function isRestorable({ outcome, isRestorable }: Release): boolean {
-  return outcome === 'succeeded' || isRestorable === true
+  return isRestorable ?? outcome === 'succeeded'
 }
 
 /** @param releases Oldest first. */
@@ -162,6 +167,8 @@ export interface StackFence extends InNamespace {
   readonly room?: HandoverRoom
   /** From level 7: a first deploy of the stack has begun, and has written nothing yet. */
   readonly isAnnounced?: true
+  /** From level 8: the removal keeps the stack's history, and the specs of its services. */
+  readonly keepsHistory?: true
 }
 
 /** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */

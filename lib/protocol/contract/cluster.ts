@@ -43,6 +43,7 @@ import { releaseVerbs } from './releases.js'
 import { rolloutVerbs } from './rollouts.js'
 import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
 import { type Services, serviceVerbs } from './services.js'
+import { stackMemoryVerbs } from './stack-memory.js'
 import { surveyVerbs } from './stack-survey.js'
 import type { Stacks } from './stacks.js'
 import { type Status, statusVerbs } from './status.js'
@@ -224,6 +225,7 @@ export const verbs = {
   ...rebuildVerbs,
   ...releaseVerbs,
   ...surveyVerbs,
+  ...stackMemoryVerbs,
   ...releaseRunVerbs,
   ...rolloutVerbs,
   ...routeVerbs,

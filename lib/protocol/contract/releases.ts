@@ -41,6 +41,8 @@ export interface StackRelease {
   readonly warnings?: readonly Note[]
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
+  /** For a deploy of selected services, their names. Its outcome judges only them. */
+  readonly selection?: readonly string[]
   /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
   readonly isFound?: boolean
   /** The services that changed, and the networks, secrets and configs that were created for them. */
@@ -123,6 +125,8 @@ export const releaseVerbs = {
       rollbackTo: v.optional(count),
       /** From level 7: see `Release.request`. */
       request: v.optional(shortText),
+      /** From level 8: see `Release.selection`. */
+      selection: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax))),
       /** For the quotas of a namespace: the specs that the deploy will write, and the services that it will prune. */
       services: v.optional(v.array(spec)),
       removed: v.optional(v.array(shortText)),

@@ -43,6 +43,21 @@ export interface Stacks {
    */
   plan(source: StackSource, o?: PlanOptions): Promise<StackPlan>
   /**
+   * Looks up the stack's tags, and records their digests for a deploy with `pull: 'missing'`. Nothing restarts, and nodes download
+   * an image when its task starts. It needs feature level 8.
+   * @example
+   * for (const { service, isNew } of await cluster.stacks.pull({ file: 'compose.yaml' })) console.log(service, isNew)
+   * @throws ERR_SKEIN_INVALID_STACK, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a registry did not deliver; nothing is recorded)
+   */
+  pull(source: StackSource, o?: StackPullOptions): Promise<readonly PreparedImage[]>
+  /**
+   * Builds the stack's images, and records them for a deploy with `build: 'missing'`. Nothing restarts. It needs feature level 8.
+   * @example
+   * await cluster.stacks.build({ file: 'compose.yaml' }, { services: ['web'], pull: true })
+   * @throws ERR_SKEIN_INVALID_STACK, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a build failed), ERR_SKEIN_TIMEOUT
+   */
+  build(source: StackSource, o?: StackBuildOptions): Promise<readonly PreparedImage[]>
+  /**
    * Waits for a release that any client has started, and reports as `deploy` does. Aborting this call does not cancel the release.
    * It needs the role `deployer` and feature level 7.
    * @example
@@ -93,10 +108,12 @@ export interface Stacks {
   get(name: string, o?: Call): Promise<StackDetails>
   /**
    * Removes the services, secrets, configs, networks and history of one stack or several, and waits until their processes have
-   * ended. Volumes stay, and so does a network that another stack uses.
+   * ended. Volumes stay unless you ask, and so does a network that another stack uses.
    * @example
    * await cluster.stacks.remove('shop')
-   * @throws ERR_SKEIN_NOT_FOUND before anything is removed, ERR_SKEIN_PRECONDITION (another stack uses a secret or config),
+   * @example
+   * await cluster.stacks.remove('shop', { services: ['db'], volumes: true })
+   * @throws ERR_SKEIN_NOT_FOUND before anything is removed, ERR_SKEIN_PRECONDITION (a volume is busy or its node offline),
    * ERR_SKEIN_NOT_CONVERGED
    */
   remove(name: string | readonly string[], o?: RemoveStackOptions): Promise<RemovedStack>
@@ -138,7 +155,7 @@ export interface StackFromText {
   readonly dir?: string | undefined
 }
 
-/** Whether a stack's plan includes builds, and the removal of services that its files no longer name. */
+/** Which services a plan or a deploy covers, and where their images come from. */
 export interface PlanOptions extends LongCall<StackEvent> {
   /** Removes the stack's services that the source no longer names, once the others work. Default false. */
   readonly prune?: boolean | undefined
@@ -146,8 +163,18 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly shareVolumes?: boolean | undefined
   /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. `compose` needs feature level 7. */
   readonly mode?: StackMode | undefined
-  /** With false, uses the images that exist instead of building. Default true. */
-  readonly build?: boolean | undefined
+  /** With false, uses the images that exist instead of building. `missing` builds only those that the stack lacks. Default true. */
+  readonly build?: boolean | 'missing' | undefined
+  /** `missing` keeps the digest that a tag has in this stack, or has got from `stacks.pull`. Default `always`: tags are resolved again. */
+  readonly pull?: 'always' | 'missing' | undefined
+  /** Deploys only these services, named as in the file or in the cluster, and leaves the others alone. Default: all. */
+  readonly services?: readonly string[] | undefined
+  /** With false, `services` are deployed without their dependencies. Default true. */
+  readonly dependencies?: boolean | undefined
+  /** Replaces the tasks of `services`, or of all services, even if they are unchanged. Default false. */
+  readonly recreate?: boolean | undefined
+  /** In Compose mode, `keep` carries anonymous volumes across the update, and `renew` recreates the tasks with new ones. Default: an update renews them. */
+  readonly anonymousVolumes?: 'keep' | 'renew' | undefined
 }
 
 /** The options of a plan, the conditions under which `stacks.deploy` writes, and whether it waits. */
@@ -160,6 +187,30 @@ export interface DeployOptions extends PlanOptions {
   readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
   /** With true, the answer of `confirm` also holds if the stack changes meanwhile, as with `skein deploy --yes`. Default false. */
   readonly acceptsAny?: boolean | undefined
+}
+
+/** Narrows `stacks.pull`. */
+export interface StackPullOptions extends LongCall<StackEvent> {
+  /** The services, by their names in the file or in the cluster. Default: all. */
+  readonly services?: readonly string[] | undefined
+}
+
+/** Narrows `stacks.build`, and overrides the files' build settings. */
+export interface StackBuildOptions extends StackPullOptions {
+  /** Asks the registry for newer base images. Default: as the files say. */
+  readonly pull?: boolean | undefined
+  /** Runs every step again. Default: as the files say. */
+  readonly noCache?: boolean | undefined
+}
+
+/** An image that waits for the stack's next deploy. */
+export interface PreparedImage {
+  /** The service's name in the cluster. */
+  readonly service: string
+  /** The image's name with its digest. */
+  readonly image: string
+  /** False if the service has this image already. */
+  readonly isNew: boolean
 }
 
 /** Chooses the release that `stacks.follow` waits for. */
@@ -177,10 +228,20 @@ export interface RollbackPlanOptions extends LongCall<StackEvent> {
 /** The release to which `stacks.rollback` returns, with the conditions and the wait of a deploy. */
 export interface StackRollbackOptions extends RollbackPlanOptions, Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm'> {}
 
-/** Whether `stacks.remove` waits for the tasks to end, and how it reports progress. */
+/** What `stacks.remove` removes, and whether it waits for the tasks to end. All options but `wait` need feature level 8. */
 export interface RemoveStackOptions extends LongCall<StackEvent> {
   /** With false, does not wait for the end of the last processes. Default true. */
   readonly wait?: boolean | undefined
+  /** Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history. */
+  readonly services?: readonly string[] | undefined
+  /** Keeps the history, mode, node, images, secrets and configs for the next deploy. Default false. */
+  readonly keepHistory?: boolean | undefined
+  /** Also deletes the stack's named volumes, or exactly the listed ones, unless another service uses them. Default false. */
+  readonly volumes?: boolean | readonly string[] | undefined
+  /** Called before anything is removed. Unless it returns true, the call rejects with ERR_SKEIN_ABORTED. */
+  readonly confirm?:
+    | ((doomed: { readonly services: readonly string[]; readonly volumes: readonly string[] }) => boolean | Promise<boolean>)
+    | undefined
 }
 
 /** What the reader of the stack's files has to say, each note with its line. */
@@ -211,6 +272,8 @@ export interface StackDiff extends StackNotes {
   readonly update: readonly { readonly current: Service; readonly spec: ServiceSpec }[]
   /** The services that have their spec already. */
   readonly unchanged: readonly Service[]
+  /** The services whose tasks only `recreate` replaces. Absent if there are none. */
+  readonly recreate?: readonly string[]
   /** Empty without `prune`. */
   readonly remove: readonly Service[]
   /** The images to build. Whether such a service changes is known only after its build. */
@@ -267,6 +330,8 @@ export interface DeployResult extends StackNotes {
   readonly updated: readonly string[]
   /** The names of the services that had their spec already. */
   readonly unchanged: readonly string[]
+  /** The names of the services whose tasks only `recreate` has replaced. Absent if there are none. */
+  readonly recreated?: readonly string[]
   /** The names of the services that `prune` removed. */
   readonly removed: readonly string[]
   /** The names of the secrets that were removed. */
@@ -291,6 +356,8 @@ export interface RemovedStack {
   readonly configsRemoved: readonly string[]
   /** The names of the removed networks. */
   readonly networksRemoved: readonly string[]
+  /** The names of the deleted volumes. Present only with the option `volumes`. */
+  readonly volumesRemoved?: readonly string[]
   /** The services whose processes were waited for. */
   readonly ended: readonly GoalOutcome[]
 }

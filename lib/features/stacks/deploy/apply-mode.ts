@@ -48,11 +48,12 @@ export interface ModeOptions {
 export async function applyMode(
   flow: Workflow,
   given: Stack,
-  current: readonly Service[],
+  { current, removed }: { readonly current: readonly Service[]; readonly removed: readonly ServiceSpec[] },
   namespace: string | undefined,
   o: ModeOptions,
 ): Promise<AppliedMode> {
-  const all = current.map(({ spec }) => spec)
+  // A removal that keeps the history keeps the mode, the node and the directories too.
+  const all = [...current.map(({ spec }) => spec), ...removed]
   const running = all.filter((spec) => spec.labels?.[stackLabel] === given.name && !isOneOff(spec))
   // The specs of an earlier release are translated already.
   const mode = chooseMode(given, o.isRollback ? given.services : running, o.mode)
@@ -64,7 +65,8 @@ export async function applyMode(
     isUndecided ||
     running.some((spec) => modeOfService(spec) !== mode) ||
     given.paths?.some(({ path, target }) => target !== undefined && (namespace !== undefined || isTemporary(path)))
-  const site = needsSite ? await readSite(flow, given, running) : { hosts: [], running, volumes: [] }
+  const found = needsSite ? await readSite(flow, given, running) : { hosts: [], running, volumes: [] }
+  const site = { ...found, isDown: running.length === removed.length }
   const { stack, kept, sent, isOnNode } = translates
     ? translated(given, site)
     : { stack: given, kept: [], sent: [], isOnNode: site.hosts.some(({ isCaller }) => isCaller) }

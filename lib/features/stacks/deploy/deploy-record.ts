@@ -16,6 +16,7 @@ export class DeployRecord {
   readonly outcomes: ServiceOutcomes
   readonly release: Pick<OpenRelease, 'number'>
   unchanged: readonly string[] = []
+  readonly recreated: string[] = []
   /** The services that an operator has rolled back or removed during a migration. The release leaves them alone. */
   readonly discarded = new Set<string>()
   readonly ended: GoalOutcome[] = []
@@ -79,6 +80,7 @@ export class DeployRecord {
       created: names('service', 'create'),
       updated: names('service', 'update'),
       unchanged: [...this.unchanged],
+      ...(this.recreated.length > 0 && { recreated: [...this.recreated] }),
       removed: names('service', 'remove'),
       secretsRemoved: names('secret', 'remove'),
       configsRemoved: names('config', 'remove'),

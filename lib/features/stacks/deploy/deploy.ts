@@ -9,11 +9,10 @@ import { warnOfLocalSnapshots } from '../../../control/client/waiting/local-snap
 import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { noteUnreachableNames } from '../../../control/client/waiting/unreachable-names.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Call } from '../../../protocol/contract/call.js'
-import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
 import { leaderRunsReleases, releasesOver } from '../releases.js'
@@ -24,9 +23,12 @@ import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
 import { withImagesBuilt } from './images.js'
 import { intentOf } from './intent.js'
+import { prepareImages } from './memory.js'
+import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
+import { recreate } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
@@ -37,16 +39,7 @@ const kinds = ['secret', 'config'] as const
 const beginAttemptsMax = 50
 
 export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [
-    'mode',
-    'prune',
-    'build',
-    'wait',
-    'ifVersion',
-    'confirm',
-    'acceptsAny',
-    'shareVolumes',
-  ])
+  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [...planOptions, 'wait', 'ifVersion', 'confirm', 'acceptsAny'])
   const options = checkDeployOptions(flow, o)
   const place = takePlace(flow)
   // A mistake in the files is reported first, and without a wait for the cluster.
@@ -56,17 +49,6 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
 
 type CheckedOptions = ReturnType<typeof checkDeployOptions> &
   PrepareOptions & { readonly place: number | undefined; readonly request?: string | undefined }
-
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
-  const { prune = false, build = true, wait = true, ifVersion, confirm, acceptsAny = false, shareVolumes = false } = o ?? {}
-  refuseNonFlags(flow.name, { prune, build, wait, acceptsAny, shareVolumes })
-  if (ifVersion !== undefined && !Number.isInteger(ifVersion))
-    throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
-  if (confirm !== undefined && typeof confirm !== 'function')
-    throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  return { prune, build, wait, ifVersion, confirm, acceptsAny, shareVolumes, mode: o?.mode }
-}
 
 /** @param target The release that `given` was made from, in a rollback. */
 export async function deployLoaded(
@@ -92,18 +74,25 @@ export async function deployLoaded(
   await announceNewStack(flow, first, o.place)
   const { builds } = first.stack
   const built = builds.length > 0 ? await withImagesBuilt(flow, { ...given, builds }, o.place) : given
+  const unbuilt = given.builds.filter((each) => !builds.includes(each))
+  const prepareAgain = () =>
+    built === given
+      ? prepareDeploy(flow, given, o)
+      : prepareDeploy(flow, { ...built, builds: unbuilt }, { ...o, build: o.build === 'missing' && o.build })
   // Builds can take minutes, so the cluster is read again afterwards.
-  let prepared = built === given ? first : await prepareDeploy(flow, built, o)
+  let prepared = built === given ? first : await prepareAgain()
   refuseChangedStack(prepared, ifVersion)
   const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((shown) => shown.id === id))
   if (isConfirmed && prunesMore) refuseChangedStack(prepared, versionOf(first))
+  flow.throwIfOver()
+  await prepareImages(flow, given.name, { forget: [...first.unprepared] })
   for (let attempt = 1; ; attempt++) {
     const outcome = await attemptDeploy(flow, prepared, o, target)
     if ('result' in outcome) return outcome.result
     if (attempt === beginAttemptsMax) throw outcome.conflict
     // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
     const expected = !isConfirmed && target === undefined ? ifVersion : versionOf(prepared)
-    prepared = await prepareDeploy(flow, built, o)
+    prepared = await prepareAgain()
     refuseChangedStack(prepared, expected)
   }
 }
@@ -175,6 +164,7 @@ async function beginRelease(
     ...attempt,
     scaled,
     ...(request !== undefined && { request }),
+    ...(prepared.isPartial && { selection: stack.services.map(({ name }) => name) }),
     ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
     ...(target && { rollbackTo: target.number }),
   })
@@ -223,10 +213,12 @@ async function carryOut(
     await warnOfImageVolumes(flow, record.outcomes.services).catch(() => undefined)
   }
   const { hasChanges } = diffOf(prepared)
-  if (!hasChanges) await release.succeedUnchanged()
+  // An unchanged selection says nothing about the services that an earlier deploy is about to change.
+  if (!hasChanges && !prepared.isPartial) await release.succeedUnchanged()
   await release.finish(record.result().converged)
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
+  for (const name of prepared.recreated) await recreate(flow, record, name, { wait: o.wait, call: release.aside })
   const { services } = record.outcomes
   if (o.wait) await awaitRoutes(flow, services)
   for (const kind of kinds)

@@ -7,6 +7,7 @@ import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
+import { builderPrefix, constrained, pinOf, withPin } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { DeployFence } from '../../../model/stacks/release.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
@@ -50,13 +51,17 @@ export async function withImagesPinned(
 }
 
 /** A registry that does not answer delays each look-up by seconds. More at once would run into its rate limit. */
-const pinsAtOnceMax = 8
+export const pinsAtOnceMax = 8
 
 /**
  * Resolves the spec's tag, and warns if the registry did not deliver. Only the fields that decide about the image are sent, so
  * that the whole spec travels to the leader once, when it is written.
  */
-async function withImagePinned(flow: Workflow, spec: ServiceSpec): Promise<ServiceSpec> {
+export async function withImagePinned(
+  flow: Workflow,
+  spec: ServiceSpec,
+  onWarning = (words: string): unknown => flow.warn('image', words),
+): Promise<ServiceSpec> {
   const { name, mode, placement } = spec
   const { localImage, ...task } = spec.task
   const { image, driver, mounts } = task
@@ -67,7 +72,7 @@ async function withImagePinned(flow: Workflow, spec: ServiceSpec): Promise<Servi
     ...(placement && { placement }),
     task: { image, ...(driver && { driver }), ...(localImage && { localImage }), ...(mounts && { mounts }) },
   }
-  const pinned = await flow.cluster.images.pin(asked, { ...flow.call, onWarning: (words) => flow.warn('image', words) })
+  const pinned = await flow.cluster.images.pin(asked, { ...flow.call, onWarning })
   return { ...spec, task: { ...task, ...pinned.task } }
 }
 
@@ -90,7 +95,7 @@ export async function withImagesBuilt(flow: Workflow<StackEvent>, stack: Stack, 
       const spec = { ...user, task: { ...user.task, image: name, ...(stored && { localImage: { name, ids: {}, stored } }) } }
       const stays = !built.isPushed && stored === undefined
       // Pinned at once, because the next build may move the same tag.
-      specs.set(spec.name, await withImagePinned(flow, stays ? constrained(spec, `${onNode}${built.node}`) : spec))
+      specs.set(spec.name, await withImagePinned(flow, stays ? constrained(spec, `${builderPrefix}${built.node}`) : spec))
       const remedy = 'to run it anywhere, name a registry in `image`'
       if (stays) flow.note('image', `${spec.name} stays on ${built.nodeName}, which built its image; ${remedy}`)
     }
@@ -128,20 +133,7 @@ async function build(
   }
 }
 
-const onNode = 'node.id == '
-
 function withImageOf(running: ServiceSpec | undefined, spec: ServiceSpec): ServiceSpec {
-  const { image, localImage } = running?.task ?? {}
-  if (image === undefined) return spec
-  const same = { ...spec, task: { ...spec.task, image, ...(localImage && { localImage }) } }
-  const constraint =
-    localImage && localImage.stored === undefined && running?.placement?.constraints?.findLast((each) => each.startsWith(onNode))
-  return constraint ? constrained(same, constraint) : same
-}
-
-function constrained(spec: ServiceSpec, constraint: string): ServiceSpec {
-  return {
-    ...spec,
-    placement: { ...spec.placement, constraints: [...new Set([...(spec.placement?.constraints ?? []), constraint])] },
-  }
+  const pin = running && pinOf(running)
+  return pin === undefined ? spec : withPin(spec, pin)
 }

@@ -2,4 +2,5 @@
 export { deployStack } from './deploy.js'
 export { followStack } from './follow.js'
 export { planStack } from './plan.js'
+export { buildStack, pullStack } from './prepare-images.js'
 export { planRollback, rollBackStack } from './rollback.js'

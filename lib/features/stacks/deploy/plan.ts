@@ -3,22 +3,22 @@
 import { createHash } from 'node:crypto'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
 import { leaderRunsReleases } from '../releases.js'
 import { intentOf } from './intent.js'
+import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
 import { remarkOnChange, warningsSoFar } from './warnings.js'
 
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, ['mode', 'prune', 'build', 'shareVolumes'])
-  const { prune = false, build = true, shareVolumes = false, mode } = o ?? {}
-  refuseNonFlags(flow.name, { prune, build, shareVolumes })
-  return await planLoaded(flow, await loadSource(flow, source), { prune, build, shareVolumes, mode })
+  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, planOptions)
+  const options = checkPlanOptions(flow, o)
+  return await planLoaded(flow, await loadSource(flow, source), options)
 }
 
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
@@ -71,6 +71,7 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
     create,
     update,
     unchanged,
+    ...(prepared.recreated.length > 0 && { recreate: prepared.recreated }),
     remove,
     builds,
     files: prepared.files.planned,

@@ -7,7 +7,7 @@ import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { levelOfSpec, newestFieldOf } from '../../../model/spec/spec-level.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
-import { refuseTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
+import { refusePartialDuring, refuseTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -15,6 +15,7 @@ import { isSetAside } from '../../../model/traffic/handover.js'
 import type { Route } from '../../../model/traffic/http-route.js'
 import { isGuarded } from '../../../model/traffic/route-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
+import type { PlanOptions } from '../../../protocol/contract/stacks.js'
 import { type DeployPlan, deployPlan, orphansOf } from '../compose/deploy-plan.js'
 import { withGenerations } from '../compose/generations.js'
 import { defined } from '../compose/readers.js'
@@ -26,11 +27,15 @@ import { downtimeNotes } from './downtime.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { possibleBuilds, withImagesPinned } from './images.js'
 import { intentOf } from './intent.js'
+import { outdatedImages, withKnownImages } from './known-images.js'
+import { readMemory, refuseWithoutMemory } from './memory.js'
 import { networksToMake } from './networks.js'
 import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
+import { toRecreate, withAnonymousVolumes } from './recreate.js'
 import { refuseRemoteLacks } from './remote.js'
 import { admitSecondWriters } from './second-writers.js'
+import { refuseConflicts, select, withoutAbsentDependencies } from './selection.js'
 
 export interface PreparedDeploy extends AppliedMode {
   /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
@@ -48,37 +53,64 @@ export interface PreparedDeploy extends AppliedMode {
   readonly sharedVolumes: readonly string[]
   /** An earlier release has stopped a service for its successor. */
   readonly hasStoppedService: boolean
+  /** Only some of the files' services are in `stack`. */
+  readonly isPartial: boolean
+  /** The services whose tasks are replaced although their spec does not ask for that. */
+  readonly recreated: readonly string[]
+  /** The services whose pulled or built image is outdated by this deploy. */
+  readonly unprepared: readonly string[]
 }
 
-export interface PrepareOptions extends ModeOptions {
+export interface PrepareOptions
+  extends ModeOptions,
+    Pick<PlanOptions, 'services' | 'dependencies' | 'pull' | 'anonymousVolumes'> {
   readonly prune: boolean
-  readonly build: boolean
+  readonly build: boolean | 'missing'
   readonly shareVolumes?: boolean
+  readonly recreate?: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
-export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOptions): Promise<PreparedDeploy> {
-  const { prune, build } = o
+export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOptions): Promise<PreparedDeploy> {
+  const { prune, build, pull = 'always' } = o
   const { items: current, stale, version: since } = await flow.cluster.services.list({}, flow.call)
   if (stale) flow.note('stale', 'this manager has no quorum')
+  if (o.services !== undefined || pull === 'missing' || build === 'missing' || o.anonymousVolumes !== undefined)
+    await refuseWithoutMemory(
+      flow,
+      o.services === undefined ? 'keeping the images and volumes of a stack' : 'a deploy of selected services',
+    )
+  const memory = await readMemory(flow, files.name)
+  const whole = withKnownImages(files, memory, { pull, build })
+  const { stack: given, named, isPartial } = select(whole, o)
+  if (isPartial) refusePartialDuring(given.name, memory.unfinished)
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
   const { networks, joinings } = await networksToMake(flow, given)
   const namespace = await namespaceOfDeploy(flow, current)
   await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
-  const applied = await applyMode(flow, given, current, namespace, o)
-  const { files } = applied
-  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, inStartOrder(files.services), current)))
+  // The mounts of a service depend on the others, and must not differ between a partial deploy and a whole one.
+  const applied = await applyMode(flow, whole, { current, removed: memory.removed }, namespace, o)
+  const isSelected = (name: string): boolean => !given.leftOut.includes(name)
+  const mounted = inStartOrder(applied.files.services.filter(({ name }) => isSelected(name)))
+  const others = applied.files.services.filter(({ name }) => !isSelected(name))
+  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, mounted, current)))
+    .map((spec) => (isPartial ? withoutAbsentDependencies(spec, given, current) : spec))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
   const builds = build ? possibleBuilds(flow, given) : []
   // Without builds, a service that names no image keeps the one that was last built for it.
   const unpinned = build ? builds : given.builds.filter(({ hasImage }) => !hasImage)
+  const running = new Map(current.map(({ name, spec }) => [name, spec]))
+  const pinned = await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current)
+  const renews = o.anonymousVolumes === 'renew'
+  const volumesOf = ({ name }: ServiceSpec) => (renews && !named.includes(name) ? 'keep' : o.anonymousVolumes)
   const stack = {
     ...given,
     builds,
-    services: await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current),
+    services: pinned.map((spec) => withAnonymousVolumes(spec, running.get(spec.name), memory, volumesOf(spec))),
   }
+  refuseConflicts({ name: stack.name, mode: applied.mode }, stack.services, others, current)
   const services = deployPlan(current, stack, { prune })
   refuseImpossible(services)
   refuseLostRoutes(stack.notHonoured, services)
@@ -91,6 +123,11 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {
     ...applied,
+    files: {
+      services: mounted,
+      planned: applied.files.planned.filter(({ services }) => services.length === 0 || services.some(isSelected)),
+      uploads: applied.files.uploads.filter(({ service }) => isSelected(service)),
+    },
     remarks: [...joinings, ...applied.remarks, ...stack.services.flatMap(downtimeNotes)],
     stack,
     services,
@@ -101,6 +138,9 @@ export async function prepareDeploy(flow: Workflow, given: Stack, o: PrepareOpti
     namespace,
     sharedVolumes,
     hasStoppedService,
+    isPartial,
+    recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
+    unprepared: outdatedImages(given, memory, pull),
   }
 }
 

@@ -3,7 +3,7 @@
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
-import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { Workflow } from '../../../control/client/workflow.js'
 import { dataLinesOf } from '../../../model/data/fate-lines.js'
 import { copyPathOf } from '../../../model/data/files.js'
 import { namedSourceOf } from '../../../model/data/volume.js'
@@ -17,36 +17,35 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemovedStack, RemoveStackOptions, StackEvent, StackSummary } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import { releasesOver, requestOf, withoutHistory } from '../releases.js'
-import { getStack } from './read.js'
+import { doomedOf, planRemoval } from './removal-plan.js'
+import { removeVolume } from './remove-volumes.js'
 
 export async function removeStacks(
   world: ClientWorld,
   named: string | readonly string[],
   o: RemoveStackOptions | undefined,
 ): Promise<RemovedStack> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, ['wait'])
-  const { wait = true } = o ?? {}
-  refuseNonFlags(flow.name, { wait })
+  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, ['wait', 'services', 'keepHistory', 'volumes', 'confirm'])
   const { cluster } = flow
-  // Look up all stacks before removing any, so that a typo removes nothing.
-  const given = [...new Set([named].flat())]
   const callFor = (name: string): Call => ({ ...flow.call, requestId: requestOf(flow.name, o, name) })
-  const isDue = await Promise.all(given.map((name) => isToBeRemoved(flow, name, callFor(name))))
-  const names = given.filter((_, at) => isDue[at])
+  const { removals, volumes, wait } = await planRemoval(flow, [...new Set([named].flat())], callFor, o ?? {})
   flow.throwIfOver()
-  // The history goes first. That stops a deploy that is still at work, and frees the images together with the services.
-  for (const name of names) await releasesOver(flow.calls).forget(name, callFor(name)).catch(withoutHistory)
+  // The fence comes first. That stops a deploy that is still at work. A history that goes frees the images with the services.
+  const releases = releasesOver(flow.calls)
+  for (const { stack, keepsHistory } of removals)
+    await (keepsHistory ? releases.down(stack, callFor(stack)) : releases.forget(stack, callFor(stack)).catch(withoutHistory))
   // Such a deploy may have written until now.
-  const stacks = (await Promise.all(names.map((name) => getStack(cluster, name, flow.call).catch(noneIfGone)))).flat()
+  const stacks = (await Promise.all(removals.map((removal) => doomedOf(flow, removal)))).flat()
   const writeOf = (labels: Service['spec']['labels']) =>
     withFence(flow.call, { stack: labels?.[stackLabel] ?? '', kind: 'removal' })
   const done: Record<StackChange['kind'], string[]> = { service: [], secret: [], config: [], network: [] }
+  const volumesRemoved: string[] = []
   const record = (kind: StackChange['kind'], name: string): void => {
     done[kind].push(name)
     flow.emit({ type: 'change', kind, action: 'remove', name })
   }
   const failed = (name: string | undefined, error: unknown): never => {
-    const soFar = Object.values(done).flat().join(', ') || 'nothing'
+    const soFar = [...Object.values(done).flat(), ...volumesRemoved].join(', ') || 'nothing'
     flow.note('removal', `removed so far: ${soFar}${name ? `; ${name} failed: ${messageOf(error)}` : ''}`)
     throw error
   }
@@ -69,9 +68,19 @@ export async function removeStacks(
         else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) failed(name, error)
       }
     }
-  for (const line of ofData) flow.note('removal', line)
+  for (const { name, stack } of volumes?.doomed ?? []) {
+    await removeVolume(flow, name, writeOf({ [stackLabel]: stack })).catch((error: unknown) => failed(`volume ${name}`, error))
+    volumesRemoved.push(name)
+  }
+  for (const line of [...ofData, ...(volumes?.kept ?? [])]) flow.note('removal', line)
   for (const stack of stacks) await warnOfCopies(flow, stack)
-  return { removed: done.service, secretsRemoved: done.secret, configsRemoved: done.config, networksRemoved: done.network, ended }
+  const removed = {
+    removed: done.service,
+    secretsRemoved: done.secret,
+    configsRemoved: done.config,
+    networksRemoved: done.network,
+  }
+  return { ...removed, ...(volumes && { volumesRemoved }), ended }
 }
 
 /** Says what removing these services does to their data. */
@@ -103,37 +112,6 @@ async function warnOfCopies(flow: Workflow, { name: stack, services }: StackSumm
       flow.emit({ type: 'warning', about: 'files', text, details: [bringBackCommand(folder, name, namespace)] })
     }
   }
-}
-
-/**
- * A retry finishes its removal, but leaves alone a stack that was deployed again since.
- * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
- */
-async function isToBeRemoved(flow: Workflow, stack: string, call: Call): Promise<boolean> {
-  const recall = () => releasesOver(flow.calls).recall({ stack }, call).catch(withoutHistory)
-  const removal = call.requestId === undefined ? undefined : (await recall())?.removal
-  if (removal !== undefined) return removal === 'begun'
-  await refuseUnknownStack(flow, stack).catch(async (error: unknown) => {
-    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
-    // The first write of a deploy replaces its announcement, and may have come just now.
-    if (!(await recall().catch(() => undefined))?.isAnnounced) await refuseUnknownStack(flow, stack)
-  })
-  return true
-}
-
-/** A stack whose objects were removed one by one still has its history. */
-async function refuseUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
-  await getStack(cluster, name, call).catch(async (error: unknown) => {
-    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
-    await releasesOver(calls)
-      .history(name, call)
-      .catch(() => Promise.reject(error))
-  })
-}
-
-function noneIfGone(error: unknown): [] {
-  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return []
-  throw error
 }
 
 /**

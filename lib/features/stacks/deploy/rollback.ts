@@ -20,8 +20,9 @@ import type {
 } from '../../../protocol/contract/stacks.js'
 import { leaderRunsReleases, releasesOver, requestOf } from '../releases.js'
 import { takePlace } from '../run/place.js'
-import { checkDeployOptions, deployLoaded } from './deploy.js'
+import { deployLoaded } from './deploy.js'
 import { followRelease } from './follow.js'
+import { checkDeployOptions } from './options.js'
 import { planLoaded } from './plan.js'
 
 const wholly = { prune: true, build: false, isRollback: true }

@@ -46,7 +46,7 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
   const labels = rememberedBy(stack, site.running)?.labels
   const followers = stack.services.filter(followsStack)
   const anchors = followers.flatMap((spec) => anchorsOf(spec, site))
-  const bound = site.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
+  const bound = site.isDown || site.running.length === 0 ? anchors.filter(({ isBound }) => isBound) : []
   const merits = (host: Host): readonly number[] => [
     Number(bound.every(({ hosts }) => hosts.includes(host))),
     Number(host.isCaller),
@@ -61,7 +61,10 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
     .sort((a, b) => b.merits.map((merit, at) => merit - (a.merits[at] ?? 0)).find(Boolean) ?? 0)
   // The labels name the node of the last deploy, which the stack may have left since.
   const recorded = recordedHostOf(site.hosts)
-  const host = recorded ?? site.hosts.find(({ name }) => name === labels?.[modeLabels.node]) ?? best?.host
+  const last = site.hosts.find(
+    (each) => each.name === labels?.[modeLabels.node] && bound.every(({ hosts }) => hosts.includes(each)),
+  )
+  const host = recorded ?? last ?? best?.host
   if (host === undefined) {
     const words = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'mode', reason: 'node-unavailable' })

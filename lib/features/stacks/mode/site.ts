@@ -19,8 +19,10 @@ export type Host = NodeAttributes &
 
 export interface Site {
   readonly hosts: readonly Host[]
-  /** The stack's services as they are now. */
+  /** The stack's services as they are now, or as they were before a removal that kept the history. */
   readonly running: readonly ServiceSpec[]
+  /** None of them exists now. */
+  readonly isDown?: boolean
   readonly volumes: readonly Pick<Volume, 'name' | 'nodeName' | 'isUnchanged' | 'namespace'>[]
 }
 

@@ -20,7 +20,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import { refuseObjections } from '../../../model/tenants/wall.js'
 import type { releaseRunVerbs } from '../../../protocol/contract/release-runs.js'
 import { measured } from '../../../protocol/store/nouns/release/capture.js'
-import { displaced, refuseOvertaken } from '../../../protocol/store/nouns/release/fence-ops.js'
+import { displaced, overtakingOfRemoval, refuseOvertaken } from '../../../protocol/store/nouns/release/fence-ops.js'
 import { verdictOn } from '../release-verdict.js'
 import { submittedIntent } from './submission.js'
 
@@ -131,7 +131,7 @@ export function releaseRunHandlers({
       const [fence, releases] = [view().stackFence(of), view().releasesOf(of)]
       const { id, rollbackTo, run } = releases.findLast((each) => request !== undefined && each.request === request) ?? {}
       const outcome = view().outcomeOf(context.requestId)
-      const isOvertaken = outcome?.ok && (releases.length > 0 || fence?.kind !== 'removal')
+      const isOvertaken = outcome?.ok && (fence === undefined || overtakingOfRemoval(view(), of) !== undefined)
       return {
         isAnnounced: fence?.isAnnounced === true,
         ...(outcome?.ok && { removal: isOvertaken ? 'overtaken' : 'begun' }),

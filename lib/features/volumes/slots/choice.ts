@@ -4,6 +4,7 @@ import { digestOf, newVolumeName, type SlotVolumeKind, slotBindingName } from '.
 import type { Spare } from '../../../model/data/transfer.js'
 import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
+import { carriedTemplateOf } from '../../../model/stacks/carried-volumes.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { ownerOf, scopeOf } from '../../../model/tenants/scope.js'
@@ -32,8 +33,14 @@ export interface Question {
 /** In Compose mode, an anonymous volume passes to the next task with the same template. Otherwise each task gets its own. */
 export function anonymousUseOf(view: View, task: Task | undefined): Use {
   const spec = task && view.spec(task.service, task.specVersion)
-  if (spec === undefined || modeOfService(spec) !== 'compose') return { kind: 'anonymous' }
-  return { kind: 'compose-anonymous', template: digestOf(JSON.stringify(spec.task, withSortedKeys), 16) }
+  const template = spec && anonymousTemplateOf(spec)
+  return template === undefined ? { kind: 'anonymous' } : { kind: 'compose-anonymous', template }
+}
+
+/** Undefined outside Compose mode. */
+export function anonymousTemplateOf(spec: ResolvedServiceSpec): string | undefined {
+  if (modeOfService(spec) !== 'compose') return undefined
+  return carriedTemplateOf(spec) ?? digestOf(JSON.stringify(spec.task, withSortedKeys), 16)
 }
 
 /** A global service's slots are numbered anew when a node returns, so its volumes have slot 0. */

@@ -153,6 +153,16 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
+  /** Refused if one of the volumes could not be deleted once its services are gone. `isEverywhere`: any node may have one. */
+  'volumes.checkRemoval': verb({
+    params: v.strictObject({ names: v.array(name), isEverywhere: v.boolean() }),
+    result: returns<null>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 8,
+  }),
   'volumes.bind': verb({
     params: v.strictObject({ name, node: shortText, empty: v.boolean() }),
     result: returns<Volume>(),

@@ -55,11 +55,9 @@ export const fenceOps = {
   'stack.socket': operation({ level: 6, fields: ofWrite }, (draft, op) => overtakeAll(draft, { ...op, kind: 'socket' })),
   /** Precedes each write of `stack rm`. The new version makes a later deploy compare its files again. */
   'stack.removal': operation({ level: 6, fields: ofWrite }, (draft, op) => {
-    const [fence, release] = [draft.tables.stackFence(op), draft.tables.releasesOf(op).at(-1)]
-    if (fence === undefined) return
-    if (fence.kind !== 'removal') throw overtaken('removal', 0, fence)
-    if (release !== undefined) throw overtaken('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
-    writeFence(draft, { ...fence, version: draft.version })
+    const [fence, error] = [draft.tables.stackFence(op), overtakingOfRemoval(draft.tables, op)]
+    if (error !== undefined) throw error
+    if (fence !== undefined) writeFence(draft, { ...fence, version: draft.version })
   }),
   /** Follows the removal of one service. `docker stack rm` shows only in that the stack's last service goes. */
   'stack.shrunk': operation({ level: 6, fields: ofWrite }, (draft, op) => {
@@ -68,7 +66,7 @@ export const fenceOps = {
 }
 
 /** A removal, and a deploy by Docker's client or one of 0.5.0, have no place. They overtake every deploy that has begun. */
-export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind'>): void {
+export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind' | 'keepsHistory'>): void {
   const { tables, version } = draft
   if (levelOf(tables.cluster) < fencesLevel) return
   // The new deploy may start the service that an overtaken rename has stopped.
@@ -87,6 +85,15 @@ export function refuseOvertaken(view: View, deploy: Deploy): void {
 export function overtakingOf(view: View, deploy: Deploy): SkeinError | undefined {
   const fence = view.stackFence(deploy)
   return fence !== undefined && fence.place > deploy.place ? overtaken('deploy', deploy.place, fence) : undefined
+}
+
+/** The error for a removal whose stack was deployed again. */
+export function overtakingOfRemoval(view: View, of: OfStack): SkeinError | undefined {
+  const [fence, release] = [view.stackFence(of), view.releasesOf(of).at(-1)]
+  if (fence === undefined) return undefined
+  if (fence.kind !== 'removal') return overtaken('removal', 0, fence)
+  if (release === undefined || (fence.keepsHistory && release.number <= fence.release)) return undefined
+  return overtaken('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
 }
 
 function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFence): SkeinError {
@@ -138,7 +145,7 @@ function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
 
 function writeFence(
   draft: Draft,
-  { stack, namespace, place, by, writer, version, kind, isAnnounced }: Omit<StackFence, 'release'>,
+  { stack, namespace, place, by, writer, version, kind, isAnnounced, keepsHistory }: Omit<StackFence, 'release'>,
   room?: HandoverRoom,
 ): void {
   const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
@@ -153,6 +160,7 @@ function writeFence(
     ...(kind && { kind }),
     ...(room && { room }),
     ...(isAnnounced && { isAnnounced }),
+    ...(keepsHistory && { keepsHistory }),
   }
   if (tables.stackFence(record) === undefined) {
     const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)

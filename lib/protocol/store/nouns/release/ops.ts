@@ -13,6 +13,7 @@ import {
   record,
   string,
 } from '../../../../base/wire/decode.js'
+import { keptServicesLevel } from '../../../../model/stacks/kept-service.js'
 import {
   fencesLevel,
   isClaimed,
@@ -27,6 +28,7 @@ import { nextStep, submissionLevel } from '../../../../model/stacks/release-run.
 import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { forgetKept } from '../kept-service/ops.js'
 import { checkNamespace } from '../namespace/queries.js'
 import { quotaOf, refuseOverQuota, surgeFactor } from '../namespace/quotas.js'
 import { captured, writeReleases } from './capture.js'
@@ -62,6 +64,8 @@ export const releaseOps = {
         scaled: array(string),
         rollbackTo: optional(natural),
         request: optional(string),
+        /** See `Release.selection`. `hasFailedRest`: one of the other services has failed. */
+        partial: optional(object({ selection: array(string), hasFailedRest: boolean })),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
         overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
@@ -69,7 +73,7 @@ export const releaseOps = {
         comingBytes: optional(natural),
       },
     },
-    (draft, { since, place, replaced, rollbackTo, request, namespace, overlap, comingBytes = 0, ...given }) => {
+    (draft, { since, place, replaced, rollbackTo, request, partial, namespace, overlap, comingBytes = 0, ...given }) => {
       const { tables, atMs, version } = draft
       checkNamespace(tables, namespace)
       const head = { ...given, ...inNamespace(namespace), startedAtMs: atMs, stageAtMs: atMs, version }
@@ -93,6 +97,7 @@ export const releaseOps = {
         ...(rollbackTo !== undefined && { rollbackTo }),
         ...(overlap && { overlap }),
         ...(request !== undefined && { request }),
+        ...(partial && { selection: partial.selection, ...(partial.hasFailedRest && { isRestorable: false }) }),
       }
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)
@@ -101,6 +106,7 @@ export const releaseOps = {
       if (place === undefined) overtakeAll(draft, head)
     },
     (op) =>
+      (op.partial && { what: 'a deploy of selected services', level: keptServicesLevel }) ??
       needOfVerdict(op.replaced) ??
       (op.request === undefined ? needOfPlace(op) : { what: 'the request id of a rollback', level: submissionLevel }),
   ),
@@ -137,9 +143,29 @@ export const releaseOps = {
     { level: 5, fields: { ...ofStack, by: optional(string) } },
     (draft, { by = '', ...of }) => {
       writeReleases(draft, draft.tables.releasesOf(of), [])
+      forgetKept(draft, draft.tables.keptServicesOf(of))
       if (of.namespace === undefined || draft.tables.namespace(of.namespace)) overtakeAll(draft, { ...of, by, kind: 'removal' })
     },
     ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
+  ),
+  /** Begins a removal that keeps the history. The newest release gets its verdict, and the specs that it holds back are discarded. */
+  'release.down': operation(
+    { level: keptServicesLevel, fields: { ...ofStack, by: string, closed: optional(object({ id: string, verdict })) } },
+    (draft, { closed, ...of }) => {
+      checkNamespace(draft.tables, of.namespace)
+      const was = draft.tables.releasesOf(of)
+      const close = (release: Release): Release => ({
+        ...stoppedWriting(draft, release),
+        ...closed?.verdict,
+        ...(release.run && nextStep(release.run) && { run: { ...release.run, isCancelled: true } }),
+      })
+      writeReleases(
+        draft,
+        was,
+        was.map((each) => (each.id === closed?.id ? close(each) : each)),
+      )
+      overtakeAll(draft, { ...of, kind: 'removal', keepsHistory: true })
+    },
   ),
   /** Follows the write of a service that a rollback restores: its pre-deploy command has run for that spec before. */
   'release.restored': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
@@ -152,6 +178,7 @@ export const releaseOps = {
 export function forgetReleasesIn(draft: Draft, namespace: string): void {
   writeReleases(draft, [...draft.tables.releasesIn(namespace)], [])
   forgetFences(draft, [...draft.tables.stackFencesIn(namespace)])
+  forgetKept(draft, [...draft.tables.keptServicesIn(namespace)])
 }
 
 /** A deploy that opened a release and wrote nothing has overtaken nobody. The release that it closed becomes the newest again. */

@@ -2,12 +2,14 @@
 
 import { encode } from '../../../../base/wire/codec.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
-import { specsHeldBy } from '../../../../model/stacks/release.js'
-import type { FoundService } from '../../../../model/stacks/release-run.js'
+import { withPin } from '../../../../model/stacks/kept-service.js'
+import { type Release, specsHeldBy } from '../../../../model/stacks/release.js'
+import { type FoundService, nextStep } from '../../../../model/stacks/release-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import type { View } from '../../view.js'
+import type { OfStack } from './rows.js'
 
-/** What a rollback of any stack may bring back, each spec once. The images and blobs that these specs name must be kept. */
+/** What a rollback or the next deploy of any stack may bring back, each spec once. The images and blobs that these specs name must be kept. */
 export function* releasedSpecs(view: View): Generator<{ readonly namespace: string | undefined; readonly spec: ServiceSpec }> {
   const seen = new Set<ServiceSpec>()
   for (const release of view.releases())
@@ -17,6 +19,17 @@ export function* releasedSpecs(view: View): Generator<{ readonly namespace: stri
       seen.add(spec)
       yield { namespace: release.namespace, spec }
     }
+  for (const { namespace, name, removed, prepared } of view.keptServices()) {
+    if (removed !== undefined) yield { namespace, spec: removed }
+    if (prepared !== undefined) yield { namespace, spec: withPin({ name, task: {} }, prepared) }
+  }
+}
+
+/** The newest release, if the leader still has steps of it to carry out. */
+export function unfinishedRelease(view: View, of: OfStack): Release | undefined {
+  const newest = view.releasesOf(of).at(-1)
+  const isOvertaken = (view.stackFence(of)?.place ?? 0) > (newest?.run?.place ?? 0)
+  return nextStep(newest?.run) && !newest?.run?.isCancelled && !isOvertaken ? newest : undefined
 }
 
 /** About what one name with its id or digest takes in a record. */

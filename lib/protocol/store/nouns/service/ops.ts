@@ -30,6 +30,7 @@ import type { Draft } from '../../draft.js'
 import { type Need, operation } from '../../operation.js'
 import type { View } from '../../view.js'
 import { useBlobs } from '../blob/ops.js'
+import { forgetRemoved, keepRemoved } from '../kept-service/ops.js'
 import { admitService, behindWall } from '../namespace/admit.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { joinStack, leaveStack } from '../stack/ops.js'
@@ -204,6 +205,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
   }
   draft.write({ kind: 'service', key: id, record: withCount(record, count) })
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })
+  forgetRemoved(draft, record)
 }
 
 /** A secret, config or network may have been removed since the leader resolved the spec. */
@@ -264,6 +266,7 @@ function retireService(draft: Draft, { id }: { readonly id: string }): void {
   const was = serviceOf(draft, id)
   noteLeftSlots(draft, was)
   draft.write({ kind: 'service', key: id, record: undefined })
+  keepRemoved(draft, was)
   leaveStack(draft, was)
   forgetSpecsOf(draft, was)
   forgetSlotsIfUnused(draft, id)

@@ -1,0 +1,70 @@
+/** Decides which volumes go with a stack. A name that merely begins like the stack's counts for nothing. Pure. */
+
+import { isPath } from '../../../model/data/volume.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import type { Volume } from '../../../protocol/contract/data/volumes.js'
+
+export interface Removal {
+  readonly stack: string
+  /** The services that go, and those that an earlier removal has left on record. */
+  readonly specs: readonly ServiceSpec[]
+  /** The caller has named no services. */
+  readonly isWhole: boolean
+  /** The volumes that the caller's files declare. Without them, the specs and the engines' labels decide. */
+  readonly declared?: readonly string[] | undefined
+}
+
+export interface VolumeChoice {
+  readonly doomed: readonly { readonly name: string; readonly stack: string }[]
+  /** A line for each volume or directory that a user might expect to go. */
+  readonly kept: readonly string[]
+}
+
+export function doomedVolumes(volumes: readonly Volume[], removals: readonly Removal[]): VolumeChoice {
+  const leaving = new Set(removals.flatMap(({ specs }) => specs.map(({ name }) => name)))
+  const [doomed, kept] = [new Map<string, string>(), new Set<string>()]
+  for (const { stack, specs, isWhole, declared } of removals) {
+    const own = declaredVolumesOf(stack, specs)
+    const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
+    const external = mounts
+      .flatMap((mount) => (mount.type === 'volume' && mount.source) || [])
+      .filter((name) => !own.includes(name))
+    for (const { name, services, copies } of volumes.filter((each) => !isPath(each.name) && each.binding === undefined)) {
+      const isLabelled = copies.some(({ labels }) => labels[stackLabel] === stack)
+      const isAmong = (sources: readonly string[]) => sources.some((each) => each === name || (isLabelled && fills(each, name)))
+      const staying = services.filter((service) => !leaving.has(service))
+      if (declared ? isAmong(declared) : isAmong(own) || (isWhole && isLabelled && !external.includes(name))) {
+        if (staying.length === 0) doomed.set(name, stack)
+        else kept.add(`volume ${name} stays, because ${staying.join(', ')} still uses it`)
+      } else if (isWhole && staying.length === 0 && !external.includes(name) && (isLabelled || isAmong(own)))
+        kept.add(`volume ${name} stays, because no service of the files mounts it; skein volume rm ${name} deletes it`)
+    }
+    for (const name of external) if (!declared?.includes(name)) kept.add(`volume ${name} stays, because it is external`)
+    for (const mount of mounts) {
+      if (mount.type === 'bind' && !mount.readOnly) kept.add(`${mount.source} stays on its node`)
+      if (mount.type === 'files' && !mount.readOnly) kept.add(`the copy of ${mount.source} stays on its node`)
+    }
+  }
+  return { doomed: Array.from(doomed, ([name, stack]) => ({ name, stack })), kept: [...kept] }
+}
+
+/** The named volumes that these services mount, without the external ones. */
+export function declaredVolumesOf(stack: string, specs: readonly ServiceSpec[]): readonly string[] {
+  const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
+  return [
+    ...new Set(mounts.flatMap((each) => (each.type === 'volume' && each.labels?.[stackLabel] === stack && each.source) || [])),
+  ]
+}
+
+/** True if the name is what a source such as `data-{{.Task.Slot}}` becomes for some task. */
+function fills(source: string, name: string): boolean {
+  const [first = '', ...parts] = source.split(/\{\{[^{}]*\}\}/)
+  if (parts.length === 0 || !name.startsWith(first) || !name.endsWith(parts.at(-1) ?? '')) return false
+  let at = first.length
+  return parts.every((part) => {
+    const found = name.indexOf(part, at + 1)
+    at = found + part.length
+    return found >= 0
+  })
+}

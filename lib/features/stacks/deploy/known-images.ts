@@ -1,0 +1,58 @@
+/** Gives services the images that their stack has already, so that an edited variable does not upgrade a database. Pure. */
+
+import { canonicalImage, readImage } from '../../../model/data/image.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { type ImagePin, withPin } from '../../../model/stacks/kept-service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { StackMemory } from '../../../protocol/contract/stack-memory.js'
+import { isPinned } from '../../images/choose-pin.js'
+
+export interface ImagePolicy {
+  readonly pull: 'always' | 'missing'
+  readonly build: boolean | 'missing'
+}
+
+/** The stack with known images pinned, and without their builds. */
+export function withKnownImages(stack: Stack, { images }: StackMemory, { pull, build }: ImagePolicy): Stack {
+  const builders = new Set(stack.builds.map(({ service }) => service))
+  const builtImages = new Set(stack.services.flatMap(({ name, task }) => (builders.has(name) ? task.image : [])))
+  const knownPinOf = ({ name, task }: ServiceSpec): ImagePin | undefined => {
+    const isBuilt = builtImages.has(task.image)
+    if (isPinned(task) || !(isBuilt ? build === 'missing' || (!build && pull === 'missing') : pull === 'missing'))
+      return undefined
+    // An image that was loaded into an engine or pushed to the cluster is local, and its tag counts as it is now.
+    const usable = images.filter(({ pin }) => standsFor(pin, task.image) && (isBuilt || pin.image.includes('@')))
+    // As in one engine, a new service gets the image that the others have under its tag.
+    return (usable.find(({ service }) => service === name) ?? (builders.has(name) ? undefined : usable[0]))?.pin
+  }
+  const pins = new Map(stack.services.map((spec) => [spec.name, knownPinOf(spec)]))
+  return {
+    ...stack,
+    services: stack.services.map((spec) => {
+      const pin = pins.get(spec.name)
+      return pin === undefined ? spec : withPin(spec, pin)
+    }),
+    builds: stack.builds.filter(({ service }) => pins.get(service) === undefined),
+  }
+}
+
+/** The services for which this deploy looks up or builds an image, although one was prepared. */
+export function outdatedImages(
+  { leftOut, builds }: Stack,
+  { images }: StackMemory,
+  pull: ImagePolicy['pull'],
+): readonly string[] {
+  const isFoundAnew = (name: string): boolean => pull === 'always' || builds.some(({ service }) => service === name)
+  return images.flatMap(({ service, isPrepared }) =>
+    isPrepared && !leftOut.includes(service) && isFoundAnew(service) ? service : [],
+  )
+}
+
+function standsFor(pin: ImagePin, reference: string | undefined): boolean {
+  return reference !== undefined && isPinned(pin) && tagOf(pin.image) === tagOf(reference)
+}
+
+function tagOf(image: string): string {
+  const reference = readImage(image)
+  return reference === undefined ? image : canonicalImage({ ...reference, digest: undefined })
+}

@@ -1,0 +1,31 @@
+/** Asks the cluster what it remembers of a stack. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { keptServicesLevel } from '../../../model/stacks/kept-service.js'
+import type { StackMemory } from '../../../protocol/contract/stack-memory.js'
+import { withoutHistory } from '../releases.js'
+import { isBelowLevel } from './read-site.js'
+
+const nothing: StackMemory = { removed: [], images: [], templates: [], hasHistory: false }
+
+/** A cluster below level 8 remembers nothing. */
+export async function readMemory({ calls, call, name }: Pick<Workflow, 'calls' | 'call' | 'name'>, stack: string) {
+  return (await calls.call('stacks.memory', { stack }, call, { name }).catch(withoutHistory)) ?? nothing
+}
+
+export async function prepareImages(
+  { calls, call, name }: Workflow,
+  stack: string,
+  { specs = [], forget = [] }: { readonly specs?: ServiceSpec[]; readonly forget?: string[] },
+): Promise<void> {
+  if (specs.length + forget.length > 0) await calls.call('stacks.prepareImages', { stack, specs, forget }, call, { name })
+}
+
+/** @param what The feature that needs the memory. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+export async function refuseWithoutMemory(flow: Workflow, what: string): Promise<void> {
+  if (!(await isBelowLevel(flow, keptServicesLevel))) return
+  const words = `${what} needs feature level ${keptServicesLevel}; upgrade the managers (skein level show); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+}

@@ -1,0 +1,46 @@
+/** Checks the options of a plan, a deploy and a rollback. */
+
+import { refuseNonFlags, type Workflow } from '../../../control/client/workflow.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { DeployOptions, PlanOptions } from '../../../protocol/contract/stacks.js'
+import { checkServices } from './selection.js'
+
+export const planOptions = [
+  'mode',
+  'prune',
+  'build',
+  'pull',
+  'shareVolumes',
+  'services',
+  'dependencies',
+  'recreate',
+  'anonymousVolumes',
+] as const
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined) {
+  const { prune = false, build = true, shareVolumes = false, recreate = false } = o ?? {}
+  const { mode, pull, services, dependencies, anonymousVolumes } = o ?? {}
+  refuseNonFlags(name, { prune, shareVolumes, recreate, dependencies, ...(build !== 'missing' && { build }) })
+  refuseOthers(name, 'pull', pull, ['always', 'missing'])
+  refuseOthers(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
+  checkServices(name, services)
+  return { prune, build, shareVolumes, recreate, mode, pull, services, dependencies, anonymousVolumes }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
+  const { wait = true, ifVersion, confirm, acceptsAny = false } = o ?? {}
+  const planned = checkPlanOptions(flow, o)
+  refuseNonFlags(flow.name, { wait, acceptsAny })
+  if (ifVersion !== undefined && !Number.isInteger(ifVersion))
+    throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
+  if (confirm !== undefined && typeof confirm !== 'function')
+    throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
+  return { ...planned, wait, ifVersion, confirm, acceptsAny }
+}
+
+function refuseOthers(call: string, option: string, value: string | undefined, choices: readonly string[]): void {
+  if (value !== undefined && !choices.includes(value))
+    throw invalidOption(option, `${call}: ${option}: expected ${choices.join(' or ')}`, value)
+}

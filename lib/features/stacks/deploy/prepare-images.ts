@@ -1,0 +1,104 @@
+/** `stacks.pull` and `stacks.build`: find the images for a stack's next deploy, and restart nothing. */
+
+import { limited } from '../../../base/async/limited.js'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { imageText } from '../../../model/stacks/kept-service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type {
+  PreparedImage,
+  StackBuildOptions,
+  StackEvent,
+  StackPullOptions,
+  StackSource,
+} from '../../../protocol/contract/stacks.js'
+import { isPinned } from '../../images/choose-pin.js'
+import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './images.js'
+import { prepareImages, readMemory, refuseWithoutMemory } from './memory.js'
+import { checkServices, select } from './selection.js'
+import { loadSource } from './source.js'
+
+export async function pullStack(world: ClientWorld, source: StackSource, o: StackPullOptions | undefined) {
+  const flow = new Workflow<StackEvent>(world, 'stacks.pull', o, ['services'])
+  const { whole, selected } = await load(flow, source, o?.services)
+  const builtImages = new Set(whole.services.flatMap(({ name, task }) => (isBuilder(whole, name) ? task.image : [])))
+  const unnamed = whole.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
+  const wanted = selected.services.filter(({ name, task }) => task.image !== undefined && !unnamed.includes(name))
+  const inTurn = limited(pinsAtOnceMax)
+  const answers = await Promise.all(wanted.map((spec) => inTurn(() => resolved(flow, spec))))
+  const failures = answers.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
+  if (failures.length > 0) {
+    const words = ['not all images could be pulled; nothing was changed', ...failures].join('\n  ')
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image', reason: 'image-unavailable' })
+  }
+  const pulled = new Map<string | undefined, string>()
+  for (const { spec, image } of answers)
+    if (image === undefined) flow.note('image', `${spec.name}: ${spec.task.image} is built or local, so it is not pulled`)
+    else pulled.set(spec.task.image, image)
+  // As in one engine, the tag moves for all services that name it.
+  const specs = whole.services.flatMap((spec) => {
+    const image = pulled.get(spec.task.image)
+    return image === undefined ? [] : { ...spec, task: { ...spec.task, image } }
+  })
+  return await record(flow, whole.name, specs)
+}
+
+export async function buildStack(world: ClientWorld, source: StackSource, o: StackBuildOptions | undefined) {
+  const flow = new Workflow<StackEvent>(world, 'stacks.build', o, ['services', 'pull', 'noCache'])
+  const { pull, noCache } = o ?? {}
+  refuseNonFlags(flow.name, { pull, noCache })
+  const { whole, selected } = await load(flow, source, o?.services)
+  const builds = possibleBuilds(flow, selected).map((each) => ({ ...each, ...(pull && { pull }), ...(noCache && { noCache }) }))
+  const { services } = await withImagesBuilt(flow, { ...whole, builds }, undefined)
+  const isUntouched = (spec: ServiceSpec): boolean =>
+    whole.services.includes(spec) || (isBuilder(whole, spec.name) && !isBuilder(selected, spec.name))
+  return await record(
+    flow,
+    whole.name,
+    services.filter((spec) => !isUntouched(spec)),
+  )
+}
+
+async function load(flow: Workflow, source: StackSource, services: readonly string[] | undefined) {
+  checkServices(flow.name, services)
+  const whole = await loadSource(flow, source)
+  const { stack: selected } = select(whole, { services, dependencies: false })
+  await refuseWithoutMemory(flow, flow.name)
+  return { whole, selected }
+}
+
+function isBuilder({ builds }: Stack, name: string): boolean {
+  return builds.some(({ service }) => service === name)
+}
+
+/** A deploy falls back on the image that it has if the registry fails. A pull that did so would report a false success. */
+async function resolved(flow: Workflow, spec: ServiceSpec): Promise<{ spec: ServiceSpec; image?: string; why?: string }> {
+  const warnings: string[] = []
+  try {
+    const { task } = await withImagePinned(flow, spec, (words) => warnings.push(words))
+    const [why = isPinned(task) ? undefined : `${spec.name}: no registry has delivered ${task.image}`] = warnings
+    if (why !== undefined) return { spec, why }
+    return { spec, ...(task.image?.includes('@') && { image: task.image }) }
+  } catch (error) {
+    if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'image') return { spec, why: messageOf(error) }
+    throw error
+  }
+}
+
+async function record(flow: Workflow, stack: string, all: readonly ServiceSpec[]): Promise<readonly PreparedImage[]> {
+  // Only the fields that decide about the image are sent.
+  const specs = all.map(({ name, placement, task: { image = '', localImage, driver } }) => ({
+    name,
+    ...(placement?.constraints && { placement: { constraints: placement.constraints } }),
+    task: { image, ...(localImage && { localImage }), ...(driver && { driver }) },
+  }))
+  const { images } = await readMemory(flow, stack)
+  flow.throwIfOver()
+  await prepareImages(flow, stack, { specs })
+  return specs.map(({ name: service, task }) => {
+    const [image = '', last] = [imageText(task), images.find((each) => each.service === service && !each.isPrepared)]
+    return { service, image, isNew: image !== imageText(last?.pin ?? {}) }
+  })
+}

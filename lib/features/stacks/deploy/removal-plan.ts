@@ -1,0 +1,136 @@
+/** Works out what `stacks.remove` will remove. Looks up all stacks first, so that a typo removes nothing. */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { refuseNonFlags, type Workflow } from '../../../control/client/workflow.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import { membersNamed } from '../../../model/stacks/members.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { RemoveStackOptions, StackDetails } from '../../../protocol/contract/stacks.js'
+import { releasesOver, withoutHistory } from '../releases.js'
+import type { Removal } from './doomed-volumes.js'
+import { readMemory, refuseWithoutMemory } from './memory.js'
+import { getStack } from './read.js'
+import { chooseVolumes } from './remove-volumes.js'
+
+interface PlannedRemoval extends Removal {
+  /** The services that exist and go. */
+  readonly services: readonly string[]
+  readonly keepsHistory: boolean
+  readonly hasImages: boolean
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED */
+export async function planRemoval(
+  flow: Workflow,
+  stacks: readonly string[],
+  callFor: (stack: string) => Call,
+  o: RemoveStackOptions,
+) {
+  checkOptions(flow.name, stacks, o)
+  if (o.services || o.keepHistory || o.volumes)
+    await refuseWithoutMemory(flow, 'a removal of services or volumes, or one that keeps the history,')
+  const all = await Promise.all(stacks.map((stack) => removalOf(flow, stack, o)))
+  const ofAll = o.volumes ? await chooseVolumes(flow, all) : undefined
+  const isDue = await Promise.all(
+    all.map(({ stack, hasImages }) =>
+      isToBeRemoved(flow, stack, callFor(stack), hasImages || ofAll?.doomed.some((each) => each.stack === stack) === true),
+    ),
+  )
+  const removals = all.filter((_, at) => isDue[at])
+  const volumes = ofAll && { ...ofAll, doomed: ofAll.doomed.filter(({ stack }) => removals.some((each) => each.stack === stack)) }
+  const doomed = {
+    services: removals.flatMap(({ services }) => services),
+    volumes: volumes?.doomed.map(({ name }) => name) ?? [],
+  }
+  if (o.confirm !== undefined && (await flow.within(o.confirm(doomed))) !== true)
+    throw new SkeinError('ERR_SKEIN_ABORTED', 'the removal was not confirmed; nothing was changed', { what: 'confirm' })
+  // A volume is deleted only after its tasks have exited.
+  return { removals, volumes, wait: (o.wait ?? true) || doomed.volumes.length > 0 }
+}
+
+function checkOptions(
+  call: string,
+  stacks: readonly string[],
+  { wait, keepHistory, services, volumes, confirm }: RemoveStackOptions,
+): void {
+  refuseNonFlags(call, { wait, keepHistory, ...(!isNames(volumes) && { volumes }) })
+  if (services !== undefined && !isNames(services))
+    throw invalidOption('services', `${call}: services: expected a list of names`, undefined)
+  if ((services !== undefined || isNames(volumes)) && stacks.length !== 1)
+    throw invalidOption('services', `${call}: a list of services or volumes needs exactly one stack`, undefined)
+  if (confirm !== undefined && typeof confirm !== 'function')
+    throw invalidOption('confirm', `${call}: confirm: expected a function`, undefined)
+}
+
+function isNames(value: unknown): value is readonly string[] {
+  return Array.isArray(value) && value.every((each) => typeof each === 'string')
+}
+
+async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): Promise<PlannedRemoval> {
+  if (typeof stack !== 'string')
+    throw invalidOption('name', `stacks: expected the name of a stack, got ${typeof stack}`, undefined)
+  const { items } = await flow.cluster.services.list({ labels: { [stackLabel]: stack } }, flow.call)
+  const { removed, images } = await readMemory(flow, stack)
+  const known = [...items.map(({ spec }) => spec), ...removed]
+  const names = known.map(({ name }) => name)
+  const named = o.services === undefined ? names : membersNamed(stack, o.services, names)
+  const isWhole = items.every(({ name, spec }) => named.includes(name) || isOneOff(spec))
+  return {
+    stack,
+    specs: known.filter(({ name }) => named.includes(name)),
+    services: items.flatMap(({ name }) => (named.includes(name) ? name : [])),
+    isWhole: isWhole && o.services === undefined,
+    declared: isNames(o.volumes) ? o.volumes : undefined,
+    keepsHistory: o.keepHistory === true || !isWhole,
+    hasImages: images.length > 0,
+  }
+}
+
+/** The objects that go, as they are once the fence is in place. */
+export async function doomedOf(
+  flow: Workflow,
+  { stack, services, isWhole, keepsHistory }: PlannedRemoval,
+): Promise<StackDetails | []> {
+  const all = await getStack(flow.cluster, stack, flow.call).catch(noneIfGone)
+  if (Array.isArray(all) || !keepsHistory) return all
+  const goes = ({ name }: Service): boolean => isWhole || services.includes(name)
+  const staying = all.services.filter((service) => !goes(service))
+  const networks = all.networks.filter(({ name }) => !staying.some(({ spec }) => spec.task.networks?.includes(name)))
+  return { ...all, services: all.services.filter(goes), networks, secrets: [], configs: [] }
+}
+
+/**
+ * A retry finishes its removal, but leaves alone a stack that was deployed again since.
+ * @param isKnown The stack has left volumes or prepared images.
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
+ */
+async function isToBeRemoved(flow: Workflow, stack: string, call: Call, isKnown: boolean): Promise<boolean> {
+  const recall = () => releasesOver(flow.calls).recall({ stack }, call).catch(withoutHistory)
+  const removal = call.requestId === undefined ? undefined : (await recall())?.removal
+  if (removal !== undefined) return removal === 'begun'
+  if (isKnown) return true
+  await refuseUnknownStack(flow, stack).catch(async (error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    // The first write of a deploy replaces its announcement, and may have come just now.
+    if (!(await recall().catch(() => undefined))?.isAnnounced) await refuseUnknownStack(flow, stack)
+  })
+  return true
+}
+
+/** A stack whose objects were removed one by one still has its history. */
+async function refuseUnknownStack({ cluster, calls, call }: Workflow, name: string): Promise<void> {
+  await getStack(cluster, name, call).catch(async (error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+    await releasesOver(calls)
+      .history(name, call)
+      .catch(() => Promise.reject(error))
+  })
+}
+
+function noneIfGone(error: unknown): [] {
+  if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) return []
+  throw error
+}

@@ -1,0 +1,39 @@
+/** Deletes the named volumes of a stack that is being removed. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { shellName } from '../../../model/data/volume.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Call } from '../../../protocol/contract/call.js'
+import { doomedVolumes, type Removal, type VolumeChoice } from './doomed-volumes.js'
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if one of the volumes could not be deleted now */
+export async function chooseVolumes(flow: Workflow, removals: readonly Removal[]): Promise<VolumeChoice> {
+  const { items } = await flow.cluster.volumes.list(flow.call)
+  const choice = doomedVolumes(items, removals)
+  const isEverywhere = removals.some(({ specs }) => specs.some(hasVolumeOnEachNode))
+  await flow.calls.call('volumes.checkRemoval', { names: choice.doomed.map(({ name }) => name), isEverywhere }, flow.call, {
+    name: flow.name,
+  })
+  return choice
+}
+
+function hasVolumeOnEachNode({ mode, task }: ServiceSpec): boolean {
+  return (mode === 'global' || mode?.job === 'global') && task.mounts?.some(({ type }) => type === 'volume') === true
+}
+
+/** @param write The options of a write under the removal's fence. */
+export async function removeVolume(flow: Workflow, name: string, write: Call): Promise<void> {
+  const { volumes } = flow.cluster
+  try {
+    const { restorePoints = [] } = await volumes.get(name, flow.call)
+    await volumes.remove(name, write)
+    if (restorePoints.length > 0)
+      flow.note(
+        'removal',
+        `the snapshots and backups of ${name} stay; to bring one back, see skein volume restore ${shellName(name)}`,
+      )
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+  }
+}

@@ -1,0 +1,73 @@
+/** The verbs about what a stack remembers between deploys. */
+
+import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
+import { callerName } from '../../control/manager/api/writer.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { newServiceSpec } from '../../model/spec/new-spec.js'
+import { imageText, type KeptService, pinOf } from '../../model/stacks/kept-service.js'
+import { inNamespace } from '../../model/tenants/namespace.js'
+import type { StackMemory, stackMemoryVerbs } from '../../protocol/contract/stack-memory.js'
+import { servicesOfStack } from '../../protocol/store/nouns/release/capture.js'
+import { unfinishedRelease } from '../../protocol/store/nouns/release/queries.js'
+import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
+import { anonymousPathsOf } from '../../protocol/store/nouns/volume/slot-queries.js'
+import type { View } from '../../protocol/store/view.js'
+import { anonymousTemplateOf } from '../volumes/slots/choice.js'
+import { lastVerdictOn } from './release-verdict.js'
+
+export function memoryHandlers({ store, writer: { submit, once } }: FeatureWorld): Handlers<keyof typeof stackMemoryVerbs> {
+  const view = () => store.view()
+  const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
+  return {
+    'stacks.memory': async ({ stack }, context) => memoryOf(view(), stackIn(stack, context)),
+    'stacks.prepareImages': ({ stack, specs, forget }, context) =>
+      once(context, () => {
+        const prepared = specs.map((given) => newServiceSpec(given)).map((spec) => ({ name: spec.name, pin: pinOf(spec) }))
+        const images = [...forget.map((name) => ({ name })), ...prepared.flatMap(({ name, pin }) => (pin ? { name, pin } : []))]
+        return submit([{ op: 'keptService.prepare', ...stackIn(stack, context), images }], context)
+      }),
+    'stacks.down': ({ stack }, context) =>
+      once(context, () => {
+        const of = stackIn(stack, context)
+        const newest = view().releasesOf(of).at(-1)
+        // Once its services are gone, the release can no longer be judged.
+        const closed = newest && { closed: { id: newest.id, verdict: lastVerdictOn(view(), newest, store.time.peek()) } }
+        return submit([{ op: 'release.down', ...of, by: callerName(view(), context), ...closed }], context)
+      }),
+  }
+}
+
+function memoryOf(view: View, of: OfStack): StackMemory {
+  const [services, kept, releases] = [servicesOfStack(view, of), view.keptServicesOf(of), view.releasesOf(of)]
+  const removed = kept.flatMap((each) => each.removed ?? [])
+  const last = new Map([...removed, ...services.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
+  const isPending = ({ name, prepared, preparedOver }: KeptService): boolean => {
+    const image = imageText(last.get(name)?.task ?? {})
+    return image === undefined || image === preparedOver || image === imageText(prepared ?? {})
+  }
+  const prepared = kept.flatMap((each) =>
+    each.prepared && isPending(each) ? ({ service: each.name, pin: each.prepared, isPrepared: true } as const) : [],
+  )
+  for (const release of releases.toReversed())
+    for (const { name, digest } of release.services) {
+      const spec = last.get(name) ?? view.releasedSpec(release, digest)
+      if (spec !== undefined) last.set(name, spec)
+    }
+  const used = [...last].flatMap(([service, spec]) => {
+    const pin = pinOf(spec)
+    return pin === undefined ? [] : { service, pin }
+  })
+  const templates = services.flatMap(({ id, specVersion }) => {
+    const spec = view.spec(id, specVersion)
+    const template = spec && anonymousPathsOf(spec).length > 0 ? anonymousTemplateOf(spec) : undefined
+    return spec === undefined || template === undefined ? [] : { service: spec.name, template }
+  })
+  const unfinished = unfinishedRelease(view, of)?.number
+  return {
+    removed,
+    images: [...prepared, ...used],
+    templates,
+    ...(unfinished !== undefined && { unfinished }),
+    hasHistory: releases.length > 0,
+  }
+}

@@ -1,0 +1,52 @@
+/** What a stack remembers of a service between two deploys. It needs level 8. */
+
+import type { ServiceSpec } from '../spec/service.js'
+import type { InNamespace } from '../tenants/namespace.js'
+
+export const keptServicesLevel = 8
+/** A namespace remembers this many services. The oldest are forgotten first. */
+export const keptServicesMax = 1_000
+
+/** The exact image that a reference stands for. */
+export interface ImagePin extends Pick<ServiceSpec['task'], 'localImage'> {
+  readonly image: string
+  /** The constraint of a built image that only its builder has. */
+  readonly builder?: string
+}
+
+export interface KeptService extends InNamespace {
+  readonly stack: string
+  readonly name: string
+  readonly version: number
+  /** The spec of a service that was removed without its history. Dropped when the service is created again. */
+  readonly removed?: ServiceSpec | undefined
+  /** The image that `stacks.pull` or `stacks.build` has found. */
+  readonly prepared?: ImagePin
+  /** The image that the service had then. Any third image is newer than the prepared one. */
+  readonly preparedOver?: string
+}
+
+export const builderPrefix = 'node.id == '
+
+export function pinOf({ task: { image, localImage }, placement }: ServiceSpec): ImagePin | undefined {
+  if (image === undefined) return undefined
+  const isOnBuilder = localImage !== undefined && localImage.stored === undefined
+  const builder = isOnBuilder ? placement?.constraints?.findLast((each) => each.startsWith(builderPrefix)) : undefined
+  return { image, ...(localImage && { localImage }), ...(builder && { builder }) }
+}
+
+export function withPin(spec: ServiceSpec, { builder, ...pin }: ImagePin): ServiceSpec {
+  const pinned = { ...spec, task: { ...spec.task, ...pin } }
+  return builder === undefined ? pinned : constrained(pinned, builder)
+}
+
+export function constrained(spec: ServiceSpec, constraint: string): ServiceSpec {
+  const constraints = [...new Set([...(spec.placement?.constraints ?? []), constraint])]
+  return { ...spec, placement: { ...spec.placement, constraints } }
+}
+
+/** An image without a registry's digest is known by its digest in the cluster, or by its id in an engine. */
+export function imageText({ image, localImage }: Pick<ServiceSpec['task'], 'image' | 'localImage'>): string | undefined {
+  const id = localImage?.stored ?? Object.values(localImage?.ids ?? {}).find((each) => each !== '')
+  return image === undefined || id === undefined ? image : `${image}@${id}`
+}

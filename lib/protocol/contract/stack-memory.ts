@@ -1,0 +1,42 @@
+/** The verbs behind `stacks.pull`, `stacks.build`, and removals that keep a stack's history. */
+
+import * as v from 'valibot'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import { type ImagePin, keptServicesLevel, keptServicesMax } from '../../model/stacks/kept-service.js'
+import { returns, verb } from './define.js'
+import { shortText, spec } from './schemas.js'
+
+/** @internal What the cluster knows of a stack besides its services. */
+export interface StackMemory {
+  /** The specs of the services that were removed without their history, and do not exist. */
+  readonly removed: readonly ServiceSpec[]
+  /** The images that services have or last had, and those that were pulled or built for them. The latter come first. */
+  readonly images: readonly { readonly service: string; readonly pin: ImagePin; readonly isPrepared?: true }[]
+  /** For each service with anonymous volumes, the template by which its tasks find them. */
+  readonly templates: readonly { readonly service: string; readonly template: string }[]
+  /** The number of a release that the leader has yet to finish. */
+  readonly unfinished?: number
+  readonly hasHistory: boolean
+}
+
+const deployers = { access: 'operators', keyRole: 'deployer', level: keptServicesLevel } as const
+const write = { ...deployers, result: returns<null>(), effect: 'write', target: ['stack'] } as const
+const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(keptServicesMax))
+
+/** @internal */
+export const stackMemoryVerbs = {
+  'stacks.memory': verb({
+    ...deployers,
+    params: v.strictObject({ stack: shortText }),
+    result: returns<StackMemory>(),
+    effect: 'read',
+    stale: 'marked',
+  }),
+  /** Records the images of `specs` for the stack's next deploy, and forgets those of the services in `forget`. */
+  'stacks.prepareImages': verb({
+    ...write,
+    params: v.strictObject({ stack: shortText, specs: list(spec), forget: list(shortText) }),
+  }),
+  /** Begins a removal that keeps the history. It overtakes the deploys that have begun. */
+  'stacks.down': verb({ ...write, params: v.strictObject({ stack: shortText }) }),
+}

@@ -1,0 +1,79 @@
+/** Remembers the removed services of a stack, and the images that were pulled or built for its next deploy. Pure. */
+
+import { anything, array, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
+import type { Service } from '../../../../model/spec/service.js'
+import {
+  type ImagePin,
+  imageText,
+  type KeptService,
+  keptServicesLevel,
+  keptServicesMax,
+} from '../../../../model/stacks/kept-service.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { modeLabels } from '../../../../model/stacks/stack-mode.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { checkNamespace } from '../namespace/queries.js'
+import { keptKey } from './rows.js'
+
+type Ref = Pick<KeptService, 'stack' | 'namespace' | 'name'>
+
+/** The verb has checked it. */
+const pin = record(anything) as Reader<unknown> as Reader<ImagePin>
+
+export const keptServiceOps = {
+  /** An entry without a pin forgets the service's prepared image. */
+  'keptService.prepare': operation(
+    {
+      level: keptServicesLevel,
+      fields: { stack: string, namespace: optional(string), images: array(object({ name: string, pin: optional(pin) })) },
+    },
+    (draft, { stack, namespace, images }) => {
+      checkNamespace(draft.tables, namespace)
+      for (const { name, pin: prepared } of images) {
+        const ref = { stack, ...inNamespace(namespace), name }
+        const removed = draft.tables.keptService(ref)?.removed
+        const preparedOver = imageText((draft.tables.serviceByName(name, namespace)?.spec ?? removed)?.task ?? {})
+        write(draft, { ...ref, removed, ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }) })
+      }
+    },
+  ),
+}
+
+/** Called when a service is removed. Keeps its spec if the same command has passed the fence of a removal that keeps history. */
+export function keepRemoved(draft: Draft, service: Service): void {
+  const ref = refOf(service)
+  const fence = draft.tables.stackFence(ref)
+  if (!fence?.keepsHistory || fence.version !== draft.version) return
+  const { spec } = service
+  // The labels name the node of the last deploy, which the stack may have left since.
+  const node = spec.labels?.[modeLabels.node] && draft.tables.stackNode(ref)?.node
+  const removed = node ? { ...spec, labels: { ...spec.labels, [modeLabels.node]: node } } : spec
+  write(draft, { ...draft.tables.keptService(ref), ...ref, removed })
+}
+
+/** Called when a service is created. */
+export function forgetRemoved(draft: Draft, service: Service): void {
+  const kept = draft.tables.keptService(refOf(service))
+  if (kept?.removed !== undefined) write(draft, { ...kept, removed: undefined })
+}
+
+export function forgetKept(draft: Draft, all: readonly KeptService[]): void {
+  for (const each of all) draft.write({ kind: 'keptService', key: keptKey(each), record: undefined })
+}
+
+function refOf({ spec, namespace }: Service): Ref {
+  return { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace), name: spec.name }
+}
+
+function write(draft: Draft, kept: Omit<KeptService, 'version'>): void {
+  const was = draft.tables.keptService(kept)
+  const record = (kept.removed ?? kept.prepared) && { ...kept, version: draft.version }
+  if (was === undefined && record === undefined) return
+  if (was === undefined) {
+    const newestFirst = [...draft.tables.keptServicesIn(kept.namespace)].sort((a, b) => b.version - a.version)
+    forgetKept(draft, newestFirst.slice(keptServicesMax - 1))
+  }
+  draft.write({ kind: 'keptService', key: keptKey(kept), record })
+}
