@@ -39,6 +39,8 @@ export type ListServices = () => Promise<readonly { readonly spec: ServiceSpec }
 export interface Supply {
   readonly stack: string | undefined
   readonly env: Environment
+  /** Services whose profiles are active, by their names in the file or in the cluster. */
+  readonly enable?: readonly string[] | undefined
   /** Absolute. */
   readonly cwd: string
   readonly read: ReadFile
@@ -225,7 +227,7 @@ async function hasDockerfile(
 async function readWhole(
   texts: readonly StackText[],
   dir: string,
-  { stack, env, read, enclosure, nodes }: Supply,
+  { stack, env, read, enclosure, nodes, enable }: Supply,
   known: Map<string, Content>,
   containers: ReadonlySet<string>,
 ): Promise<ParsedStack> {
@@ -234,7 +236,17 @@ async function readWhole(
   for (;;) {
     const contents = new Contents(known)
     const variables = new Variables(shell, { path: resolve(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
-    const parsed = readStack(texts, { stack, dir, home: homeIn(env), enclosure, variables, contents, drivers, containers })
+    const parsed = readStack(texts, {
+      stack,
+      dir,
+      home: homeIn(env),
+      enclosure,
+      variables,
+      contents,
+      drivers,
+      containers,
+      enable,
+    })
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
     if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
     else if (contents.wanted.size === 0) {

@@ -20,6 +20,8 @@ export interface LoadStackTextOptions {
   readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** An absolute directory on the nodes, for relative bind mounts and working directories. Without it they are refused. */
   readonly dir?: string | undefined
+  /** Services whose profiles are enabled, with those of their dependencies. Default none. */
+  readonly enable?: readonly string[] | undefined
   /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
   readonly nodes?: ListNodes | undefined
   /** With `nodes`, lets a new service with a Dockerfile, a command and volumes be a container. Default: only the file decides. */
@@ -34,8 +36,8 @@ const noDirectory = '/(stack)'
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem, among them each missing file and variable; ERR_SKEIN_INVALID_OPTION
  */
 export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
-  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services'])
-  const { stack, env, files: given = {}, dir, nodes, services } = options ?? {}
+  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable'])
+  const { stack, env, files: given = {}, dir, nodes, services, enable } = options ?? {}
   const texts = [text].flat()
   if (texts.length === 0 || texts.some((each) => typeof each !== 'string'))
     throw invalidOption('text', 'text: expected the YAML of a stack file, or a list of such texts', undefined)
@@ -60,6 +62,7 @@ export async function loadStackText(text: string | readonly string[], options: L
     read,
     enclosure,
     nodes,
+    enable,
     destination: destinationOf(nodes, services),
   })
 }

@@ -26,6 +26,8 @@ export interface LoadStackOptions {
   readonly cwd?: string | undefined
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile | undefined
+  /** Services whose profiles are enabled, with those of their dependencies. Default none. */
+  readonly enable?: readonly string[] | undefined
   /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
   readonly nodes?: ListNodes | undefined
   /** With `nodes`, lets a new service with a Dockerfile, a command and volumes be a container. Default: only the file decides. */
@@ -45,7 +47,7 @@ export interface LoadStackOptions {
  * for (const spec of stack.services) console.log(spec.name, spec.task.image)
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
-  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services'])
+  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable'])
   return await loadFrom([file].flat(), supplyOf(options))
 }
 
@@ -65,8 +67,9 @@ export function supplyOf({
   cwd = process.cwd(),
   nodes,
   services,
+  enable,
 }: LoadStackOptions): Supply {
-  return { stack, env, read, cwd, nodes, destination: destinationOf(nodes, services) }
+  return { stack, env, read, cwd, nodes, enable, destination: destinationOf(nodes, services) }
 }
 
 const readFileOrStdin: ReadFile = (file, bytesMax) =>

@@ -7,9 +7,10 @@ import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
 import { secretsOfRoutes } from '../../../model/traffic/http-route.js'
 import { pathTo } from '../../../model/validate.js'
 import { enclosedBuild } from './enclosure.js'
-import { type Field, readMap, readText, readTexts, wrong } from './fields.js'
+import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
 import { type Findings, noFindings, refuse } from './notes.js'
+import { inactiveAmong } from './profiles.js'
 import { choiceOf, defined, fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { pathsOf } from './sending.js'
@@ -25,7 +26,7 @@ import { OverBudget } from './source/budget.js'
 import { Contents } from './source/contents.js'
 import type { Environment } from './source/interpolate.js'
 import { LineBook } from './source/line-book.js'
-import { entryOf, isNothing } from './source/source.js'
+import { entryOf } from './source/source.js'
 import type { SourceMap } from './source/source-tree.js'
 import { readSources, type StackText } from './source/stack-source.js'
 import { Variables } from './source/variables.js'
@@ -142,7 +143,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
       },
       name: (field) => noteName(readText(field, findings), field, stack, findings),
       services: (field) => {
-        const { active, others } = byProfile(field, variables, findings)
+        const { active, others } = byProfile(field, { stack, enable: given.enable }, variables, findings)
         parsed = { ...parsed, ...readServices(active, context, findings), leftOut: others.map((key) => serviceName(stack, key)) }
       },
       'x-skein-mode': (field) => {
@@ -170,6 +171,7 @@ interface StackContext
   extends Pick<Reading, 'variables' | 'contents'>,
     Pick<FileContext, 'home' | 'enclosure' | 'drivers' | 'containers'> {
   readonly stack: string | undefined
+  readonly enable?: readonly string[] | undefined
   /** Absolute; relative paths start here. */
   readonly dir: string
 }
@@ -194,28 +196,18 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
     .map((network) => (ofContainers.has(network.name) ? network : { name: network.name, labels: network.labels }))
 }
 
-/** Services with `profiles` run only when COMPOSE_PROFILES names one of them, as in Compose. */
 function byProfile(
   field: Field,
+  choice: Parameters<typeof inactiveAmong>[1],
   variables: Variables,
   findings: Findings,
 ): { readonly active: Field; readonly others: readonly string[] } {
   const { source } = field
   if (source.kind !== 'map') return { active: field, others: [] }
   if (source.entries.length === 0) refuse(field, 'expected a map of services, and it is empty', findings)
-  const others: string[] = []
-  const entries = source.entries.filter(({ key, value }) => {
-    const given = entryOf(value, 'profiles')
-    if (given === undefined || isNothing(given.value)) return true
-    const at = { path: pathTo(pathTo(field.path, key), 'profiles'), line: given.line, source: given.value }
-    const profiles = readTexts(at, findings) ?? []
-    if (profiles.length === 0) return true
-    const wanted = (variables.valueOf('COMPOSE_PROFILES', at, findings) ?? '').split(',').map((each) => each.trim())
-    const isActive = wanted.some((each) => each === '*' || profiles.includes(each))
-    if (!isActive) others.push(key)
-    return isActive
-  })
-  return { active: { ...field, source: { ...source, entries } }, others }
+  const others = inactiveAmong(source.entries, choice, { variables, findings })
+  const entries = source.entries.filter(({ key }) => !others.has(key))
+  return { active: { ...field, source: { ...source, entries } }, others: [...others] }
 }
 
 function noteName(name: string | undefined, { path, line }: Field, stack: string, findings: Findings): void {

@@ -8,8 +8,15 @@ import { checkVariables, withProfiles } from '../compose/load-options.js'
 
 const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'leftOut', 'notHonoured', 'warnings'] as const
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_STACK */
-export async function loadSource(flow: Pick<Workflow, 'name' | 'cluster' | 'call'>, source: StackSource): Promise<Stack> {
+/**
+ * @param enable Services whose profiles are enabled, by their names in the file or in the cluster.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_STACK
+ */
+export async function loadSource(
+  flow: Pick<Workflow, 'name' | 'cluster' | 'call'>,
+  source: StackSource,
+  { enable }: { readonly enable?: readonly string[] | undefined } = {},
+): Promise<Stack> {
   const call = flow.name
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const services = async () => (await flow.cluster.services.list({}, flow.call)).items
@@ -33,11 +40,12 @@ export async function loadSource(flow: Pick<Workflow, 'name' | 'cluster' | 'call
       dir: given.dir,
       nodes,
       services,
+      enable,
     })
   const { cwd = '.' } = given
   const files = [file].flat()
   if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
   if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))
     throw invalidOption('file', `${call}: file: expected a path, or a list of paths; give YAML as \`text\``, undefined)
-  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd), nodes, services })
+  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd), nodes, services, enable })
 }
