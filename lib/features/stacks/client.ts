@@ -3,9 +3,9 @@
 import type { ClientWorld } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { getStack, listStacks } from './deploy/read.js'
-import { removeStacks } from './deploy/remove.js'
 import { moveStack } from './move.js'
 import { releasesOver } from './releases.js'
+import { removeStacks } from './remove/remove.js'
 
 let deploys: Promise<typeof import('./deploy/index.js')> | undefined
 

@@ -1,5 +1,7 @@
 /** Maps commands known from Docker, Compose and kubectl to skein's equivalents. commander handles misspellings. */
+
 import type { Command } from 'commander'
+import { alternativeTo } from './commands/compose/alternatives.js'
 
 /** Each key lists the ways to type something. The longest match wins. A test parses every suggestion. */
 export const equivalents: Readonly<Record<string, readonly string[]>> = {
@@ -20,7 +22,7 @@ export const equivalents: Readonly<Record<string, readonly string[]>> = {
   images: ['image ls'],
   rmi: ['image rm IMAGE'],
   push: ['image push IMAGE'],
-  'build, image build': ['deploy', 'image push IMAGE'],
+  'build, image build': ['compose build', 'image push IMAGE'],
   login: ['registry login REGISTRY --username USER'],
   logout: ['registry logout REGISTRY'],
   create: ['service create --image IMAGE'],
@@ -36,12 +38,9 @@ export const equivalents: Readonly<Record<string, readonly string[]>> = {
   port: ['service endpoints SERVICE'],
   'info, system, cluster-info': ['status'],
   version: ['--version'],
-  'apply, compose, compose up, stack up, up -d, up --detach, up --build, up -f': ['deploy', 'stack deploy -c FILE STACK'],
-  'compose down, stack down, down ARGUMENT, down -v, down --volumes, down --remove-orphans': ['stack rm STACK'],
-  'compose ps': ['stack ps STACK'],
-  'compose ls': ['stack ls'],
-  'compose config': ['stack config -c FILE'],
-  'compose run': ['service run SERVICE -- COMMAND'],
+  'apply, stack up': ['deploy', 'stack deploy -c FILE STACK'],
+  'up -d, up --detach, up --build, up -f': ['compose up -d', 'deploy'],
+  'stack down, down ARGUMENT, down -v, down --volumes, down --remove-orphans': ['compose down', 'stack rm STACK'],
   'container run': ['run IMAGE'],
   diff: ['stack plan STACK'],
   swarm: ['up', 'invite worker'],
@@ -96,12 +95,13 @@ export function hintFor(program: Command, message: string): string | undefined {
   const find = (...words: readonly string[]) => commands.get([...path, ...words].join(' '))
   if (message.startsWith('error: too many arguments')) return suggest(find('ARGUMENT'))
   const [, kind, word = ''] = /^error: unknown (command|option) '([^'=]*)/.exec(message) ?? []
+  if (path[0] === 'compose') return alternativeTo(path[1], /^error: option '--timeout/.test(message) ? '--timeout' : word)
   if (kind === undefined) return undefined
   if (kind === 'option') return options.get(word) ?? suggest(find(word))
   const synonym = subcommandOf(command, synonyms.get(word))
   if (synonym !== undefined) return suggest([[...path, synonym.name()].join(' ')])
-  // Another tool's flags may precede its subcommand, as in `compose -f FILE down`. `compose logs` means the same as `logs`.
-  const isGroup = word === 'compose' || word === 'container'
+  // Another tool's flags may precede its subcommand. `container logs` means the same as `logs`.
+  const isGroup = word === 'container'
   const longer = command.args.slice(1).map((next) => find(word, next) ?? (isGroup ? find(next) : undefined))
   return suggest(longer.find((each) => each !== undefined) ?? find(word))
 }

@@ -1,6 +1,8 @@
-/** Finds the services that a caller names within a stack. */
+/** Finds the services that a caller names within a stack, and their volumes. */
 
 import { SkeinError } from '../../base/errors.js'
+import type { ServiceSpec } from '../spec/service.js'
+import { stackLabel } from './stack-label.js'
 
 /**
  * A service may be named as in the file (`db`) or as in the cluster (`shop_db`). The file's name wins.
@@ -24,4 +26,12 @@ export function membersNamed(stack: string, refs: readonly string[], known: read
 /** The name that a service has in its stack's file. */
 export function keyOf(stack: string, service: string): string {
   return service.startsWith(`${stack}_`) ? service.slice(stack.length + 1) : service
+}
+
+/** The named volumes that these services mount, without the external ones. */
+export function declaredVolumesOf(stack: string, specs: readonly ServiceSpec[]): readonly string[] {
+  const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
+  return [
+    ...new Set(mounts.flatMap((each) => (each.type === 'volume' && each.labels?.[stackLabel] === stack && each.source) || [])),
+  ]
 }

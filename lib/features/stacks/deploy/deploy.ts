@@ -2,6 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
+import { goalAfter } from '../../../control/client/follow/goals.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
 import { warnOfKeptFiles } from '../../../control/client/waiting/kept-files.js'
@@ -15,20 +16,19 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
 import type { DeployOptions, DeployResult, StackEvent, StackSource } from '../../../protocol/contract/stacks.js'
+import { withImagesBuilt } from '../images/resolve.js'
+import { prepareImages } from '../memory.js'
 import { leaderRunsReleases, releasesOver } from '../releases.js'
 import { OpenRelease } from '../run/open-release.js'
 import { isOutdated, takePlace } from '../run/place.js'
 import { serviceChangesOf } from './admit.js'
 import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
-import { withImagesBuilt } from './images.js'
 import { intentOf } from './intent.js'
-import { prepareImages } from './memory.js'
 import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { recreate } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
@@ -44,7 +44,10 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
   const place = takePlace(flow)
   // A mistake in the files is reported first, and without a wait for the cluster.
   place.catch(() => undefined)
-  return await deployLoaded(flow, await loadSource(flow, source), { ...options, place: await place })
+  return await deployLoaded(flow, await loadSource(flow, source, { enable: options.services }), {
+    ...options,
+    place: await place,
+  })
 }
 
 type CheckedOptions = ReturnType<typeof checkDeployOptions> &
@@ -218,7 +221,11 @@ async function carryOut(
   await release.finish(record.result().converged)
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
-  for (const name of prepared.recreated) await recreate(flow, record, name, { wait: o.wait, call: release.aside })
+  for (const name of prepared.recreated) {
+    record.outcomes.add(await flow.cluster.services.restart(name, release.aside))
+    record.recreated.push(name)
+    if (o.wait) await record.outcomes.wait((service) => (service.name === name ? goalAfter('restart', service) : undefined))
+  }
   const { services } = record.outcomes
   if (o.wait) await awaitRoutes(flow, services)
   for (const kind of kinds)

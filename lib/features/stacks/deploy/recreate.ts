@@ -1,18 +1,14 @@
-/** Replaces the tasks of unchanged services, and decides which anonymous volumes the next tasks get. */
+/** Decides which unchanged services get new tasks, and which anonymous volumes the next tasks get. */
 
 import { randomBytes } from 'node:crypto'
-import { goalAfter } from '../../../control/client/follow/goals.js'
-import type { Workflow } from '../../../control/client/workflow.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
 import { carriedTemplateOf, withCarriedTemplate } from '../../../model/stacks/carried-volumes.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
-import type { Call } from '../../../protocol/contract/call.js'
+import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import type { StackMemory } from '../../../protocol/contract/stack-memory.js'
 import type { PlanOptions } from '../../../protocol/contract/stacks.js'
-import type { DeployRecord } from './deploy-record.js'
 
 /** @param current The service as it is, unless it is new. */
 export function withAnonymousVolumes(
@@ -38,17 +34,6 @@ export function toRecreate(
     const was = named.includes(spec.name) ? current.find(({ name }) => name === spec.name) : undefined
     return was === undefined || spec.mode?.schedule !== undefined || replacesTasks(was.spec, spec) ? [] : spec.name
   })
-}
-
-export async function recreate(
-  flow: Workflow,
-  record: DeployRecord,
-  name: string,
-  { wait, call }: { readonly wait: boolean; readonly call: Call },
-): Promise<void> {
-  record.outcomes.add(await flow.cluster.services.restart(name, call))
-  record.recreated.push(name)
-  if (wait) await record.outcomes.wait((service) => (service.name === name ? goalAfter('restart', service) : undefined))
 }
 
 function replacesTasks(was: ServiceSpec, now: ServiceSpec): boolean {

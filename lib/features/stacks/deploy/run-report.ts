@@ -12,10 +12,10 @@ import {
 } from '../../../model/stacks/release-run.js'
 import type { ReleaseReading } from '../../../protocol/contract/release-runs.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
+import { waitUntilEnded } from '../remove/remove.js'
 import { goalIn } from '../run/steps.js'
 import type { DeployRecord } from './deploy-record.js'
 import { awaitPreviousRuns, isQueued } from './queued-reruns.js'
-import { waitUntilEnded } from './remove.js'
 
 export type ReportedRun = NonNullable<ReleaseReading['run']>
 

@@ -4,8 +4,8 @@ import type { Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { originOf } from '../compose/load-from.js'
+import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { PreparedDeploy } from './prepare.js'
-import { dataLinesOfRemoval } from './remove.js'
 
 /** Emits what is known before the first write. */
 export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): Promise<void> {

@@ -24,6 +24,15 @@ skein certificate ls
 skein certificate renew shop.example.com
 skein completion bash > ~/.local/share/bash-completion/completions/skein
 skein completion fish > ~/.config/fish/completions/skein.fish
+skein compose up -d
+skein compose pull
+skein compose down
+skein compose up -d --no-deps --build web
+skein compose build --pull web
+skein compose rm --stop --force web
+skein compose ps --all
+skein compose ls
+skein compose version
 skein compose config
 skein config create nginx-1 nginx.conf
 skein config ls

@@ -1,10 +1,19 @@
 /** `skein compose`: Docker Compose's commands. They find the project and translate flags; the library does the work. */
+
 import type { Command } from 'commander'
 import { type Act, addSharedOptions } from '../../command.js'
+import { addRemovalCommands } from './down.js'
+import { addImageCommands } from './images.js'
+import { addListCommands } from './lists.js'
 import { addProjectOptions, printProject } from './project.js'
+import { addUpCommand } from './up.js'
 
 export function addComposeCommands(program: Command, act: Act): void {
   const compose = program.command('compose').description("run Docker Compose's commands on the cluster (preview)")
   addSharedOptions(addProjectOptions(compose))
+  addUpCommand(compose, act)
+  addRemovalCommands(compose, act)
+  addImageCommands(compose, act)
+  addListCommands(compose, act)
   addSharedOptions(compose.command('config').description('print the merged Compose file')).action(act(printProject))
 }

@@ -1,6 +1,6 @@
 /** Finds the project that a `skein compose` command is about. */
 import type { Command } from 'commander'
-import type { Stack } from '../../../../model/stacks/loaded-stack.js'
+import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
 import type { ExitCode } from '../../exit-codes.js'
 import { gathered } from '../../flags.js'
 import type { Session } from '../../session.js'
@@ -39,4 +39,13 @@ export async function printProject(session: Session): Promise<ExitCode> {
 function fileFlagsOf(session: Session): FileFlags {
   const { file, profile, envFile } = session.options as ProjectFlags
   return { ...(file && { composeFile: file }), ...(profile && { profile }), ...(envFile && { envFile }) }
+}
+
+/** The project without the data of its secrets, and without its notes. With `-p`, there need be no files. */
+export async function outlineProject(
+  session: Session,
+  named: readonly string[],
+): Promise<{ readonly stack: string; readonly files?: StackOutline }> {
+  const files = await readProject(session, named)
+  return { stack: files.name, files }
 }

@@ -23,11 +23,12 @@ export async function confirmRemote(session: Session, action: string, { yes }: {
   const context = unnamedContext(session)
   if (context === undefined) return
   output.say(`this will ${action} on the cluster of context ${context}`)
-  if (yes) return
-  if (world.isTyped) {
-    world.stderr.write('Continue? [y/N] ')
-    if (/^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())) return
-  }
+  if (yes || (world.isTyped && (await isConfirmed(session, 'Continue?')))) return
   const why = world.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${why}; nothing was changed`, { option: 'yes' })
+}
+
+export async function isConfirmed({ world }: Session, question: string): Promise<boolean> {
+  world.stderr.write(`${question} [y/N] `)
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
 }

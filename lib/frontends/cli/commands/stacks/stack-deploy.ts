@@ -37,6 +37,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
     const options = {
       ...call,
       prune,
+      services: flags.service,
       shareVolumes: flags.shareVolumes,
       build,
       ifVersion,

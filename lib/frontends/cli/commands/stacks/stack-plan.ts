@@ -12,6 +12,7 @@ import { shownStackCall } from './stack-progress.js'
 export interface PlanFlags {
   readonly mode?: StackMode | undefined
   readonly prune?: boolean
+  readonly service?: readonly string[]
   readonly shareVolumes?: boolean
   /** False with `--no-build`. */
   readonly build?: boolean
@@ -26,7 +27,14 @@ export async function planStack(
   const { stacks } = await session.cluster()
   const plan = await stacks.plan(
     { loaded },
-    { ...shownStackCall(session), prune: flags.prune, shareVolumes: flags.shareVolumes, build: flags.build, mode: flags.mode },
+    {
+      ...shownStackCall(session),
+      prune: flags.prune,
+      shareVolumes: flags.shareVolumes,
+      build: flags.build,
+      mode: flags.mode,
+      services: flags.service,
+    },
   )
   return printPlan(session, plan, flags)
 }

@@ -15,6 +15,7 @@ const steps = {
   configsUpdated: '~ config % updated',
   created: '+ % created',
   updated: '~ % updated',
+  recreated: '~ % recreated',
   unchanged: '= % unchanged',
   removed: '- % removed',
   secretsRemoved: '- secret % removed',
@@ -22,9 +23,9 @@ const steps = {
 }
 
 export function doneLines(result: DeployResult): readonly string[] {
-  return Object.entries(steps).flatMap(([step, line]) =>
-    result[step as keyof typeof steps].map((name) => line.replace('%', name)),
-  )
+  const { recreated = [] } = result
+  const lists = { ...result, recreated, unchanged: result.unchanged.filter((name) => !recreated.includes(name)) }
+  return Object.entries(steps).flatMap(([step, line]) => lists[step as keyof typeof steps].map((name) => line.replace('%', name)))
 }
 
 /** @param onFailed Receives what a failed deploy has done. */

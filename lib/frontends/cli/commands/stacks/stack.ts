@@ -3,10 +3,9 @@ import { stackModes } from '../../../../model/stacks/stack-mode.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
-import { count, planVersion } from '../../flags.js'
+import { count, gathered, planVersion } from '../../flags.js'
 import { exitCodeWords } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
-import { reachedText } from '../../print/progress.js'
 import type { Session } from '../../session.js'
 import { serviceColumns } from '../services/service.js'
 import { inSlotOrder, taskColumns } from '../services/task.js'
@@ -16,7 +15,7 @@ import { addFileOptions, printConfig } from './stack-files.js'
 import { followStack, history, rollBackStack } from './stack-history.js'
 import { moveStack } from './stack-move.js'
 import { planStack } from './stack-plan.js'
-import { shownStackCall } from './stack-progress.js'
+import { removeStacks } from './stack-remove.js'
 import { servicesOf } from './stack-services.js'
 
 export function addStackCommands(program: Command, act: Act): void {
@@ -40,6 +39,7 @@ export function addStackCommands(program: Command, act: Act): void {
   )
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move (dry run)'), 'found')
     .addOption(modeOption())
+    .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)
     .option('--prune', 'plan a deploy with --prune')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
     .option('--exit-code', exitCodeWords)
@@ -72,11 +72,12 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('-f, --force', 'move the stack even if a host path or a project file stays behind')
     .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
     .action(act(moveStack))
-  add('ls', 'list stacks').addOption(allNamespacesOption()).action(act(list))
+  add('ls', 'list stacks').addOption(allNamespacesOption()).action(act(listStacks))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
   add('rm <stack...>', 'remove stacks with their services, secrets, configs and networks, and wait for their processes to exit')
     .option('-d, --detach', 'exit immediately instead of waiting for the processes to exit')
+    .option('-v, --volumes', "also delete the stack's named volumes, except external ones")
     .option(...yes)
     .action(act(remove))
 }
@@ -86,6 +87,7 @@ function addDeployOptions(command: Command): Command {
     .addOption(modeOption())
     .option('--prune', 'remove services that are no longer in the Compose files, once the others are running')
     .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
+    .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', gathered)
     .option('--no-build', 'use existing images instead of building them')
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
@@ -108,7 +110,7 @@ const stackColumns: readonly Column<StackRow>[] = [
   { head: 'RUNNING', text: ({ running, desired }) => `${running === desired ? '✔' : '○'} ${running}/${desired}` },
 ]
 
-async function list(session: Session): Promise<ExitCode> {
+export async function listStacks(session: Session): Promise<ExitCode> {
   const all = await (await session.cluster()).stacks.list(session.call)
   const items = all.items.map((stack) => ({ ...stack, services: stack.services.length }))
   session.output.list({ ...all, items }, stackColumns, ({ name }) => name)
@@ -139,22 +141,10 @@ async function ps(session: Session, stack: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function remove(
+function remove(
   session: Session,
   named: readonly string[],
-  { detach = false }: { readonly detach?: boolean },
+  { detach = false, volumes }: { readonly detach?: boolean; readonly volumes?: boolean },
 ): Promise<ExitCode> {
-  const { stacks } = await session.cluster()
-  const done = await stacks.remove(named, { ...shownStackCall(session), wait: !detach })
-  const { removed, secretsRemoved, configsRemoved, networksRemoved } = done
-  const lines = [
-    ...removed.map((name) => `- ${name} removed`),
-    ...secretsRemoved.map((name) => `- secret ${name} removed`),
-    ...configsRemoved.map((name) => `- config ${name} removed`),
-    ...networksRemoved.map((name) => `- network ${name} removed`),
-    ...done.ended.map(reachedText),
-  ]
-  const value = { removed, configsRemoved, networksRemoved, ...(secretsRemoved.length > 0 && { secretsRemoved }) }
-  session.output.value(value, lines, [...removed, ...secretsRemoved, ...configsRemoved, ...networksRemoved])
-  return exitCodes.done
+  return removeStacks(session, named, { wait: !detach, volumes })
 }

@@ -1,10 +1,10 @@
 /** The verbs behind `stacks.pull`, `stacks.build`, and removals that keep a stack's history. */
 
 import * as v from 'valibot'
-import type { ServiceSpec } from '../../model/spec/service.js'
-import { type ImagePin, keptServicesLevel, keptServicesMax } from '../../model/stacks/kept-service.js'
-import { returns, verb } from './define.js'
-import { shortText, spec } from './schemas.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { type ImagePin, keptServicesLevel, keptServicesMax } from '../../../model/stacks/kept-service.js'
+import { returns, verb } from '../define.js'
+import { shortText, spec } from '../schemas.js'
 
 /** @internal What the cluster knows of a stack besides its services. */
 export interface StackMemory {

@@ -17,8 +17,8 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemovedStack, RemoveStackOptions, StackEvent, StackSummary } from '../../../protocol/contract/stacks.js'
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import { releasesOver, requestOf, withoutHistory } from '../releases.js'
-import { doomedOf, planRemoval } from './removal-plan.js'
-import { removeVolume } from './remove-volumes.js'
+import { doomedOf, planRemoval } from './plan.js'
+import { removeVolume } from './volumes.js'
 
 export async function removeStacks(
   world: ClientWorld,

@@ -2,6 +2,7 @@
 
 import { isPath } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { declaredVolumesOf } from '../../../model/stacks/members.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import type { Volume } from '../../../protocol/contract/data/volumes.js'
 
@@ -47,14 +48,6 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Rem
     }
   }
   return { doomed: Array.from(doomed, ([name, stack]) => ({ name, stack })), kept: [...kept] }
-}
-
-/** The named volumes that these services mount, without the external ones. */
-export function declaredVolumesOf(stack: string, specs: readonly ServiceSpec[]): readonly string[] {
-  const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
-  return [
-    ...new Set(mounts.flatMap((each) => (each.type === 'volume' && each.labels?.[stackLabel] === stack && each.source) || [])),
-  ]
 }
 
 /** True if the name is what a source such as `data-{{.Task.Slot}}` becomes for some task. */

@@ -15,10 +15,10 @@ import type {
   StackSource,
 } from '../../../protocol/contract/stacks.js'
 import { isPinned } from '../../images/choose-pin.js'
-import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './images.js'
-import { prepareImages, readMemory, refuseWithoutMemory } from './memory.js'
-import { checkServices, select } from './selection.js'
-import { loadSource } from './source.js'
+import { checkServices, select } from '../deploy/selection.js'
+import { loadSource } from '../deploy/source.js'
+import { prepareImages, readMemory, refuseWithoutMemory } from '../memory.js'
+import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './resolve.js'
 
 export async function pullStack(world: ClientWorld, source: StackSource, o: StackPullOptions | undefined) {
   const flow = new Workflow<StackEvent>(world, 'stacks.pull', o, ['services'])
@@ -63,7 +63,7 @@ export async function buildStack(world: ClientWorld, source: StackSource, o: Sta
 
 async function load(flow: Workflow, source: StackSource, services: readonly string[] | undefined) {
   checkServices(flow.name, services)
-  const whole = await loadSource(flow, source)
+  const whole = await loadSource(flow, source, { enable: services })
   const { stack: selected } = select(whole, { services, dependencies: false })
   await refuseWithoutMemory(flow, flow.name)
   return { whole, selected }

@@ -9,11 +9,11 @@ import type { Call } from '../../../protocol/contract/call.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { RemoveStackOptions, StackDetails } from '../../../protocol/contract/stacks.js'
+import { getStack } from '../deploy/read.js'
+import { readMemory, refuseWithoutMemory } from '../memory.js'
 import { releasesOver, withoutHistory } from '../releases.js'
 import type { Removal } from './doomed-volumes.js'
-import { readMemory, refuseWithoutMemory } from './memory.js'
-import { getStack } from './read.js'
-import { chooseVolumes } from './remove-volumes.js'
+import { chooseVolumes } from './volumes.js'
 
 interface PlannedRemoval extends Removal {
   /** The services that exist and go. */

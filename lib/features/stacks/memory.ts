@@ -1,12 +1,12 @@
 /** Asks the cluster what it remembers of a stack. */
 
-import { SkeinError } from '../../../base/errors.js'
-import type { Workflow } from '../../../control/client/workflow.js'
-import type { ServiceSpec } from '../../../model/spec/service.js'
-import { keptServicesLevel } from '../../../model/stacks/kept-service.js'
-import type { StackMemory } from '../../../protocol/contract/stack-memory.js'
-import { withoutHistory } from '../releases.js'
-import { isBelowLevel } from './read-site.js'
+import { SkeinError } from '../../base/errors.js'
+import type { Workflow } from '../../control/client/workflow.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import { keptServicesLevel } from '../../model/stacks/kept-service.js'
+import type { StackMemory } from '../../protocol/contract/data/stack-memory.js'
+import { isBelowLevel } from './deploy/read-site.js'
+import { withoutHistory } from './releases.js'
 
 const nothing: StackMemory = { removed: [], images: [], templates: [], hasHistory: false }
 

@@ -1,0 +1,56 @@
+/** What to use in place of the verbs and flags of Docker Compose that skein lacks. A test parses every command in here. */
+import { SkeinError } from '../../../../base/errors.js'
+
+const gracePeriod = 'set `stop_grace_period` in the file'
+const deadline = 'use `--timeout 60s`'
+
+/** Each key lists flags or verbs, after their verb if they have one. */
+export const alternatives: Readonly<Record<string, string>> = {
+  kill: 'use `skein compose stop`',
+  'pause, unpause': 'use `skein compose stop` and `skein compose start`',
+  attach: 'use `skein compose logs -f` or `skein compose exec SERVICE sh`',
+  'commit, export': 'use `skein compose cp SERVICE:PATH DIRECTORY`',
+  'create, up --no-start': 'use `skein compose up -d SERVICE` to start only some services',
+  'watch, up -w, up --watch': 'run `skein compose up -d --build` after a change',
+  'publish, push, build --push': 'use `skein image push IMAGE`',
+  images: 'use `skein compose ps` or `skein stack history STACK`',
+  port: 'use `skein compose ps` or `skein service endpoints SERVICE`',
+  'scale, up --scale': 'use `skein service scale SERVICE=N`',
+  events: 'use `skein events`',
+  stats: 'use `skein task stats`',
+  top: 'use `skein compose exec SERVICE ps`',
+  volumes: 'use `skein volume ls`',
+  'wait, up --abort-on-container-exit, up --abort-on-container-failure, up --exit-code-from':
+    'use `skein compose run SERVICE`, which exits with the code of its command',
+  'bridge, convert': 'use `skein compose config` or `skein stack export --kubernetes`',
+  '--dry-run': 'use `skein stack plan`',
+  '--ansi, --progress': 'leave it out; output is plain unless it goes to a terminal',
+  '--parallel, --compatibility, --all-resources': 'leave it out',
+  'up -t, down -t, stop -t, restart -t, up --timeout, down --timeout, stop --timeout, restart --timeout': gracePeriod,
+  'up --wait-timeout, start --wait-timeout': deadline,
+  'up --no-recreate': 'use `skein compose start`',
+  'up --always-recreate-deps': 'name the dependencies too, with `--force-recreate`',
+  'up --attach, up --no-attach, up --attach-dependencies, up --timestamps, up --no-color, up --no-log-prefix':
+    'use `skein compose up -d`, and then `skein compose logs -f`',
+  'down --rmi': 'leave it out; nodes delete the images that no service or release needs',
+  'pull --ignore-pull-failures, pull --include-deps, pull --policy, build --with-dependencies': 'name the services',
+  'build --build-arg': 'set `build.args` in the file, where variables work',
+  'ps --filter, ps --status, ls --filter': 'use `--format json`, and filter the output with a tool such as jq',
+}
+
+const byWords = new Map(
+  Object.entries(alternatives).flatMap(([keys, advice]) => keys.split(', ').map((key) => [key, advice] as const)),
+)
+
+/** @param verb The verb that has been read, if any. @param word The unknown verb or flag. */
+export function alternativeTo(verb: string | undefined, word: string): string | undefined {
+  const advice = byWords.get(`${verb} ${word}`) ?? byWords.get(word)
+  return advice && `skein compose has no ${word}${word === '--timeout' ? ' in seconds' : ''}; ${advice}`
+}
+
+/** Scripts pass these ids to `docker`. */
+export function refuseQuietPs(): never {
+  const words =
+    "ps -q: tasks have no fixed container; use `skein compose exec SERVICE COMMAND` or `skein compose cp` in place of docker's commands"
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'quiet' })
+}

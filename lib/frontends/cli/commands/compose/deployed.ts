@@ -1,0 +1,26 @@
+/** Compares a project's files with the services that its stack has in the cluster. */
+import { isOneOff } from '../../../../model/spec/one-off.js'
+import { membersNamed } from '../../../../model/stacks/members.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import type { Session } from '../../session.js'
+import { outlineProject } from './project.js'
+
+/** @param refs The services on the command line. @throws {SkeinError} ERR_SKEIN_NOT_FOUND if neither has one of them */
+export async function readDeployed(session: Session, refs: readonly string[]) {
+  const { stack, files } = await outlineProject(session, refs)
+  const list = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
+  const services = list.items.filter(({ spec }) => !isOneOff(spec))
+  const deployed = services.map(({ name }) => name)
+  const active = files?.services.map(({ name }) => name) ?? deployed
+  return {
+    stack,
+    /** Undefined if only `-p` names the project. */
+    files,
+    services,
+    /** The named services, or else those of the active profiles. They need not be deployed. */
+    named: refs.length === 0 ? active : membersNamed(stack, refs, [...new Set([...active, ...deployed])]),
+    orphans: deployed.filter((name) => !active.includes(name) && !files?.leftOut.includes(name)),
+    version: list.version,
+    stale: list.stale,
+  }
+}

@@ -1,0 +1,108 @@
+/** `skein compose down` and `skein compose rm`. */
+import type { Command } from 'commander'
+import { isSkeinError } from '../../../../base/errors.js'
+import { namesAwaited } from '../../../../model/spec/order.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import { declaredVolumesOf } from '../../../../model/stacks/members.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import type { Session } from '../../session.js'
+import { removeStacks } from '../stacks/stack-remove.js'
+import { readDeployed } from './deployed.js'
+import { confirmRemote, isConfirmed, unnamedContext, yesOption } from './remote.js'
+
+interface DownFlags {
+  readonly volumes?: boolean
+  readonly removeOrphans?: boolean
+  readonly yes?: boolean
+}
+
+interface RmFlags {
+  readonly stop?: boolean
+  readonly force?: boolean
+  readonly yes?: boolean
+}
+
+export function addRemovalCommands(compose: Command, act: Act): void {
+  addSharedOptions(compose.command('down [service...]'))
+    .description('remove services and networks; the history, images, secrets and configs stay for the next up')
+    .option('-v, --volumes', 'also delete the named volumes, except external ones, and the history')
+    .option('--remove-orphans', 'also remove services that are no longer in the Compose files')
+    .addOption(yesOption())
+    .action(act(down))
+  addSharedOptions(compose.command('rm [service...]'))
+    .description('remove stopped services; named volumes stay')
+    .option('-s, --stop', 'also remove running services')
+    .option('-f, --force', 'do not prompt for confirmation')
+    .option('-v, --volumes', 'has no effect; anonymous volumes are always retired')
+    .addOption(yesOption())
+    .action(act(rm))
+}
+
+async function down(session: Session, refs: readonly string[], flags: DownFlags): Promise<ExitCode> {
+  const { stack, files, services, named, orphans } = await readDeployed(session, refs)
+  const leaving = [
+    ...withDependents(
+      named,
+      services.map(({ spec }) => spec),
+    ),
+    ...(flags.removeOrphans ? orphans : []),
+  ]
+  if (!flags.removeOrphans && orphans.length > 0)
+    session.output.say(`${orphans.join(', ')}: not in the Compose files; --remove-orphans removes such services`)
+  const isWhole = refs.length === 0 && services.every(({ name }) => leaving.includes(name))
+  const declared =
+    files &&
+    declaredVolumesOf(
+      stack,
+      files.services.filter(({ name }) => named.includes(name)),
+    )
+  return await remove(session, stack, {
+    services: isWhole ? undefined : services.flatMap(({ name }) => (leaving.includes(name) ? name : [])),
+    keepHistory: !(flags.volumes && isWhole),
+    volumes: flags.volumes && (declared ?? true),
+    confirm: () => confirmRemote(session, `remove ${isWhole ? stack : leaving.join(', ')}`, flags).then(() => true),
+  })
+}
+
+async function rm(session: Session, refs: readonly string[], flags: RmFlags): Promise<ExitCode> {
+  const { stack, services, named } = await readDeployed(session, refs)
+  const leaving = services
+    .filter((service) => named.includes(service.name) && (flags.stop || hasEnded(service)))
+    .map(({ name }) => name)
+  if (leaving.length === 0) return nothing(session, `${stack} has no stopped service to remove`)
+  const action = `remove ${leaving.join(', ')}`
+  if (unnamedContext(session) !== undefined) await confirmRemote(session, action, flags)
+  else if (!flags.force && !flags.yes && !(await isConfirmed(session, `This will ${action}. Continue?`)))
+    return nothing(session, 'nothing was removed; --force removes without asking')
+  return await remove(session, stack, { services: leaving, keepHistory: true })
+}
+
+/** As in Compose, a project that does not exist is removed already. */
+async function remove(session: Session, stack: string, o: RemoveStackOptions): Promise<ExitCode> {
+  return await removeStacks(session, [stack], o).catch((error: unknown) => {
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.kind !== 'stack') throw error
+    return nothing(session, `the cluster has no stack ${stack}, so nothing was removed`)
+  })
+}
+
+function nothing({ output }: Session, why: string): ExitCode {
+  output.say(why)
+  if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
+  return exitCodes.done
+}
+
+function hasEnded({ running, desired, completed = 0, job }: Service): boolean {
+  return (
+    running === 0 &&
+    (job === undefined ? completed >= desired && desired > 0 : job.state === 'succeeded' || job.state === 'failed')
+  )
+}
+
+function withDependents(names: readonly string[], specs: readonly ServiceSpec[]): readonly string[] {
+  const all = new Set(names)
+  for (const name of all) for (const spec of specs) if (namesAwaited(spec).includes(name)) all.add(spec.name)
+  return [...all]
+}

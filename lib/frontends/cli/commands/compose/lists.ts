@@ -1,0 +1,76 @@
+/** `skein compose ps`, `ls` and `version`. */
+
+import { type Command, Option } from 'commander'
+import { keyOf } from '../../../../model/stacks/members.js'
+import { isTerminal } from '../../../../model/tasks/task.js'
+import { formatClaim } from '../../../../model/traffic/port.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import type { Task } from '../../../../protocol/contract/tasks.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import type { Session } from '../../session.js'
+import { inSlotOrder, taskColumns } from '../services/task.js'
+import { listStacks } from '../stacks/stack.js'
+import { refuseQuietPs } from './alternatives.js'
+import { readDeployed } from './deployed.js'
+
+export function addListCommands(compose: Command, act: Act): void {
+  addSharedOptions(compose.command('ps [service...]'))
+    .description("list the project's running tasks")
+    .option('-a, --all', 'also list the last task of each replica that has stopped')
+    .option('--services', 'print only the names of their services')
+    .action(act(ps))
+  addSharedOptions(compose.command('ls').description('list stacks'))
+    .addOption(new Option('-a, --all').hideHelp())
+    .action(act(listStacks))
+  addSharedOptions(compose.command('version').description("print skein's version"))
+    .option('--short', 'print only the number')
+    .action(act(version))
+}
+
+async function ps(
+  session: Session,
+  refs: readonly string[],
+  flags: { readonly all?: boolean; readonly services?: boolean },
+): Promise<ExitCode> {
+  const { output, world } = session
+  if (output.options.quiet) refuseQuietPs()
+  const { stack, services, named, version, stale } = await readDeployed(session, refs)
+  const { tasks } = await session.cluster()
+  const items: (Task & { readonly key: string; readonly ports: readonly string[] })[] = []
+  for (const service of services.filter(({ name }) => refs.length === 0 || named.includes(name))) {
+    const all = inSlotOrder((await tasks.list({ service: service.id }, session.call)).items)
+    const isShown = (task: Task, at: number): boolean => isUp(task) || (flags.all === true && all[at - 1]?.slot !== task.slot)
+    for (const task of all.filter(isShown))
+      items.push({ ...task, key: keyOf(stack, service.name), ports: isUp(task) ? portsOf(service) : [] })
+  }
+  if (flags.services) {
+    for (const key of new Set(items.map((each) => each.key))) output.line({ service: key }, key)
+    return exitCodes.done
+  }
+  const [, name, ...rest] = taskColumns(world.clock.wallMs(), items).filter(({ head }) => head !== 'DESIRED')
+  const columns = [
+    name ?? [],
+    { head: 'SERVICE', text: ({ key }: (typeof items)[number]) => key },
+    { head: 'PORTS', text: ({ ports }: (typeof items)[number]) => ports.join(', ') || '-' },
+    rest,
+  ].flat()
+  output.list({ items, version, stale }, columns, ({ id }) => id)
+  return exitCodes.done
+}
+
+/** A task that is on its way up is listed too, because its state says what it waits for. */
+function isUp({ observed, desired, finished }: Task): boolean {
+  return observed === 'running' || (!finished && desired === 'running' && !isTerminal(observed))
+}
+
+function portsOf({ ports = [] }: Service): readonly string[] {
+  return ports.flatMap(({ published: port, target, protocol, address }) =>
+    port ? `${formatClaim({ port, protocol, address })}->${target}` : [],
+  )
+}
+
+async function version({ output, world }: Session, { short }: { readonly short?: boolean }): Promise<ExitCode> {
+  output.value({ version: world.version }, short ? world.version : `skein compose version ${world.version}`, world.version)
+  return exitCodes.done
+}

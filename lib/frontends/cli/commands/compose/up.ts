@@ -1,0 +1,63 @@
+/** `skein compose up`. */
+import { type Command, Option } from 'commander'
+import type { Stack } from '../../../../model/stacks/loaded-stack.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import type { ExitCode } from '../../exit-codes.js'
+import type { Session } from '../../session.js'
+import { showDeploy } from '../stacks/stack-deploy.js'
+import { readProject } from './project.js'
+import { confirmRemote, yesOption } from './remote.js'
+
+interface UpFlags {
+  readonly detach?: boolean
+  readonly wait?: boolean
+  readonly deps: boolean
+  readonly forceRecreate?: boolean
+  readonly renewAnonVolumes?: boolean
+  readonly removeOrphans?: boolean
+  readonly build?: boolean
+  readonly pull?: 'always' | 'missing' | 'policy'
+  readonly yes?: boolean
+}
+
+export function addUpCommand(compose: Command, act: Act): void {
+  addSharedOptions(compose.command('up [service...]'))
+    .description('deploy and start services, keeping the images that they have, and follow their logs')
+    .option('-d, --detach', 'exit once the services are running, instead of following their logs')
+    .option('--wait', 'the same as --detach')
+    .option('--no-deps', 'do not deploy the dependencies of the named services')
+    .option('--force-recreate', 'replace the tasks even if nothing has changed')
+    .option('-V, --renew-anon-volumes', 'replace the tasks, and give them new anonymous volumes')
+    .option('--remove-orphans', 'remove services that are no longer in the Compose files')
+    .option('--build', 'build images even if they exist')
+    .option('--no-build', 'do not build missing images')
+    .addOption(new Option('--pull <policy>', 'with always, look up each tag again').choices(['always', 'missing', 'policy']))
+    .addOption(new Option('--quiet-pull').hideHelp())
+    .addOption(yesOption())
+    .action(act(up))
+}
+
+async function up(session: Session, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
+  const loaded = await readProject(session, named)
+  await confirmRemote(session, `deploy ${loaded.name}`, flags)
+  return await deploy(session, loaded, named, flags)
+}
+
+async function deploy(session: Session, loaded: Stack, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
+  const { stacks } = await session.cluster()
+  return await showDeploy(session, (call) =>
+    stacks.deploy(
+      { loaded },
+      {
+        ...call,
+        services: named.length > 0 ? named : undefined,
+        dependencies: flags.deps,
+        recreate: flags.forceRecreate,
+        anonymousVolumes: flags.renewAnonVolumes ? 'renew' : 'keep',
+        prune: flags.removeOrphans,
+        build: flags.build ?? 'missing',
+        pull: flags.pull === 'always' ? 'always' : 'missing',
+      },
+    ),
+  )
+}
