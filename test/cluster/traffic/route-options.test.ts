@@ -105,6 +105,8 @@ await deploy(a, {
   task,
   routes,
   mode: { replicas: 3 },
+  // Peers on one host can choose the same port, and the task that loses would be replaced on the other node.
+  placement: { maxPerNode: 2 },
   update: { monitorMs: 0, parallelism: 0, order: 'start-first' },
 })
 const seenTasks = new Set<string>()
@@ -345,7 +347,9 @@ t.test('a secret of users is checked, kept while in use, and rotated without a n
       ...spec,
       routes: routes.map((route) => (route.basicAuth ? { ...route, basicAuth: { secret } } : route)),
     }))
-  const before = await a.services.get('web')
+  const taskIds = async () =>
+    (await a.tasks.list({ service: 'web' })).items.flatMap(({ id, desired }) => (desired === 'running' ? id : []))
+  const before = await taskIds()
   await a.secrets.create({ name: 'plain', data: 'ann:hunter2' })
   await t.rejects(name('plain'), /^(?!.*hunter2).*in secret plain, entry 1 is not user:hash/)
   await t.rejects(name('missing'), { code: 'ERR_SKEIN_NOT_FOUND' })
@@ -357,7 +361,7 @@ t.test('a secret of users is checked, kept while in use, and rotated without a n
     async () => (await ask('basic.test', '/', basic('sha:pässword'))).status === 401,
   )
   t.ok(seenTasks.has((await ask('basic.test', '/', basic('apr1:pässword'))).seen.task))
-  t.equal((await a.services.get('web')).specVersion, before.specVersion)
+  t.same(await taskIds(), before)
   await a.secrets.remove('users')
 })
 

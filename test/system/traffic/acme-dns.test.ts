@@ -26,7 +26,8 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   const record = (name: string) => at(`_acme-challenge.${name}.txt`)
   const [acmePort, httpsPort, hmacKey] = [await freePort(), await freePort(), randomBytes(32).toString('base64url')]
   const texts = (name: string) => (existsSync(at(`${name}.txt`)) ? [readFileSync(at(`${name}.txt`), 'utf8')] : [])
-  const pebble = await startPebble(dir, acmePort, 1, {}, '127.0.0.1', { texts, accounts: { customer: hmacKey } })
+  const newPebble = () => startPebble(dir, acmePort, 1, {}, '127.0.0.1', { texts, accounts: { customer: hmacKey } })
+  let pebble = await newPebble()
   const plain = { directory: `https://127.0.0.1:${acmePort}/dir`, externalAccount: { keyId: 'customer', hmacKey }, dnsWaitMs: 0 }
   const able = { ...plain, dnsCommand: ['sh', at('hook')] }
   const start = (acme: NonNullable<PeerOptions['acme']>) =>
@@ -79,6 +80,9 @@ t.test('wildcards are ordered by dns-01 with an external account', { skip: !hasP
   t.same((await peer.certificates.list()).items, [], 'another namespace sees nothing')
   await t.rejects(peer.certificates.renew('*.shop.test'), { code: 'ERR_SKEIN_NOT_FOUND' })
 
+  // Whatever its settings, Pebble reuses one in a hundred valid authorisations, and such an order needs no record.
+  await pebble.stop()
+  pebble = await newPebble()
   writeFileSync(at('fail'), '')
   await t.rejects(shop().certificates.renew('*.shop.test', { wait: true }), /^(?!.*token-123).*exited with exit code 3/)
   await eventually('the record of a failed order is removed', () => !existsSync(record('shop.test')))
