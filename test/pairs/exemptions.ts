@@ -76,7 +76,12 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'queues.schedule',
     'queues.unschedule',
   ],
-  'They prepare a release, and change no service.': ['releases.announce', 'releases.stage', 'releases.warn'],
+  'They prepare a release, and change no service.': [
+    'releases.announce',
+    'releases.stage',
+    'releases.warn',
+    'stacks.prepareImages',
+  ],
   'They remove by name what the promises are about.': [
     'namespaces.remove',
     'releases.forget',

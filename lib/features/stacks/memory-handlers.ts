@@ -26,13 +26,13 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureWorld
         const images = [...forget.map((name) => ({ name })), ...prepared.flatMap(({ name, pin }) => (pin ? { name, pin } : []))]
         return submit([{ op: 'keptService.prepare', ...stackIn(stack, context), images }], context)
       }),
-    'stacks.down': ({ stack }, context) =>
+    'stacks.down': ({ stack, keepsHistory }, context) =>
       once(context, () => {
         const of = stackIn(stack, context)
         const newest = view().releasesOf(of).at(-1)
         // Once its services are gone, the release can no longer be judged.
         const closed = newest && { closed: { id: newest.id, verdict: lastVerdictOn(view(), newest, store.time.peek()) } }
-        return submit([{ op: 'release.down', ...of, by: callerName(view(), context), ...closed }], context)
+        return submit([{ op: 'release.down', ...of, by: callerName(view(), context), keepsHistory, ...closed }], context)
       }),
   }
 }
@@ -68,6 +68,5 @@ function memoryOf(view: View, of: OfStack): StackMemory {
     images: [...prepared, ...used],
     templates,
     ...(unfinished !== undefined && { unfinished }),
-    hasHistory: releases.length > 0,
   }
 }

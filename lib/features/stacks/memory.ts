@@ -8,7 +8,7 @@ import type { StackMemory } from '../../protocol/contract/data/stack-memory.js'
 import { isBelowLevel } from './deploy/read-site.js'
 import { withoutHistory } from './releases.js'
 
-const nothing: StackMemory = { removed: [], images: [], templates: [], hasHistory: false }
+const nothing: StackMemory = { removed: [], images: [], templates: [] }
 
 /** A cluster below level 8 remembers nothing. */
 export async function readMemory({ calls, call, name }: Pick<Workflow, 'calls' | 'call' | 'name'>, stack: string) {

@@ -23,7 +23,7 @@ export function releasesOver({ call }: Calls) {
     cancel: (params: Params<'releases.cancel'>, o: Call) => call('releases.cancel', params, o),
     read: (params: Params<'releases.read'>, o: Call) => call('releases.read', params, o, { name: 'stacks.follow' }),
     recall: (params: Params<'releases.recall'>, o: Call) => call('releases.recall', params, o),
-    down: (stack: string, o: Call) => call('stacks.down', { stack }, o, { name: 'stacks.remove' }),
+    down: (params: Params<'stacks.down'>, o: Call) => call('stacks.down', params, o, { name: 'stacks.remove' }),
     forget: (stack: string, o: Call) => call('releases.forget', { stack }, o),
   }
 }

@@ -18,7 +18,7 @@ export interface KeptService extends InNamespace {
   readonly stack: string
   readonly name: string
   readonly version: number
-  /** The spec of a service that was removed without its history. Dropped when the service is created again. */
+  /** The spec of a service that `compose down` or `compose rm` has removed. Dropped when the service is created again. */
   readonly removed?: ServiceSpec | undefined
   /** The image that `stacks.pull` or `stacks.build` has found. */
   readonly prepared?: ImagePin

@@ -167,8 +167,8 @@ export interface StackFence extends InNamespace {
   readonly room?: HandoverRoom
   /** From level 7: a first deploy of the stack has begun, and has written nothing yet. */
   readonly isAnnounced?: true
-  /** From level 8: the removal keeps the stack's history, and the specs of its services. */
-  readonly keepsHistory?: true
+  /** From level 8: the removal keeps the specs of the stack's services, and may keep its history. */
+  readonly remembers?: true
 }
 
 /** What the tasks on one node reserve: `cpuNanos`, `memoryBytes`, and `generic KIND`. */

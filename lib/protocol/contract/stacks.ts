@@ -234,7 +234,9 @@ export interface RemoveStackOptions extends LongCall<StackEvent> {
   readonly wait?: boolean | undefined
   /** Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history. */
   readonly services?: readonly string[] | undefined
-  /** Keeps the history, mode, node, images, secrets and configs for the next deploy. Default false. */
+  /** Keeps the mode, the node and the images for the next deploy. Default false. */
+  readonly keepSettings?: boolean | undefined
+  /** Keeps those settings, and also the history, secrets and configs. Default false. */
   readonly keepHistory?: boolean | undefined
   /** Also deletes the stack's named volumes, or exactly the listed ones, unless another service uses them. Default false. */
   readonly volumes?: boolean | readonly string[] | undefined

@@ -1,4 +1,4 @@
-/** A stack in Compose mode, with a host port and a folder, is updated from another checkout and rolled back, or moved. */
+/** A stack in Compose mode, with a host port and a folder, is updated from another checkout, rolled back, moved or removed. */
 import { loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { modeLabels } from '../../../lib/model/stacks/stack-mode.js'
 import { isRunning } from '../../drill/simulated/engine.js'
@@ -9,9 +9,11 @@ import type { Meanwhile, Operation } from './operation.js'
 export const composeMode = {
   'compose-mode': { verbs: ['releases.submit'], shape: 'start-first', play },
   'stack-move': { verbs: ['stacks.move'], shape: 'start-first', play: playMove },
+  'compose-down': { verbs: ['stacks.down'], shape: 'start-first', play: playDown },
+  'partial-deploy': { verbs: ['releases.begin'], shape: 'start-first', play: playPartial },
 } satisfies Record<string, Operation>
 
-async function filesOf(stack: string, port: number, edition: number) {
+async function filesOf(stack: string, port: number, edition: number, others = {}) {
   const db = {
     image: `registry.test/side:v${edition}-good`,
     ports: [`${port}:80`],
@@ -20,7 +22,7 @@ async function filesOf(stack: string, port: number, edition: number) {
     'x-skein-send': false,
     deploy: { update_config: { monitor: '1s' } },
   }
-  const read = async (path: string) => Buffer.from(path.endsWith('.yaml') ? JSON.stringify({ services: { db } }) : '')
+  const read = async (path: string) => Buffer.from(path.endsWith('.yaml') ? JSON.stringify({ services: { db, ...others } }) : '')
   return { loaded: await loadStack(`/checkout-${edition}/${stack}/compose.yaml`, { stack, read }) }
 }
 
@@ -52,14 +54,8 @@ async function play(world: World, meanwhile: Meanwhile): Promise<void> {
 
 async function playMove(world: World, meanwhile: Meanwhile): Promise<void> {
   const { operator, cluster, judge, ledger } = world
-  const serial = world.serial()
-  const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
-  const [files, path] = [await filesOf(stack, port, 1), `/checkout-1/${stack}/data`]
-  await operator.insist(() => cluster.stacks.deploy(files, { mode: 'compose', wait: false }), stack)
-  const from = (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels?.[modeLabels.node] as HostName
-  const to = hostAfter(from)
-  ledger.homes.set(stack, from)
-  await operator.insist(() => cluster.stacks.follow(stack), stack)
+  const { stack, home: from } = await begin(world)
+  const [to, path] = [hostAfter(from), `/checkout-1/${stack}/data`]
   world.tell(`$ stack move ${stack} from ${from} to ${to}`)
   ledger.destinations.set(stack, to)
   await Promise.all([operator.insist(() => cluster.stacks.move(stack, to), stack), world.sleep(200).then(meanwhile)])
@@ -71,4 +67,55 @@ async function playMove(world: World, meanwhile: Meanwhile): Promise<void> {
   if (runsOn(from) || !world.host(to).engine.data.has(path))
     judge.finds({ promise: 'data', text: `${stack} has not moved from ${from} to ${to} with its data` })
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
+}
+
+/** An upgrade by `down` and `up` from another checkout, and then a rollback. */
+async function playDown(world: World, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = world
+  const { stack, port, home } = await begin(world)
+  const expect = async (version: string): Promise<void> => {
+    const found = world.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
+    if (found.join() !== (version && `${version} on /checkout-1/${stack}/data`))
+      judge.finds({ promise: 'evidence', text: `${stack} runs "${found}" instead of "${version}"` })
+    if (!world.host(home).engine.data.has(`/checkout-1/${stack}/data`))
+      judge.finds({ promise: 'data', text: `${stack} has lost its data on ${home}` })
+  }
+  world.tell(`$ compose down ${stack}`)
+  const down = operator.insist(() => cluster.stacks.remove(stack, { keepHistory: true }), stack)
+  await Promise.all([down.then(() => expect('')), meanwhile()])
+  world.tell(`$ compose up ${stack}`)
+  await operator.insist(async () => await cluster.stacks.deploy(await filesOf(stack, port, 2), { pull: 'missing' }), stack)
+  await expect('v2-good')
+  await operator.insist(() => cluster.stacks.rollback(stack, { to: 1 }), stack)
+  await expect('v1-good')
+  await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
+}
+
+/** The files change both services, and only the web server is deployed. */
+async function playPartial(world: World, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = world
+  const web = (edition: number) => ({
+    web: { image: `registry.test/side:v${edition}-good`, depends_on: ['db'], deploy: { update_config: { monitor: '1s' } } },
+  })
+  const { stack, port } = await begin(world, web(1))
+  const files = await filesOf(stack, port, 2, web(2))
+  world.tell(`$ compose up --no-deps web, of ${stack}`)
+  const deploy = () => cluster.stacks.deploy(files, { services: ['web'], dependencies: false, prune: true })
+  await Promise.all([operator.insist(deploy, stack), meanwhile()])
+  const { services } = await operator.insist(() => cluster.stacks.get(stack))
+  const found = services.map(({ spec }) => /v\d/.exec(spec.task.image ?? '')?.[0]).join()
+  if (found !== 'v1,v2') judge.finds({ promise: 'settings', text: `db and web of ${stack} have ${found}` })
+  await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
+}
+
+async function begin(world: World, others = {}) {
+  const { operator, cluster, ledger } = world
+  const serial = world.serial()
+  const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
+  const files = await filesOf(stack, port, 1, others)
+  await operator.insist(() => cluster.stacks.deploy(files, { mode: 'compose', wait: false }), stack)
+  const home = (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels?.[modeLabels.node] as HostName
+  ledger.homes.set(stack, home)
+  await operator.insist(() => cluster.stacks.follow(stack), stack)
+  return { stack, port, home }
 }

@@ -19,7 +19,7 @@ interface PlannedRemoval extends Removal {
   /** The services that exist and go. */
   readonly services: readonly string[]
   readonly keepsHistory: boolean
-  readonly hasImages: boolean
+  readonly isRemembered: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION, ERR_SKEIN_ABORTED */
@@ -30,13 +30,13 @@ export async function planRemoval(
   o: RemoveStackOptions,
 ) {
   checkOptions(flow.name, stacks, o)
-  if (o.services || o.keepHistory || o.volumes)
+  if (o.services || o.keepHistory || o.keepSettings || o.volumes)
     await refuseWithoutMemory(flow, 'a removal of services or volumes, or one that keeps the history,')
   const all = await Promise.all(stacks.map((stack) => removalOf(flow, stack, o)))
   const ofAll = o.volumes ? await chooseVolumes(flow, all) : undefined
   const isDue = await Promise.all(
-    all.map(({ stack, hasImages }) =>
-      isToBeRemoved(flow, stack, callFor(stack), hasImages || ofAll?.doomed.some((each) => each.stack === stack) === true),
+    all.map(({ stack, isRemembered }) =>
+      isToBeRemoved(flow, stack, callFor(stack), isRemembered || ofAll?.doomed.some((each) => each.stack === stack) === true),
     ),
   )
   const removals = all.filter((_, at) => isDue[at])
@@ -54,9 +54,9 @@ export async function planRemoval(
 function checkOptions(
   call: string,
   stacks: readonly string[],
-  { wait, keepHistory, services, volumes, confirm }: RemoveStackOptions,
+  { wait, keepHistory, keepSettings, services, volumes, confirm }: RemoveStackOptions,
 ): void {
-  refuseNonFlags(call, { wait, keepHistory, ...(!isNames(volumes) && { volumes }) })
+  refuseNonFlags(call, { wait, keepHistory, keepSettings, ...(!isNames(volumes) && { volumes }) })
   if (services !== undefined && !isNames(services))
     throw invalidOption('services', `${call}: services: expected a list of names`, undefined)
   if ((services !== undefined || isNames(volumes)) && stacks.length !== 1)
@@ -85,7 +85,7 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
     isWhole: isWhole && o.services === undefined,
     declared: isNames(o.volumes) ? o.volumes : undefined,
     keepsHistory: o.keepHistory === true || !isWhole,
-    hasImages: images.length > 0,
+    isRemembered: images.length + removed.length > 0,
   }
 }
 
@@ -104,7 +104,7 @@ export async function doomedOf(
 
 /**
  * A retry finishes its removal, but leaves alone a stack that was deployed again since.
- * @param isKnown The stack has left volumes or prepared images.
+ * @param isKnown The stack has left volumes, or is remembered.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND
  */
 async function isToBeRemoved(flow: Workflow, stack: string, call: Call, isKnown: boolean): Promise<boolean> {

@@ -25,15 +25,24 @@ export async function removeStacks(
   named: string | readonly string[],
   o: RemoveStackOptions | undefined,
 ): Promise<RemovedStack> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, ['wait', 'services', 'keepHistory', 'volumes', 'confirm'])
+  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, [
+    'wait',
+    'services',
+    'keepHistory',
+    'keepSettings',
+    'volumes',
+    'confirm',
+  ])
   const { cluster } = flow
   const callFor = (name: string): Call => ({ ...flow.call, requestId: requestOf(flow.name, o, name) })
   const { removals, volumes, wait } = await planRemoval(flow, [...new Set([named].flat())], callFor, o ?? {})
   flow.throwIfOver()
   // The fence comes first. That stops a deploy that is still at work. A history that goes frees the images with the services.
   const releases = releasesOver(flow.calls)
-  for (const { stack, keepsHistory } of removals)
-    await (keepsHistory ? releases.down(stack, callFor(stack)) : releases.forget(stack, callFor(stack)).catch(withoutHistory))
+  for (const { stack, keepsHistory } of removals) {
+    if (keepsHistory || o?.keepSettings) await releases.down({ stack, keepsHistory }, callFor(stack))
+    else await releases.forget(stack, callFor(stack)).catch(withoutHistory)
+  }
   // Such a deploy may have written until now.
   const stacks = (await Promise.all(removals.map((removal) => doomedOf(flow, removal)))).flat()
   const writeOf = (labels: Service['spec']['labels']) =>

@@ -1,4 +1,4 @@
-/** The verbs behind `stacks.pull`, `stacks.build`, and removals that keep a stack's history. */
+/** The verbs behind `stacks.pull`, `stacks.build`, and removals that remember a stack's services. */
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -8,7 +8,7 @@ import { shortText, spec } from '../schemas.js'
 
 /** @internal What the cluster knows of a stack besides its services. */
 export interface StackMemory {
-  /** The specs of the services that were removed without their history, and do not exist. */
+  /** The specs of the services that were removed but are remembered. */
   readonly removed: readonly ServiceSpec[]
   /** The images that services have or last had, and those that were pulled or built for them. The latter come first. */
   readonly images: readonly { readonly service: string; readonly pin: ImagePin; readonly isPrepared?: true }[]
@@ -16,7 +16,6 @@ export interface StackMemory {
   readonly templates: readonly { readonly service: string; readonly template: string }[]
   /** The number of a release that the leader has yet to finish. */
   readonly unfinished?: number
-  readonly hasHistory: boolean
 }
 
 const deployers = { access: 'operators', keyRole: 'deployer', level: keptServicesLevel } as const
@@ -37,6 +36,6 @@ export const stackMemoryVerbs = {
     ...write,
     params: v.strictObject({ stack: shortText, specs: list(spec), forget: list(shortText) }),
   }),
-  /** Begins a removal that keeps the history. It overtakes the deploys that have begun. */
-  'stacks.down': verb({ ...write, params: v.strictObject({ stack: shortText }) }),
+  /** Begins a removal that remembers the services. It overtakes the deploys that have begun. */
+  'stacks.down': verb({ ...write, params: v.strictObject({ stack: shortText, keepsHistory: v.boolean() }) }),
 }

@@ -61,6 +61,7 @@ async function down(session: Session, refs: readonly string[], flags: DownFlags)
     )
   return await remove(session, stack, {
     services: isWhole ? undefined : services.flatMap(({ name }) => (leaving.includes(name) ? name : [])),
+    keepSettings: true,
     keepHistory: !(flags.volumes && isWhole),
     volumes: flags.volumes && (declared ?? true),
     confirm: () => confirmRemote(session, `remove ${isWhole ? stack : leaving.join(', ')}`, flags).then(() => true),

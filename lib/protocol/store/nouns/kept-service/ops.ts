@@ -41,11 +41,11 @@ export const keptServiceOps = {
   ),
 }
 
-/** Called when a service is removed. Keeps its spec if the same command has passed the fence of a removal that keeps history. */
+/** Called when a service is removed. Keeps its spec if the same command has passed the fence of a removal that remembers. */
 export function keepRemoved(draft: Draft, service: Service): void {
   const ref = refOf(service)
   const fence = draft.tables.stackFence(ref)
-  if (!fence?.keepsHistory || fence.version !== draft.version) return
+  if (!fence?.remembers || fence.version !== draft.version) return
   const { spec } = service
   // The labels name the node of the last deploy, which the stack may have left since.
   const node = spec.labels?.[modeLabels.node] && draft.tables.stackNode(ref)?.node

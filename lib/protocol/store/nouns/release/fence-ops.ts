@@ -66,7 +66,7 @@ export const fenceOps = {
 }
 
 /** A removal, and a deploy by Docker's client or one of 0.5.0, have no place. They overtake every deploy that has begun. */
-export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind' | 'keepsHistory'>): void {
+export function overtakeAll(draft: Draft, write: OfStack & Pick<StackFence, 'by' | 'kind' | 'remembers'>): void {
   const { tables, version } = draft
   if (levelOf(tables.cluster) < fencesLevel) return
   // The new deploy may start the service that an overtaken rename has stopped.
@@ -92,7 +92,7 @@ export function overtakingOfRemoval(view: View, of: OfStack): SkeinError | undef
   const [fence, release] = [view.stackFence(of), view.releasesOf(of).at(-1)]
   if (fence === undefined) return undefined
   if (fence.kind !== 'removal') return overtaken('removal', 0, fence)
-  if (release === undefined || (fence.keepsHistory && release.number <= fence.release)) return undefined
+  if (release === undefined || (fence.remembers && release.number <= fence.release)) return undefined
   return overtaken('removal', 0, { ...release, place: 0, writer: 0, release: release.number })
 }
 
@@ -145,7 +145,7 @@ function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
 
 function writeFence(
   draft: Draft,
-  { stack, namespace, place, by, writer, version, kind, isAnnounced, keepsHistory }: Omit<StackFence, 'release'>,
+  { stack, namespace, place, by, writer, version, kind, isAnnounced, remembers }: Omit<StackFence, 'release'>,
   room?: HandoverRoom,
 ): void {
   const [{ tables }, of] = [draft, { stack, ...inNamespace(namespace) }]
@@ -160,7 +160,7 @@ function writeFence(
     ...(kind && { kind }),
     ...(room && { room }),
     ...(isAnnounced && { isAnnounced }),
-    ...(keepsHistory && { keepsHistory }),
+    ...(remembers && { remembers }),
   }
   if (tables.stackFence(record) === undefined) {
     const bare = [...tables.stackFencesIn(namespace)].filter((each) => tables.releasesOf(each).length === 0)

@@ -148,10 +148,13 @@ export const releaseOps = {
     },
     ({ by }) => (by === undefined ? undefined : { what: 'release.forget', level: fencesLevel }),
   ),
-  /** Begins a removal that keeps the history. The newest release gets its verdict, and the specs that it holds back are discarded. */
+  /** Begins a removal that remembers the services. The newest release gets its verdict, and the specs that it holds back are discarded. */
   'release.down': operation(
-    { level: keptServicesLevel, fields: { ...ofStack, by: string, closed: optional(object({ id: string, verdict })) } },
-    (draft, { closed, ...of }) => {
+    {
+      level: keptServicesLevel,
+      fields: { ...ofStack, by: string, keepsHistory: boolean, closed: optional(object({ id: string, verdict })) },
+    },
+    (draft, { closed, keepsHistory, ...of }) => {
       checkNamespace(draft.tables, of.namespace)
       const was = draft.tables.releasesOf(of)
       const close = (release: Release): Release => ({
@@ -159,12 +162,8 @@ export const releaseOps = {
         ...closed?.verdict,
         ...(release.run && nextStep(release.run) && { run: { ...release.run, isCancelled: true } }),
       })
-      writeReleases(
-        draft,
-        was,
-        was.map((each) => (each.id === closed?.id ? close(each) : each)),
-      )
-      overtakeAll(draft, { ...of, kind: 'removal', keepsHistory: true })
+      writeReleases(draft, was, keepsHistory ? was.map((each) => (each.id === closed?.id ? close(each) : each)) : [])
+      overtakeAll(draft, { ...of, kind: 'removal', remembers: true })
     },
   ),
   /** Follows the write of a service that a rollback restores: its pre-deploy command has run for that spec before. */

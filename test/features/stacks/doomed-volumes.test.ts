@@ -1,0 +1,51 @@
+import t from 'tap'
+import { doomedVolumes } from '../../../lib/features/stacks/remove/doomed-volumes.js'
+import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
+
+const own = { [stackLabel]: 'shop' }
+const volume = (name: string, labels = {}, services: string[] = []) => ({ name, services, copies: [{ labels }] }) as never
+const volumes = [
+  volume('shop_data', own, ['shop_db']),
+  volume('adopted', {}, ['shop_db']),
+  volume('shop_slot-2', own),
+  volume('shop_former', own),
+  volume('shop_kept', own, ['shop_db']),
+  volume('shop_shared', own, ['shop_db', 'blog_web']),
+  volume('shop_staging_data', { [stackLabel]: 'shop_staging' }),
+  volume('shop_slot-x'),
+  volume('/srv/shop@shop_db.1', {}, ['shop_db']),
+]
+const mounts = [
+  ...['shop_data', 'adopted', 'shop_shared', 'shop_slot-{{.Task.Slot}}'].map((source) => ({
+    type: 'volume',
+    source,
+    labels: own,
+  })),
+  { type: 'volume', source: 'shop_kept' },
+  { type: 'bind', source: '/srv/shop' },
+]
+const specs = [{ name: 'shop_db', task: { mounts } }] as never
+
+for (const [why, removal, expected] of [
+  ['labels and declarations count, names do not', { specs, isWhole: true }, 'shop_data adopted shop_slot-2 shop_former'],
+  ['named services take only what they mount', { specs, isWhole: false }, 'shop_data adopted shop_slot-2'],
+  ["the files' list is exact", { specs, isWhole: true, declared: ['shop_data', 'shop_shared'] }, 'shop_data'],
+  ['volumes in use stay', { specs: [], isWhole: true }, 'shop_slot-2 shop_former'],
+] as const)
+  t.test(why, async (t) => {
+    const { doomed } = doomedVolumes(volumes, [{ stack: 'shop', ...removal }])
+    t.equal(doomed.map(({ name }) => name).join(' '), expected)
+  })
+
+t.test('what stays is named', async (t) => {
+  t.match(
+    doomedVolumes(volumes, [{ stack: 'shop', specs, isWhole: true, declared: ['shop_shared', 'adopted', 'shop_data'] }]).kept,
+    [
+      /shop_slot-2 stays, because no service of the files/,
+      /shop_former stays/,
+      /shop_shared stays, because blog_web/,
+      /shop_kept stays, because it is external/,
+      '/srv/shop stays',
+    ],
+  )
+})

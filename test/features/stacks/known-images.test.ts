@@ -1,0 +1,37 @@
+import t from 'tap'
+import { withKnownImages } from '../../../lib/features/stacks/images/known.js'
+
+const digest = (digit: number) => `sha256:${String(digit).repeat(64)}`
+const built = (digit: number) => ({ image: 'app', localImage: { name: 'app', ids: {}, stored: digest(digit) } })
+const images = [
+  { service: 'pulled', pin: { image: `redis:7@${digest(2)}` }, isPrepared: true },
+  { service: 'pulled', pin: { image: `redis:7@${digest(1)}` } },
+  { service: 'db', pin: { image: `postgres:16@${digest(3)}` } },
+  { service: 'app', pin: built(4) },
+  { service: 'local', pin: { image: 'mine', localImage: { name: 'mine', ids: { h1: digest(5) } } } },
+]
+
+for (const [why, name, image, policy, expected] of [
+  ['a tag keeps its digest', 'db', 'postgres:16', {}, `postgres:16@${digest(3)}`],
+  ['however it is spelled', 'db', 'docker.io/library/postgres:16', {}, `postgres:16@${digest(3)}`],
+  ['another tag is resolved', 'db', 'postgres:17', {}, 'postgres:17'],
+  ['always resolves', 'db', 'postgres:16', { pull: 'always' }, 'postgres:16'],
+  ["the file's digest wins", 'db', `postgres:16@${digest(9)}`, {}, `postgres:16@${digest(9)}`],
+  ['a pulled image comes first', 'pulled', 'redis:7', {}, `redis:7@${digest(2)}`],
+  ["a new service gets the stack's image", 'new', 'postgres:16', {}, `postgres:16@${digest(3)}`],
+  ['a local image is looked up again', 'local', 'mine', {}, 'mine'],
+  ['a built image is kept', 'app', 'app', {}, digest(4)],
+  ['and shared', 'worker', 'app', {}, digest(4)],
+  ['unless a build is asked for', 'app', 'app', { build: true }, 'app'],
+] as const)
+  t.test(why, async (t) => {
+    const services = [{ name, task: { image } }, ...(name === 'app' ? [] : [{ name: 'app', task: { image: 'app' } }])]
+    const stack = withKnownImages({ services, builds: [{ service: 'app' }] } as never, { images } as never, {
+      pull: 'missing',
+      build: 'missing',
+      ...policy,
+    })
+    const { task } = stack.services[0]!
+    t.equal(task.localImage?.stored ?? task.image, expected)
+    t.equal(stack.builds.length, 'build' in policy ? 1 : 0)
+  })
