@@ -273,6 +273,7 @@ export type {
   ServiceRunOptions,
   Services,
 } from './protocol/contract/services.js'
+export type { StackServicesOptions, StackServicesResult, StackStops } from './protocol/contract/stack-stops.js'
 export type {
   DeployOptions,
   DeployResult,

@@ -24,6 +24,7 @@ export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
     misconfigured: ['no', 'The options or the setup contradict each other.'],
     'not-applicable': ['no', 'The operation does not apply to this object in its current state.'],
     superseded: ['no', 'Another call has undone or replaced this change.'],
+    'service-stopped': ['no', 'The service `name` is stopped. Start it, or deploy with `start`.'],
     'in-use': [
       'no',
       'The object is in use. For a secret, config or network, `name` is the object and `holder` lists the services that use it.',

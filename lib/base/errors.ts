@@ -172,6 +172,7 @@ export type PreconditionReason =
   | 'misconfigured'
   | 'not-applicable'
   | 'superseded'
+  | 'service-stopped'
   | 'in-use'
   | 'not-empty'
   | 'quorum-at-risk'

@@ -11,13 +11,13 @@ import type { Service } from '../../protocol/contract/service-state.js'
 import type { SendOptions, Services } from '../../protocol/contract/services.js'
 import { type Calls, filterOf, followOptions, waiting } from './calls.js'
 import { converge } from './follow/converge.js'
-import { type ChangeKind, goalAfter, kindOfWrite } from './follow/goals.js'
+import { type ChangeKind, goalUnlessStopped, kindOfWrite } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
 import { updateService } from './update-service.js'
 import { unconfirmedRoutes } from './waiting/routes.js'
 
 /** `workflowsOver` adds the rest. */
-export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses'>
+export type PlainServices = Omit<Services, 'wait' | 'run' | 'addresses' | 'stop'>
 
 /** Replaces the paths of the caller's host in a spec by digests, and back. */
 export interface SpecFiles {
@@ -56,7 +56,7 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
   /** Like `done`, but reads the service again after waiting, and waits for its routes. */
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
     const beganMs = clock.now()
-    const written = await done(o, act, (answer) => goalAfter(kind ?? kindOfWrite(answer), answer))
+    const written = await done(o, act, (answer) => goalUnlessStopped(kind ?? kindOfWrite(answer), answer))
     if (o?.wait !== true) return written
     const service = await services.get(written.id, signalOf(o))
     if (kind === 'scale' || kind === 'restart') return service
@@ -106,6 +106,7 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
       ),
     scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
     restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
+    start: (ref, o) => changed(o, () => call('services.start', { ref }, o, waiting), 'scale'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')
       return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })

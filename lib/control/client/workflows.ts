@@ -14,6 +14,7 @@ import type { PlainServices } from './services.js'
 import { addressesOf } from './waiting/addresses.js'
 import { waitForGoals } from './waiting/goals.js'
 import { waitForServices } from './waiting/services.js'
+import { stopService } from './waiting/stops.js'
 
 export function workflowsOver(world: ClientWorld, services: PlainServices): Pick<Cluster, 'services' | 'level' | 'waitFor'> {
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
@@ -29,6 +30,7 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
   return {
     services: {
       ...services,
+      stop: (ref, o) => stopService(world, ref, o),
       wait: (changed, o) => waitForServices(world, changed, o),
       async addresses(service, o) {
         headOf('services.addresses', o)

@@ -161,7 +161,7 @@ function serviceEntryOf(view: View, id: string): Omit<CatalogService, 'ports'> |
     ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),
     ...(service && canaryEntryOf(service)),
-    ...(service && autoscaleEntryOf(service)),
+    ...(service?.stopped ? { isStopped: true } : service && autoscaleEntryOf(service)),
   }
 }
 

@@ -52,6 +52,7 @@ export function askNode({ view, isSilent }: Facts, id: string, judge: (node: Nod
 export function askService({ view }: Facts, id: string, judge: (shown: Shown, service: Service) => Answer): Answer {
   const service = view.service(id)
   if (service === undefined) return closed('the service was removed')
+  if (service.stopped !== undefined) return closed('the service was stopped')
   const shown = presentService(view, service)
   return isSwitchedOff(shown) ? closed('the service was scaled to 0') : judge(shown, service)
 }

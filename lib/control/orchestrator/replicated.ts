@@ -13,6 +13,7 @@ import { instantReports, withoutAssumptions } from '../../model/tasks/reports.js
 import { isUnderWay, wasUnobserved } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { portWaitOf } from '../../protocol/store/nouns/service/port-wait.js'
+import { stopOf } from '../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../protocol/store/view.js'
 import { parkingOps } from './autoscale/parking.js'
 import { noSilence, type Silence } from './fencing.js'
@@ -30,6 +31,7 @@ import { Tally } from './rollout/tally.js'
 import { unobservedOps } from './rollout/unobserved.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
 import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
+import { planStarted, planStopped } from './stopping.js'
 import { Standings } from './stops/standing.js'
 import { Freshness, nextReplacements } from './update.js'
 
@@ -46,6 +48,7 @@ export function* planServices(
     if (service === undefined) continue
     yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
     yield* planPassing(view, id)
+    yield* planStarted(view, id)
   }
   yield* planDrains(view, nowMs)
   for (const some of leftoversOf(view)) {
@@ -57,7 +60,8 @@ export function* planServices(
 /** Records that a task template has passed its dependencies, so that a later migration blocks neither its restarts nor its runs. */
 function* planPassing(view: View, id: string): Generator<PlanStep, void> {
   const service = view.service(id)
-  if (!service?.spec.dependsOn?.length || service.hasPassed || levelOf(view.cluster) < migrationStepsLevel) return
+  if (!service?.spec.dependsOn?.length || service.hasPassed || service.stopped || levelOf(view.cluster) < migrationStepsLevel)
+    return
   const { specVersion } = service
   const spec = view.spec(id, specVersion)
   if (spec !== undefined && passesDependencies(view, service, spec))
@@ -78,6 +82,7 @@ export function* planService(
 ): Generator<PlanStep, void> {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
+  if (stopOf(view, service) !== undefined) return yield* planStopped(view, service)
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const { reports: given = instantReports } = silence
   const reports = wasUnobserved(service) ? withoutAssumptions(given) : given

@@ -43,6 +43,7 @@ export function verdictAfter(
   const awaitedMs = awaitedUntilMs(last, spec.task, view.node(last.node ?? ''))
   if (awaitedMs !== undefined && awaitedMs > nowMs) return { again: true, startAfterMs: undefined, createAfterMs: awaitedMs }
   if (wasMoved(last)) return { again: true, startAfterMs: startAfterMove(view, tasks, last, restart, nowMs) }
+  if (wasStopped(service, last)) return { again: true, startAfterMs: undefined }
   const next = nextNode(view, service, spec, last)
   if (next === 'now') return { again: true, startAfterMs: stillAhead(last, nowMs) }
   if (next === undefined) {
@@ -62,6 +63,11 @@ export function verdictAfter(
  */
 function wasMoved(last: Task): boolean {
   return !isTerminal(last.observed) || wasDisplaced(last) || endedByNodeDeathOrStop(last)
+}
+
+/** True if the task was shut down before its service was last started. */
+function wasStopped({ startedAtMs }: Service, { desired, observed, createdAtMs }: Task): boolean {
+  return desired === 'shutdown' && observed === 'shutdown' && startedAtMs !== undefined && createdAtMs <= startedAtMs
 }
 
 /** A moved task starts at once, unless it was still in a delay or is suspected of killing its nodes. */

@@ -31,12 +31,27 @@ const goals = { service_started: 'start', service_healthy: 'be healthy', service
 const servicesAheadMax = 64
 
 export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
-  const gate = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
+  const own = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
+  const gate = own.state === 'open' && service.starting ? startGate(view, service, seen) : own
   const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined
   if (migration === undefined) return gate
   const { name } = service.spec
   const reason = `waits for its previous run to finish; to stop that run, use skein service restart ${name}`
   return { state: 'wait', reason, untilMs: migration.untilMs, previousRunOf: name }
+}
+
+/** A service that is started waits for its servers again, and for a migration that is about to run. */
+export function startGate(view: View, service: Service, seen: Seen): Gate {
+  const gates = (service.spec.dependsOn ?? []).map(resolveDependency).map(({ service: name, condition, required }): Gate => {
+    const other = view.serviceByName(name, service.namespace)
+    const isMigration = condition === 'service_completed_successfully'
+    if (other === undefined || (other.stopped && !required) || (isMigration && isScheduled(other.spec))) return open
+    const gate = conditionGate(view, other, condition, seen)
+    if (gate.state !== 'failed') return gate.state === 'open' || gate.canaryOf ? open : { ...gate, blockedBy: [name] }
+    // The service ran beside the failed migration before it was stopped.
+    return isMigration || !required ? open : { ...gate, blockedBy: [name] }
+  })
+  return gates.find(({ state }) => state !== 'open') ?? open
 }
 
 /** True if the current task template no longer waits for a dependency. The leader then records that in `hasPassed`. */
@@ -59,7 +74,8 @@ function dependenciesGate(view: View, service: Service, spec: ResolvedServiceSpe
     if (service.hasPassed && isPassedForGood(view, service, dependency)) return open
     const gate = dependencyGate(view, service, dependency, seen)
     // An optional dependency that exists is waited for, because every new task is briefly without a node.
-    const isLost = gate.state === 'failed' || view.serviceByName(dependency.service, service.namespace) === undefined
+    const other = view.serviceByName(dependency.service, service.namespace)
+    const isLost = gate.state === 'failed' || other === undefined || other.stopped !== undefined
     // Many migration tools fail on a database that is newer than their files. That must not keep the bad version running.
     const isRerun =
       isReverted(service) && spec.mode.job === undefined && dependency.condition === 'service_completed_successfully'
@@ -124,6 +140,8 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
 function conditionGate(view: View, other: Service, condition: Required<Dependency>['condition'], seen: Seen): Gate {
   const { name } = other.spec
   const run = runOf(view, other)
+  if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(run, condition)))
+    return { state: 'wait', reason: `waits for ${name}, which is stopped`, isStuck: true }
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
   if (task !== undefined) return { state: 'failed', reason: `its dependency ${name} failed: ${taskText(task)}`, task }

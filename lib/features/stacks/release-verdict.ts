@@ -102,6 +102,7 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
   const { job, gate, rollout, desired, running } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'
   if (job?.state === 'failed' || gate?.state === 'failed') return 'failed'
+  if (service.stopped !== undefined && !isProven(service)) return service.rollout?.phase === 'paused' ? 'failed' : 'under-way'
   if (job === undefined && desired === 0) return 'succeeded'
   if (job !== undefined || isUnderWay(rollout) || service.rollout?.isPausedByRequest) return 'under-way'
   const verdict = verdictOnReplaced(view, service, nowMs)

@@ -21,7 +21,7 @@ export interface FoundService<Spec = ServiceSpec> {
   readonly pendingPaths?: readonly string[]
 }
 
-/** `retry` writes an unchanged spec again, which restarts a failed service. `leave` is neither in the files nor pruned. */
+/** `retry` writes an unchanged spec again, which restarts a failed service. `leave` is neither written nor awaited. */
 export const serviceActions = ['write', 'keep', 'retry', 'prune', 'leave'] as const
 
 export interface IntendedService<Spec = ServiceSpec> {
@@ -30,6 +30,10 @@ export interface IntendedService<Spec = ServiceSpec> {
   /** The final spec. Only for `write`. */
   readonly spec?: Spec
   readonly found?: FoundService<Spec>
+  /** The service is stopped, and starts in the command of its `write` or `retry`. Needs level 8. */
+  readonly starts?: true
+  /** The service is unchanged, and is left alone because it is stopped. Needs level 8. */
+  readonly staysStopped?: true
 }
 
 /** A service that stops before its successors start, because they need its volume or its node's port. */
@@ -152,6 +156,8 @@ export interface ReleaseRun extends RunProgress {
   /** By the store's clock. */
   readonly deadlineAtMs?: number
   readonly isCancelled?: true
+  /** The name of the service whose stop has cancelled the release. Nothing more is written. Needs level 8. */
+  readonly stoppedService?: string
 }
 
 export function nextStep(run: RunProgress | undefined): Step | undefined {

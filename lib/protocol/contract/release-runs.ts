@@ -55,7 +55,14 @@ export const releaseRunVerbs = {
       place: count,
       /** The final specs that are not staged yet. */
       specs: v.array(spec),
-      services: v.array(v.strictObject({ name: shortText, action: v.picklist(serviceActions), seen: v.optional(seen) })),
+      services: v.array(
+        v.strictObject({
+          name: shortText,
+          action: v.picklist(serviceActions),
+          seen: v.optional(seen),
+          starts: v.optional(v.literal(true)),
+        }),
+      ),
       isDetached: v.boolean(),
       withinMs: v.optional(count),
     }),

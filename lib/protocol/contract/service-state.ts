@@ -36,6 +36,8 @@ export interface Service extends Meta {
   readonly ready?: number
   /** The service has `autoscale.min: 0` and no replica. The next request or connection wakes it. */
   readonly asleep?: true
+  /** Set while the service is stopped: by whom, and since when. `desired` is then 0, and the spec keeps the count. */
+  readonly stopped?: { readonly by: string; readonly at: Date }
   /** Only with `spec.autoscale`. `desired` is the count that it has chosen. */
   readonly scaling?: Scaling
   /** The latest rebalance. Absent before the first. */
@@ -73,7 +75,7 @@ export interface Scaling {
 export interface Rollout {
   /** The version that the service moves to. */
   readonly specVersion: number
-  /** `pending`: the service has no replicas, so the rollout goes on when it is scaled up. */
+  /** `pending`: the service has no replicas, or is stopped. The rollout goes on when it gets a task. */
   readonly phase: RolloutPhase | 'pending'
   /** Slots that have run the version for `monitorMs`. */
   readonly done: number
@@ -115,8 +117,8 @@ export interface Canary {
 
 /** The current or last run of a job. */
 export interface JobStatus {
-  /** `scheduled`: the first run is still to come. */
-  readonly state: 'scheduled' | 'running' | 'succeeded' | 'failed'
+  /** `scheduled`: the first run is still to come. `stopped`: the run was cancelled, and continues when the job is started. */
+  readonly state: 'scheduled' | 'running' | 'succeeded' | 'failed' | 'stopped'
   /** Tasks that have succeeded, of the service's `desired`. */
   readonly completed: number
   /** Set once the run has ended. See `JobExit`. */
@@ -135,7 +137,7 @@ export interface JobStatus {
 export interface PastRun {
   /** The `specVersion` of the run's tasks. */
   readonly specVersion: number
-  /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place. */
+  /** `timed-out`: the run reached `mode.deadlineMs`. `stopped`: another run took its place, or the job was stopped. */
   readonly state: RunState
   /** When the run began. */
   readonly startedAt: Date

@@ -13,7 +13,7 @@ import type { ServiceRollouts } from './rollouts.js'
 import type { Hold } from './routes.js'
 import { byFilter, byRef, count, ref, restrictedTo, spec } from './schemas.js'
 import type { Service } from './service-state.js'
-import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
+import type { LongCall, ServiceOutcome, ServiceWaitOptions, WaitEvent } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
 
 /** Whether `services.replace` waits, and which of its refusals the caller overrides. */
@@ -107,8 +107,18 @@ export interface Services extends ServiceRollouts {
    * await cluster.services.scale('web', 5, { wait: true })
    */
   scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
-  /** Replaces every task as in a rolling update. Also restarts slots that had finished or used up their attempts. */
+  /** Replaces every task as in a rolling update. Also restarts finished and exhausted slots, and starts a stopped service. */
   restart(ref: string, o?: WaitingCall): Promise<Service>
+  /**
+   * Ends the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
+   * resolves once the tasks have ended. It needs feature level 8.
+   * @throws ERR_SKEIN_PRECONDITION if it waits, and a task's node is offline. The stop is stored all the same.
+   * @example
+   * await cluster.services.stop('web', { wait: true })
+   */
+  stop(ref: string, o?: WaitingCall & LongCall<WaitEvent>): Promise<Service>
+  /** Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs. It needs feature level 8. */
+  start(ref: string, o?: WaitingCall): Promise<Service>
   /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */
   hold(ref: string, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
   /** Ends a hold early. */
@@ -228,6 +238,24 @@ export const serviceVerbs = {
     access: 'operators',
     keyRole: 'deployer',
     level: 2,
+  }),
+  'services.stop': verb({
+    params: byRef,
+    result: returns<Service>(),
+    effect: 'write',
+    target: ['ref'],
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 8,
+  }),
+  'services.start': verb({
+    params: byRef,
+    result: returns<Service>(),
+    effect: 'write',
+    target: ['ref'],
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 8,
   }),
   'services.remove': verb({
     params: byRef,

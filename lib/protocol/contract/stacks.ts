@@ -12,10 +12,11 @@ import type { Network } from './networks.js'
 import type { List } from './objects.js'
 import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
+import type { StackStops } from './stack-stops.js'
 import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
 
 /** `cluster.stacks`: deploys, rolls back and removes the services of Compose files. */
-export interface Stacks {
+export interface Stacks extends StackStops {
   /**
    * Creates and updates what the stack defines, and waits until its services run. A deploy writes only what differs, so after a
    * failure or a crash the same call goes on from where the last one stopped.
@@ -161,6 +162,8 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly prune?: boolean | undefined
   /** Only warns if a new service writes the volume of a service that the source no longer names. Default false. */
   readonly shareVolumes?: boolean | undefined
+  /** Starts the stopped services that the source names. Without it, they and their dependents may not change. Default false. */
+  readonly start?: boolean | undefined
   /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. `compose` needs feature level 7. */
   readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. `missing` builds only those that the stack lacks. Default true. */
@@ -223,6 +226,8 @@ export interface FollowReleaseOptions extends LongCall<StackEvent> {
 export interface RollbackPlanOptions extends LongCall<StackEvent> {
   /** The `number` of a release. Default: the last release that succeeded before the newest. */
   readonly to?: number | undefined
+  /** Starts the release's stopped services, as in a deploy. Default false. */
+  readonly start?: boolean | undefined
 }
 
 /** The release to which `stacks.rollback` returns, with the conditions and the wait of a deploy. */

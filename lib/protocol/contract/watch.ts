@@ -136,6 +136,8 @@ export type Goal =
     }
   /** Every process of a removed service has ended. Pass the id, because a new service may reuse the name. */
   | { readonly type: 'removed'; readonly service: string }
+  /** Every process of a stopped service has ended. The goal fails if a task's node is offline, or the service is started. */
+  | { readonly type: 'stopped'; readonly service: string }
   /** Every process on a drained node has ended. */
   | { readonly type: 'drained'; readonly node: string }
 

@@ -255,6 +255,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     },
     services: {
       ensure: needsPeers,
+      start: needsPeers,
       sendFiles: async (spec) => spec,
       rollback: needsPeers,
       pauseRollout: needsPeers,

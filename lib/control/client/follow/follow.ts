@@ -31,6 +31,7 @@ import {
 import { isAtWork } from './progress-modes.js'
 import { lastOutput } from './rollout-end.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
+import { judgeStop } from './stop-wait.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
 const patienceMs = 60_000
@@ -251,6 +252,8 @@ class GoalTracker {
         return await this.#readService(this.#goal)
       case 'removed':
         return await this.#readRemoved(this.#goal.service)
+      case 'stopped':
+        return await this.#readStopped(this.#goal.service)
       case 'drained':
         return await this.#readNode(this.#goal.node)
     }
@@ -308,6 +311,14 @@ class GoalTracker {
     this.#id = service
     const { items, stale } = await readTasksOfRemoved(this.#caller, service, this.#head)
     return this.#ends(items[0]?.serviceName ?? service, items, stale)
+  }
+
+  async #readStopped(ref: string): Promise<Look> {
+    const { items, stale } = await readTasks(this.#caller, { service: this.#id ?? ref }, this.#head)
+    const service = await this.#caller.call('services.get', { ref: this.#id ?? ref }, this.#head())
+    this.#id = service.id
+    this.#drainMs = (service.spec.drainMs ?? 0) + (service.spec.task.stopGraceMs ?? 0)
+    return { ...this.#ends(service.name, items, stale), ...judgeStop(service, items) }
   }
 
   async #readNode(ref: string): Promise<Look> {

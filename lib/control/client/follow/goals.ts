@@ -21,6 +21,11 @@ export function goalAfter(kind: ChangeKind, { id, specVersion, rollout, spec }: 
   }
 }
 
+/** The scale of a stopped service changes only the count for its next start, so there is nothing to wait for. */
+export function goalUnlessStopped(kind: ChangeKind, service: Service): ServiceGoal | undefined {
+  return kind === 'scale' && service.stopped !== undefined ? undefined : goalAfter(kind, service)
+}
+
 /** Tells from the answer to a write what it has changed. */
 export function kindOfWrite({ previous, spec }: Service): ChangeKind {
   return previous !== undefined && isScaledOrRelabelled(previous, spec) ? 'scale' : 'deploy'

@@ -12,6 +12,7 @@ import { type ProgressCheck, progressOfService } from './progress.js'
 import { progressInPause, progressWithoutHomeless } from './progress-exceptions.js'
 import { progressInMode } from './progress-modes.js'
 import { failedRunError, failureOf, progressInRollout, supersededError } from './rollout-end.js'
+import { stoppedError } from './stop-wait.js'
 
 export interface ServiceReading {
   /** Only the leader sets `ignoresDraining`, before a release switches routes. */
@@ -35,6 +36,10 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
     ? reading.tasks.filter(({ desired, observed }) => desired !== 'shutdown' || observed !== 'running')
     : reading.tasks
   const { specVersion: awaited, acceptsPause, awaitsRun } = goal
+  const stopped = stoppedError(service)
+  // A job that has done its work needs no task.
+  if (stopped !== undefined && service.job?.state !== 'succeeded')
+    return { checked: progressOfService(service, tasks), failure: stopped }
   if (awaitsRun && service.job !== undefined) return await judgeRun(caller, service, tasks, awaited ?? service.specVersion)
   if (acceptsPause && isHeldBack(service)) return await judgePause(caller, service, tasks, awaited)
   // Without a change of its own, `converge` waits until a lost slot runs again.

@@ -4,7 +4,7 @@ import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../../protocol/contract/waiting.js'
 import type { ClientWorld } from '../calls.js'
-import { goalAfter, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
+import { goalUnlessStopped, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
 import { Workflow } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
 import { warnOfKeptFiles } from './kept-files.js'
@@ -31,7 +31,7 @@ export async function waitForServices(
     else {
       // A failed remark must neither replace the error that it may explain, nor fail a finished change.
       await outcomes
-        .wait((service) => goalAfter(after ?? kindOfWrite(service), service))
+        .wait((service) => goalUnlessStopped(after ?? kindOfWrite(service), service))
         .finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
       if (after !== 'scale' && after !== 'restart') await awaitRoutes(flow, outcomes.services)
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)

@@ -9,6 +9,7 @@ import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { rolloutVerbs } from '../../../protocol/contract/rollouts.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
+import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
 import { within } from '../../../protocol/store/within.js'
 import {
   dryRun,
@@ -36,21 +37,26 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
   const { store, clock } = world
   const view = () => store.view()
   const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)
+  const findStarted = (ref: string, visibility: Visibility) => {
+    const service = find(ref, visibility)
+    refuseStopped(service)
+    return service
+  }
   const shown = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
   return {
     'rollouts.rollback': async ({ ref, to }, context) => {
-      await once(context, () => submit([requestedRollback(view(), find(ref, context), to)], context))
+      await once(context, () => submit([requestedRollback(view(), findStarted(ref, context), to)], context))
       return shown(ref, context)
     },
     'rollouts.steer': async ({ ref, action }, context) => {
-      const { id } = find(ref, context)
+      const { id } = findStarted(ref, context)
       const steer: Op = { op: 'rollout.steer', id, action }
       await submit(action === 'resume' ? [steer, ...newTry(view(), id)] : [steer], context)
       return shown(id, context)
     },
     'rollouts.decide': async ({ ref, action }, context) => {
       await once(context, async () => {
-        const service = find(ref, context)
+        const service = findStarted(ref, context)
         const ops = action === 'abort' ? [requestedAbort(view(), service)] : promotionOps(service)
         if (ops.length > 0) await submit(ops, context)
       })
@@ -75,7 +81,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       return { items }
     },
     'services.rebalance': async ({ ref }, context) => {
-      const service = find(ref, context)
+      const service = findStarted(ref, context)
       const plan = rebalancePlanOf(view(), service, store.time.peek())
       await once(context, async () => {
         refuseBusyRebalance(view(), service)
@@ -83,7 +89,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       })
       return plan
     },
-    'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), find(ref, context), store.time.peek()),
+    'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), findStarted(ref, context), store.time.peek()),
     'rollouts.plan': async ({ specs: given, missing, removed = [], release }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {

@@ -1,5 +1,6 @@
 /** The verbs about services. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import { setImmediate } from '../../../base/timers.js'
 import { levelOf } from '../../../model/level.js'
@@ -19,10 +20,19 @@ import type { serviceVerbs } from '../../../protocol/contract/services.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findService, transact } from '../../../protocol/store/index.js'
 import { decide } from '../../../protocol/store/nouns/service/decide.js'
+import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
-import { newDeploy, newTry, preDeployJobOf, refuseUpdateOverBudget, wakeOps } from '../../orchestrator/index.js'
+import {
+  dependenciesIn,
+  newDeploy,
+  newTry,
+  preDeployJobOf,
+  refuseUpdateOverBudget,
+  startOps,
+  wakeOps,
+} from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
@@ -30,7 +40,7 @@ import { idFrom } from './object-id.js'
 import { presentService } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
 import type { ControlWorld } from './world.js'
-import { stackOps, submissionOf, type Writer } from './writer.js'
+import { callerName, stackOps, submissionOf, type Writer } from './writer.js'
 
 type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 
@@ -70,6 +80,8 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
       await pauseIfLarge(given)
       const record = find(ref, context)
       checkName(record, given)
+      // The leader has checked the writes of a release when it was submitted.
+      if (context.amend === undefined && !isOnlyScaled(record.spec, given)) refuseStopped(record)
       const write = { service: record.id, spec: newServiceSpec(given, record.spec), context: { ...context, acceptMissingImage } }
       const { spec, ops } = await prepareSpec(world, write)
       await pauseIfLarge(spec)
@@ -80,7 +92,7 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
         [
           ...releases(view(), takeFrom, record, spec),
           update,
-          ...newDeploy(view(), record.id, spec),
+          ...(record.stopped && context.amend === undefined ? [] : newDeploy(view(), record.id, spec)),
           ...hooks().opsAfterWrite(view(), context.namespace, record.id, spec),
           ...ops,
         ],
@@ -89,9 +101,25 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
       return shown(record.id, context)
     },
     'services.restart': async ({ ref }, context) => {
-      const { id } = find(ref, context)
-      await submit([{ op: 'service.restart', id, tasks: 'all' }], context)
+      const service = find(ref, context)
+      const { id, stopped } = service
+      const start: readonly Op[] = stopped
+        ? [...startOps(view(), dependenciesIn(view(), service)), { op: 'service.start', id, isChanged: true }]
+        : []
+      await submit([{ op: 'service.restart', id, tasks: 'all' }, ...start], context)
       return shown(id, context)
+    },
+    'services.stop': async ({ ref }, context) => {
+      const { id, spec } = find(ref, context)
+      refuseOneOff(spec)
+      await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
+      return shown(id, context)
+    },
+    'services.start': async ({ ref }, context) => {
+      const service = find(ref, context)
+      // The last operation covers a stop that this leader has proposed but not yet applied.
+      await submit([...startOps(view(), [service]), { op: 'service.start', id: service.id, isChanged: false }], context)
+      return shown(service.id, context)
     },
     'services.scale': async ({ ref, replicas }, context) => {
       const { id } = find(ref, context)
@@ -198,6 +226,18 @@ async function changeSpec(
     },
     { ...submissionOf(context), retriesMax: 10 },
   )
+}
+
+function isOnlyScaled(was: ServiceSpec, spec: ServiceSpec): boolean {
+  if (was.mode === 'global' || spec.mode?.replicas === undefined) return isDeepStrictEqual(was, spec)
+  return isDeepStrictEqual({ ...was, mode: { ...was.mode, replicas: spec.mode.replicas } }, spec)
+}
+
+/** Its caller, or its service, would wait for it forever. */
+function refuseOneOff(spec: ServiceSpec): void {
+  if (!isOneOff(spec)) return
+  const words = `${spec.name} is a one-off job, which cannot be stopped; end it with skein service rm ${spec.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'one-off job', reason: 'not-applicable' })
 }
 
 function checkName(record: ServiceRecord, spec: ServiceSpec): void {

@@ -32,7 +32,7 @@ export const surgeMs = 10_000
 export function scalableOf(view: View, service: Service, nowMs: number, whySleepless: string | undefined): Scalable | undefined {
   const { id, spec, autoscaled: count, rollout } = service
   const [{ autoscale, name }, resolved] = [spec, view.spec(id, service.specVersion)]
-  if (autoscale === undefined || count === undefined || resolved === undefined) return undefined
+  if (autoscale === undefined || count === undefined || resolved === undefined || service.stopped) return undefined
   let running = 0
   for (const [node, tasks] of view.runningOfService(id)) if (!isNodeAway(view.node(node))) running += tasks
   const { cohorts, unsteady } = view.taskCounts(id)
@@ -107,5 +107,7 @@ export function countOp({ id, version, autoscaled }: Service, to: number, reason
 
 /** Empty unless the service sleeps. @param node Where the client waits. */
 export function wakeOps(service: Service | undefined, node: Node | undefined): readonly Op[] {
-  return service?.autoscaled?.replicas === 0 ? [countOp(service, 1, `woken by a client at node ${node?.name}`)] : []
+  return service?.autoscaled?.replicas === 0 && !service.stopped
+    ? [countOp(service, 1, `woken by a client at node ${node?.name}`)]
+    : []
 }

@@ -34,7 +34,7 @@ export function* planJob(view: View, job: Service, nowMs: number, silence: Silen
     for (const task of slot.tasks) if (isMeantToRun(task) && !spared?.tasks.has(task)) changes.shutdown(task)
   let wakeAtMs = spared?.untilMs
   for (const place of run.active) stopReplaced(view, place, changes)
-  for (const place of [...run.active, ...beginning(view, run)]) {
+  for (const place of [...(job.starting ? [] : run.active), ...beginning(view, run)]) {
     wakeAtMs = earlier(wakeAtMs, advance(view, place, changes, nowMs, silence))
   }
   yield { ops: changes.ops(job.id, run.service.specVersion), wakeAtMs }

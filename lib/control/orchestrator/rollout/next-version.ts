@@ -15,6 +15,7 @@ import { timeToHealthMs } from './policy.js'
  */
 export function versionFor(context: RolloutContext, { number, tasks }: Slot): number | undefined {
   const { specVersion, rollout, kept } = context.service
+  if (context.service.starting !== undefined && context.gate.state !== 'open') return undefined
   if (rollout?.rollback !== undefined) return specVersion
   if (context.gate.state === 'open' && hasNewData(context, number, tasks)) return specVersion
   const firstCanary = isHeld(context) ? undefined : context.canary?.fromVersion

@@ -24,7 +24,7 @@ export async function runInClient(
     const world = { flow: run.failure ? flow.forCleanup() : flow, planner, release, outcomes, run }
     report.catchUp(run)
     if (run.failure === undefined && (step.type === 'prove' || step.type === 'end'))
-      for (const service of services.unchanged) if (!outcomes.has(service.name)) outcomes.add(service)
+      for (const service of services.unchanged) if (!outcomes.has(service.name) && !service.stopped) outcomes.add(service)
     try {
       const name = step.type === 'write' ? step.name : undefined
       // Another deploy of the same files may have ended their reservation meanwhile.

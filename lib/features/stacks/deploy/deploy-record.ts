@@ -17,6 +17,8 @@ export class DeployRecord {
   readonly release: Pick<OpenRelease, 'number'>
   unchanged: readonly string[] = []
   readonly recreated: string[] = []
+  /** The number of unchanged services that stay stopped, and so are not waited for. */
+  stoppedCount = 0
   /** The services that an operator has rolled back or removed during a migration. The release leaves them alone. */
   readonly discarded = new Set<string>()
   readonly ended: GoalOutcome[] = []
@@ -67,7 +69,7 @@ export class DeployRecord {
     const names = (kind: StackChange['kind'], action: StackChange['action']): readonly string[] =>
       [...this.#changes.values()].filter((each) => each.kind === kind && each.action === action).map(({ name }) => name)
     const services = this.outcomes.entries().map((each) => ({ ...each, addresses: this.addresses.get(each.service.name) ?? [] }))
-    const accounted = new Set([...services.map(({ service }) => service.name), ...this.discarded]).size
+    const accounted = this.stoppedCount + new Set([...services.map(({ service }) => service.name), ...this.discarded]).size
     return {
       stack: this.#stack.name,
       ...(this.release.number !== undefined && { release: this.release.number }),

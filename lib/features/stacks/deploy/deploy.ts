@@ -89,6 +89,11 @@ export async function deployLoaded(
   if (isConfirmed && prunesMore) refuseChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
   await prepareImages(flow, given.name, { forget: [...first.unprepared] })
+  // A release that only starts services would become the target of the next rollback.
+  if (prepared.starts.length > 0 && !diffOf(prepared).hasChanges && target?.isNewest !== false) {
+    for (const { id } of prepared.starts) await flow.cluster.services.start(id, flow.call)
+    prepared = { ...(await prepareAgain()), recreated: prepared.recreated }
+  }
   for (let attempt = 1; ; attempt++) {
     const outcome = await attemptDeploy(flow, prepared, o, target)
     if ('result' in outcome) return outcome.result
@@ -218,7 +223,8 @@ async function carryOut(
   const { hasChanges } = diffOf(prepared)
   // An unchanged selection says nothing about the services that an earlier deploy is about to change.
   if (!hasChanges && !prepared.isPartial) await release.succeedUnchanged()
-  await release.finish(record.result().converged)
+  // Only the cluster knows whether the version of a stopped service has ever worked.
+  await release.finish(record.result().converged && record.stoppedCount === 0)
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   for (const name of prepared.recreated) {

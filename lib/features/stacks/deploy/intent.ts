@@ -12,17 +12,26 @@ import { foundService } from '../run/steps.js'
 export function intentOf(
   specs: readonly ServiceSpec[],
   plan: DeployPlan<Service>,
-  { wait = true, isRollback = false }: { readonly wait?: boolean; readonly isRollback?: boolean },
+  {
+    wait = true,
+    isRollback = false,
+    start = false,
+  }: { readonly wait?: boolean; readonly isRollback?: boolean; readonly start?: boolean },
 ): ReleaseIntent {
   const existing = (service: Service, action: IntendedService['action']) => ({
     name: service.name,
     action,
     found: foundService(service),
+    ...(action === 'leave' && { staysStopped: true as const }),
+    ...(start && service.stopped && action !== 'prune' && { starts: true as const }),
   })
+  const ofStopped = start ? 'retry' : 'leave'
   const named: readonly IntendedService[] = [
     ...plan.create.map((spec) => ({ name: spec.name, action: 'write', spec }) as const),
     ...plan.update.map(({ current, spec }) => ({ ...existing(current, 'write'), spec })),
-    ...plan.unchanged.map((service) => existing(service, needsRetry(service, plan) ? 'retry' : 'keep')),
+    ...plan.unchanged.map((service) =>
+      existing(service, service.stopped ? ofStopped : needsRetry(service, plan) ? 'retry' : 'keep'),
+    ),
   ]
   const byName = new Map(named.map((each) => [each.name, each]))
   const services = [

@@ -32,7 +32,7 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   // An image that has yet to be built cannot be pinned, so its service cannot be planned.
   const built = stack.builds.map(({ service }) => service)
   // An unchanged service that lacks tasks may be one that cannot be placed.
-  const lacking = services.unchanged.filter(({ running, desired }) => running < desired || desired === 0)
+  const lacking = services.unchanged.filter(({ running, desired, stopped }) => !stopped && (running < desired || desired === 0))
   const tried = new Map([...lacking.map(({ name, spec }) => [name, spec] as const), ...changed])
   const specs = stack.services.flatMap((spec) => (built.includes(spec.name) ? [] : (tried.get(spec.name) ?? [])))
   // The quotas were judged with all services, so those that are left out here must not count with their old size.
@@ -44,6 +44,7 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
     : await flow.cluster.services.planAll(specs, { ...flow.call, ...(prepared.namespace !== undefined && { removed }) })
   return {
     ...diffOf(prepared),
+    ...(prepared.starts.length > 0 && { hasChanges: true }),
     warnings: warningsSoFar(flow, stack),
     services: all.filter((plan) => changed.has(plan.name) || plan.unplaced !== undefined),
   }

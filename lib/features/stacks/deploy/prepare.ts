@@ -36,6 +36,7 @@ import { toRecreate, withAnonymousVolumes } from './recreate.js'
 import { refuseRemoteLacks } from './remote.js'
 import { admitSecondWriters } from './second-writers.js'
 import { refuseConflicts, select, withoutAbsentDependencies } from './selection.js'
+import { planStopped } from './stopped.js'
 
 export interface PreparedDeploy extends AppliedMode {
   /** The stack with its final specs, each after its dependencies. Only `builds` can still change them. */
@@ -59,6 +60,8 @@ export interface PreparedDeploy extends AppliedMode {
   readonly recreated: readonly string[]
   /** The services whose pulled or built image is outdated by this deploy. */
   readonly unprepared: readonly string[]
+  /** The stopped services that the deploy starts. */
+  readonly starts: readonly Service[]
 }
 
 export interface PrepareOptions
@@ -68,6 +71,7 @@ export interface PrepareOptions
   readonly build: boolean | 'missing'
   readonly shareVolumes?: boolean
   readonly recreate?: boolean
+  readonly start?: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION */
@@ -113,6 +117,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   refuseConflicts({ name: stack.name, mode: applied.mode }, stack.services, others, current)
   const services = deployPlan(current, stack, { prune })
   refuseImpossible(services)
+  const stopped = planStopped(services, current, o)
   refuseLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
   if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(stack.services, services, o)), stack.name, current)
@@ -128,7 +133,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       planned: applied.files.planned.filter(({ services }) => services.length === 0 || services.some(isSelected)),
       uploads: applied.files.uploads.filter(({ service }) => isSelected(service)),
     },
-    remarks: [...joinings, ...applied.remarks, ...stack.services.flatMap(downtimeNotes)],
+    remarks: [...joinings, ...applied.remarks, ...stack.services.flatMap(downtimeNotes), ...stopped.remarks],
     stack,
     services,
     networks,
@@ -141,6 +146,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     isPartial,
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
     unprepared: outdatedImages(given, memory, pull),
+    starts: stopped.starts,
   }
 }
 

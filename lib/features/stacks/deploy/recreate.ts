@@ -32,7 +32,7 @@ export function toRecreate(
 ): readonly string[] {
   return specs.flatMap((spec) => {
     const was = named.includes(spec.name) ? current.find(({ name }) => name === spec.name) : undefined
-    return was === undefined || spec.mode?.schedule !== undefined || replacesTasks(was.spec, spec) ? [] : spec.name
+    return was === undefined || was.stopped || spec.mode?.schedule !== undefined || replacesTasks(was.spec, spec) ? [] : spec.name
   })
 }
 

@@ -2,7 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
-import { Workflow } from '../../../control/client/workflow.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { dataSwitchWarnings } from '../../../model/data/data-switch.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -32,7 +32,7 @@ export async function rollBackStack(
   name: string,
   o: StackRollbackOptions | undefined,
 ): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm'])
+  const flow = new Workflow<StackEvent>(world, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
   const options = checkDeployOptions(flow, o)
   const place = await takePlace(flow)
   const request = o?.requestId !== undefined && (await leaderRunsReleases(flow)) ? requestOf(flow.name, o, name, o.to) : undefined
@@ -46,9 +46,11 @@ export async function rollBackStack(
 }
 
 export async function planRollback(world: ClientWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.planRollback', o, ['to'])
+  const flow = new Workflow<StackEvent>(world, 'stacks.planRollback', o, ['to', 'start'])
+  const start = o?.start ?? false
+  refuseNonFlags(flow.name, { start })
   const { stack, target } = await restoredStack(flow, name, o?.to)
-  return { ...(await planLoaded(flow, stack, wholly)), rollbackTo: target.number }
+  return { ...(await planLoaded(flow, stack, { ...wholly, start })), rollbackTo: target.number }
 }
 
 /** The release's secrets, configs and networks exist already, so the stack treats them as external. */

@@ -47,9 +47,10 @@ export class RunReport {
       }
       this.count++
     }
+    this.#record.stoppedCount = intent.services.filter(({ staysStopped }) => staysStopped).length
     if (isProof(steps[this.count]) || (failure === undefined && nextStep(run) === undefined))
-      this.#record.unchanged = intent.services.flatMap(({ name, action }) =>
-        action === 'keep' || action === 'retry' ? name : [],
+      this.#record.unchanged = intent.services.flatMap(({ name, action, staysStopped }) =>
+        action === 'keep' || action === 'retry' || staysStopped ? name : [],
       )
   }
 

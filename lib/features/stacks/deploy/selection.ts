@@ -61,7 +61,8 @@ export function select(whole: Stack, { services: refs, dependencies = true }: Se
 /** A service that is deployed without its dependencies must not wait for those that do not run. A later deploy adds them again. */
 export function withoutAbsentDependencies(spec: ServiceSpec, { leftOut }: Stack, current: readonly Service[]): ServiceSpec {
   const { dependsOn, ...rest } = spec
-  const isAbsent = (name: string): boolean => leftOut.includes(name) && !current.some((each) => each.name === name)
+  const isAbsent = (name: string): boolean =>
+    leftOut.includes(name) && !current.some((each) => each.name === name && !each.stopped)
   const present = dependsOn?.filter((each) => !isAbsent(resolveDependency(each).service)) ?? []
   return present.length === 0 ? rest : { ...rest, dependsOn: present }
 }

@@ -25,9 +25,10 @@ export async function runOnLeader(
     new ReleasePlanner({ ...intent, sharesAddresses: true }),
     intent,
   ]
-  const services = intent.services.map(({ name, action, found }) => ({
+  const services = intent.services.map(({ name, action, found, starts }) => ({
     name,
     action,
+    ...(starts && { starts }),
     ...(found && { seen: { id: found.id, version: found.version, specVersion: found.specVersion, isRolling: found.isRolling } }),
   }))
   const wait = !isDetached || planner.steps().some(({ type }) => type === 'prove')

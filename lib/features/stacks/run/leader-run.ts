@@ -180,6 +180,10 @@ class LeaderRun {
     const { key } = run.submitter
     const refusal = overtakingOf(view, { ...this.#ref, place: run.place }) ?? (key && refusalOfKey(view, key.id, clock.wallMs()))
     if (refusal !== undefined) return refusal
+    if (run.stoppedService !== undefined) {
+      const words = `the deploy of ${stack} was cancelled, because ${run.stoppedService} was stopped`
+      return new SkeinError('ERR_SKEIN_ABORTED', words, { what: 'stacks.deploy' })
+    }
     const isDestructive = type === 'stop' || type === 'remove'
     const isEndedWait = type === 'wait' && (isMigrationStep(step) ? !outlastsCaller(run, step) : phase !== 'applying')
     if (run.isCancelled && (isDestructive || type === 'prove' || isEndedWait))
@@ -262,6 +266,9 @@ class LeaderRun {
     const { store, clock } = this.#world
     const [control, { namespace }, { key, ...named }] = [this.#world.control(), this.#ref, submitter]
     const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.keptBy(step.name) }
+    const starts =
+      (step.type === 'write' || step.type === 'retry') &&
+      this.#planner.intent.services.some((each) => each.name === step.name && each.starts)
     // A key that is no longer valid permits only restoring.
     const principalFor = (isChange: boolean): Principal =>
       key && isChange && !(failure && refusalOfKey(store.view(), key.id, clock.wallMs()))
@@ -277,6 +284,9 @@ class LeaderRun {
         const existing = 'name' in step ? store.view().serviceByName(step.name, namespace)?.id : undefined
         const amend = (ops: readonly Op[], requestId: string): readonly Op[] => [
           ...ops.map((op) => (handover && (op.op === 'service.create' || op.op === 'service.update') ? { ...op, handover } : op)),
+          ...(starts && existing !== undefined
+            ? [{ op: 'service.start', id: existing, isChanged: step.type === 'write' } as const]
+            : []),
           { op: 'release.step', ...this.#ref, at: results.length, service: existing ?? idFrom(requestId), ...warning() },
         ]
         try {

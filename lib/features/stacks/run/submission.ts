@@ -12,6 +12,7 @@ import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { displaced } from '../../../protocol/store/nouns/release/fence-ops.js'
 import { foundIn } from '../../../protocol/store/nouns/release/queries.js'
+import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../../protocol/store/view.js'
 
 /**
@@ -23,7 +24,7 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
   const specs = new Map<string, ServiceSpec>([...staged, ...given.specs].map((spec) => [spec.name, spec]))
   const names = new Set(given.services.map(({ name }) => name))
   if (names.size < given.services.length) throw invalidOption('services', 'services: expected each name once', undefined)
-  const services = given.services.flatMap(({ name, action, seen }): readonly IntendedService[] => {
+  const services = given.services.flatMap(({ name, action, seen, starts }): readonly IntendedService[] => {
     const service = view.serviceByName(name, release.namespace)
     const spec = action === 'write' ? specs.get(name) : undefined
     // Staged specs are dropped when another deploy opens a release.
@@ -39,6 +40,12 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
       throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: seen?.version ?? 0, current })
     }
     const found = foundIn(view, name, release.namespace)
+    if (found && service?.stopped && action !== 'prune') {
+      // The stop may be newer than the client's reading, and older clients know of no stops.
+      if (starts && service.version === seen?.version) return [{ name, action, ...(spec && { spec }), found, starts }]
+      if (starts || action === 'write') refuseStopped(service)
+      return [{ name, action: 'leave', found, staysStopped: true }]
+    }
     // The files equal the version that the client read, so that version must work.
     const isOutdated = seen !== undefined && (action === 'keep' || action === 'retry') && service?.version !== seen.version
     if (found && isOutdated) return [{ name, action: 'keep', found: { ...found, specVersion: seen.specVersion } }]

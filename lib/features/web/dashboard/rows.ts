@@ -100,13 +100,14 @@ function verbsOf({ spec, job, rollout, desired }: Service): ServiceVerb[] {
   return (Object.keys(offered) as ServiceVerb[]).filter((verb) => offered[verb])
 }
 
-const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad' } as const
+const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad', stopped: 'off' } as const
 
 /** An autoscaled service that still lacks tasks this long after it has grown is in trouble. */
 const startsWithinMs = 20_000
 
 function serviceCondition(service: Service, wallMs: number): Condition {
   const { job, gate, rollout, running, ready = running, desired, asleep, scaling, why = '' } = service
+  if (service.stopped) return { state: 'stopped', tone: 'off', why: service.stopped.by && `stopped by ${service.stopped.by}` }
   if (gate !== undefined) return { state: gate.state, tone: gate.state === 'waiting' ? 'busy' : 'bad', why }
   if (job !== undefined) return { state: job.state, tone: jobTones[job.state], why }
   // An earlier rollback must not hide that nothing serves now.

@@ -64,6 +64,8 @@ function goesOn({ name, goal }: NamedGoal): string {
       return `${name} continues in the background; nothing is undone (skein service ps ${name})`
     case 'removed':
       return `${name} is removed; its processes stop in the background`
+    case 'stopped':
+      return `${name} stays stopped; its processes end in the background (skein service ps ${name})`
     case 'drained':
       return `${name} stays drained; its tasks stop in the background (skein task ls --node ${name})`
   }

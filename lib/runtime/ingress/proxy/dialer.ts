@@ -81,7 +81,9 @@ export class Dialer {
     for (let nowMs = beganMs; nowMs < untilMs && client?.destroyed !== true; nowMs = performance.now()) {
       const task = wakeMs !== undefined && sleepers.isHeld(to.service) ? undefined : this.#pick(to, nowMs, tried)
       if (task === undefined) {
-        if (catalog.service(to.service) === undefined) break
+        const service = catalog.service(to.service)
+        if (service?.isStopped) why = 'the service is stopped'
+        if (service === undefined || service.isStopped) break
         // The wait hides a restart. A failed ready check may last long, and waiting clients would pile up.
         if (tried === undefined && catalog.tasksOf(to.service).some(({ isUnready }) => isUnready)) break
         tried = undefined

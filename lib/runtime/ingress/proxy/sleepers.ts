@@ -44,6 +44,7 @@ export class Sleepers {
         this.release(id)
         for (const each of [this.#usedAtMs, this.#refusals, this.#attempts, this.#holds]) each.delete(id)
       }
+      for (const { id, isStopped } of services) if (isStopped) this.release(id)
       for (const { id, isAsleep } of services) (isAsleep ? this.#holds : this.#refusals).delete(id)
     })
   }

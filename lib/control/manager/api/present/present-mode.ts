@@ -5,6 +5,7 @@ import type { Service as ServiceRecord } from '../../../../model/spec/service.js
 import type { RunRecord } from '../../../../model/tasks/job-run.js'
 import { taskId } from '../../../../model/tasks/task.js'
 import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/service-state.js'
+import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import { obstacleFor, summaryOf } from '../../../../scheduler/index.js'
 import { desiredOf, type Gate, gateOf, outcomeOf, runOf, upcomingMs } from '../../../orchestrator/index.js'
@@ -13,6 +14,7 @@ export function presentMode(view: View, service: ServiceRecord): Pick<Service, '
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return { desired: 0 }
   const { isGlobal, job } = spec.mode
+  if (stopOf(view, service)) return { desired: 0, ...(job && presentStoppedRun(view, service)) }
   const desired = desiredOf(view, spec) + (isGlobal && !job ? runningOnClosed(view, service) : 0)
   const gate = gateOf(view, service, spec)
   const obstacle = isGlobal && desired === 0 ? obstacleFor(view, service) : undefined
@@ -41,10 +43,15 @@ function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Servic
   return { job: { state, ...facts, ...(state === 'succeeded' && { exitCode: 0 }) } }
 }
 
+function presentStoppedRun(view: View, service: ServiceRecord): Pick<Service, 'job'> {
+  const { job } = presentRun(view, service, { state: 'open' })
+  return job ? { job: job.state === 'running' ? { ...job, state: 'stopped' } : job } : {}
+}
+
 /** Below level 5 skipped times are not recorded, so the next time is not known either. */
 function presentHistory(view: View, service: ServiceRecord): Partial<JobStatus> {
   const { runs, succeededAtMs, skipped } = service
-  const nextMs = levelOf(view.cluster) < 5 ? undefined : upcomingMs(view, service)
+  const nextMs = levelOf(view.cluster) < 5 || service.stopped ? undefined : upcomingMs(view, service)
   return {
     ...(runs && { runs: runs.map(presentPastRun).reverse() }),
     ...(succeededAtMs !== undefined && { lastSuccessAt: new Date(succeededAtMs) }),

@@ -19,8 +19,9 @@ export function presentRollout(view: View, service: ServiceRecord, record: Rollo
   const isUntried = cause?.code === 'rollout-untried'
   // Clients wait for a rollout that is under way, and this one cannot end before the service gets a task.
   const isPending = isUnderWay(record) && spec !== undefined && isUntried && isIdle(view, service.id, spec)
-  const phase = isPending ? 'pending' : record.phase
-  const latest = isUntried ? describeServiceReason(cause) : record.reason
+  const isFrozen = isUnderWay(record) && service.stopped !== undefined
+  const phase = isPending || isFrozen ? 'pending' : record.phase
+  const latest = isFrozen ? 'waits until the service is started' : isUntried ? describeServiceReason(cause) : record.reason
   const reason = [rollback?.failure ?? record.canary?.reason ?? '', latest].filter((text) => text !== '').join('; then ')
   const warnings = rollback && record.startedAtMs >= service.updatedAtMs ? guardWarnings(service.previous, service.spec) : []
   const rollout: Rollout = {
@@ -59,7 +60,7 @@ function presentCanary(service: ServiceRecord, record: RolloutRecord): Pick<Roll
   if (canary.stage === 'starting') return { canary: { state: 'starting' } }
   const atMs = promotionAtMs(service, canary)
   if (atMs === undefined) return { canary: { state: 'waiting' } }
-  return { canary: { state: 'watching', ...(isUnderWay(record) && { promoteAt: new Date(atMs) }) } }
+  return { canary: { state: 'watching', ...(isUnderWay(record) && !service.stopped && { promoteAt: new Date(atMs) }) } }
 }
 
 function swarmState({ phase, rollback }: RolloutRecord): string {

@@ -25,6 +25,7 @@ import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import type { KeyObject } from '../../../../protocol/contract/watch.js'
 import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.js'
+import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, slotEnd, unreadyTasksOf } from '../../../orchestrator/index.js'
 import { presentMode } from './present-mode.js'
@@ -47,6 +48,7 @@ export interface LiveFacts {
 
 export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
+  const stop = stopOf(view, service)
   let running = 0
   for (const [id, count] of view.runningOfService(service.id)) {
     const node = view.node(id)
@@ -69,7 +71,8 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
     ...presentCompleted(view, service),
     ...(service.rebalance && presentRebalance(service.rebalance)),
     ...(service.shortage && { shortage: service.shortage }),
-    ...(service.autoscaled && presentScaling(service.autoscaled)),
+    ...(service.autoscaled && !stop && presentScaling(service.autoscaled)),
+    ...(stop && { stopped: { by: stop.by, at: new Date(stop.atMs) } }),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
     running,
   }

@@ -95,7 +95,8 @@ function nothing({ output }: Session, why: string): ExitCode {
   return exitCodes.done
 }
 
-function hasEnded({ running, desired, completed = 0, job }: Service): boolean {
+function hasEnded({ stopped, running, desired, completed = 0, job }: Service): boolean {
+  if (stopped !== undefined) return true
   return (
     running === 0 &&
     (job === undefined ? completed >= desired && desired > 0 : job.state === 'succeeded' || job.state === 'failed')

@@ -6,14 +6,20 @@ import { dataWords, keyOf, sourceOf, type VolumeBinding } from '../../../../mode
 import { isOneOff, preDeployLabels } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { View } from '../../view.js'
+import { stopOf } from '../service/stopped.js'
 import { dataOfTask, type SlotRef } from '../volume/queries.js'
 
 export function isRehearsal(view: View): boolean {
   return view.cluster?.rebuild?.started !== undefined
 }
 
+/** True if the service is meant to have no tasks for now: it is stopped, or a rehearsal has not started it. */
+export function isPaused(view: View, service: Service): boolean {
+  return stopOf(view, service) !== undefined || isPausedForRehearsal(view, service)
+}
+
 /** A rehearsal runs only the services that an operator has started, and the operator's one-off jobs. */
-export function isPaused(view: View, { id, spec }: Service): boolean {
+function isPausedForRehearsal(view: View, { id, spec }: Service): boolean {
   const started = view.cluster?.rebuild?.started
   if (started === undefined) return false
   const parent = spec.labels?.[preDeployLabels.service]
@@ -33,7 +39,8 @@ export function lostBindings(view: View): readonly VolumeBinding[] {
 export function rebuildHold(view: View, task: SlotRef): string | undefined {
   const service = view.cluster?.rebuild && view.service(task.service)
   if (service === undefined) return undefined
-  if (isPaused(view, service)) return `is paused for the rehearsal; start it with \`skein rehearsal start ${service.spec.name}\``
+  if (isPausedForRehearsal(view, service))
+    return `is paused for the rehearsal; start it with \`skein rehearsal start ${service.spec.name}\``
   const lost = lostBindings(view).length === 0 ? undefined : lostDataOf(view, task)
   return lost && `waits for its ${dataWords(lost.name)} to return from the backup`
 }

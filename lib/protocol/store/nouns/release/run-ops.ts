@@ -47,6 +47,7 @@ export const releaseRunOps = {
     { level: 7, fields: { ...ref, at: natural, service: optional(string), error: optional(error), warning: optional(string) } },
     (draft, { at, service: id, error, warning, ...op }) => {
       const release = atStep(draft, op, at)
+      if (id !== undefined) refuseAfterStop(release.run)
       const service = id !== undefined && { service: { id, specVersion: draft.tables.service(id)?.specVersion ?? 0 } }
       const run = {
         ...release.run,
@@ -54,7 +55,7 @@ export const releaseRunOps = {
       }
       // A later release may inherit a takeover.
       const isKept = (digest: string) => nextStep(run) !== undefined || run.takeovers.some(({ undo }) => undo === digest)
-      replace(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isKept(digest)) ?? [] })
+      replaceRelease(draft, { ...release, run, staged: release.staged?.filter(({ digest }) => isKept(digest)) ?? [] })
     },
     ({ warning }) => (warning === undefined ? undefined : { what: 'the warnings of a release', level: verdictsLevel }),
   ),
@@ -69,7 +70,7 @@ export const releaseRunOps = {
     },
     (draft, { failure, restoring, ...op }) => {
       const release = atStep(draft, op, failure.at)
-      replace(draft, { ...release, run: withFailure(release.run, failure, restoring) })
+      replaceRelease(draft, { ...release, run: withFailure(release.run, failure, restoring) })
     },
   ),
   /** Replaces the warnings that the deploy's client has given. */
@@ -77,12 +78,12 @@ export const releaseRunOps = {
     { level: 8, fields: { ...ref, warnings: array(planned<Note>()), omitted: natural } },
     (draft, { warnings, omitted, ...op }) => {
       const release = find(draft, op)
-      if (release !== undefined) replace(draft, { ...release, warnings, warningsOmitted: omitted })
+      if (release !== undefined) replaceRelease(draft, { ...release, warnings, warningsOmitted: omitted })
     },
   ),
   'release.cancel': operation({ level: 7, fields: ref }, (draft, op) => {
     const release = find(draft, op)
-    if (release?.run && nextStep(release.run)) replace(draft, { ...release, run: { ...release.run, isCancelled: true } })
+    if (release?.run && nextStep(release.run)) replaceRelease(draft, { ...release, run: { ...release.run, isCancelled: true } })
   }),
 }
 
@@ -103,6 +104,13 @@ function atStep(draft: Draft, ref: Ref, at: number): Release & { readonly run: R
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'step', reason: 'changed' })
 }
 
+/** A write that was on its way during the stop must not start the service again. The leader then fails the release. */
+function refuseAfterStop({ stoppedService, failure }: ReleaseRun): void {
+  if (stoppedService === undefined || failure !== undefined) return
+  const words = `the deploy was cancelled, because ${stoppedService} was stopped`
+  throw new SkeinError('ERR_SKEIN_ABORTED', words, { what: 'stacks.deploy' })
+}
+
 function withStaged(draft: Draft, release: Release, specs: readonly ServiceSpec[]): Release {
   const staged = new Map(release.staged?.map((each) => [each.digest, each]))
   for (const spec of specs) {
@@ -114,7 +122,7 @@ function withStaged(draft: Draft, release: Release, specs: readonly ServiceSpec[
   return { ...release, staged: [...staged.values()] }
 }
 
-function replace(draft: Draft, release: Release): void {
+export function replaceRelease(draft: Draft, release: Release): void {
   const was = draft.tables.releasesOf(release)
   writeReleases(
     draft,

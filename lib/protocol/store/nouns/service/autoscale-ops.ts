@@ -27,7 +27,7 @@ export const autoscaleOps = {
       const { tables, atMs } = draft
       const was = tables.service(id)
       const present = was && tables.spec(id, was.specVersion)
-      if (was?.version !== version || was.autoscaled?.replicas !== from || present === undefined) return
+      if (was?.version !== version || was.autoscaled?.replicas !== from || present === undefined || was.stopped) return
       // A job may have arrived since the decision.
       const queue = was.spec.autoscale?.queue
       if (to === 0 && from > 0 && queue !== undefined && backlogOf(tables.queues, keyIn(was.namespace, queue.name)) > 0) return

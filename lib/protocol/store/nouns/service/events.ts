@@ -27,6 +27,7 @@ export function describeService(was: Service | undefined, now: Service | undefin
   if (others.length > 0) note('service', 'updated', name, others.join(', '))
   else if (now.specVersion !== was.specVersion && now.restartedVersion === now.specVersion && !isScheduledRun)
     note('service', 'restarted', name)
+  if (!was.stopped !== !now.stopped) note('service', now.stopped ? 'stopped' : 'started', name)
   describeRuns(was, now, note)
   describePlacement(was, now, note)
   const { rollout } = now

@@ -39,7 +39,7 @@ export const jobOps = {
     { level: 3, fields: { id: string, specVersion: natural, wallMs: number, forMs: optional(number) } },
     (draft, { id, specVersion: planned, wallMs, forMs }) => {
       const was = draft.tables.service(id)
-      if (was?.specVersion !== planned) return
+      if (was?.specVersion !== planned || was.stopped) return
       const specVersion = planned + 1
       const history = forMs !== undefined && { runs: withNewRun(was, { specVersion, scheduledForMs: forMs }, draft.atMs) }
       const record = { ...was, specVersion, restartedVersion: specVersion, scheduledAtMs: wallMs, ...history }
@@ -66,7 +66,7 @@ export const jobOps = {
       const isOpen = last?.state === 'running' && last.specVersion === run.specVersion
       const write = (fields: Partial<Service>): void => draft.write({ kind: 'service', key: id, record: { ...was, ...fields } })
       if (run.state === 'running') {
-        if (!isOpen) write({ runs: withNewRun(was, run, draft.atMs) })
+        if (!isOpen && !was.stopped) write({ runs: withNewRun(was, run, draft.atMs) })
       } else if (isOpen) {
         const ended = { ...last, ...run, endedAtMs: draft.atMs }
         write({ runs: [...runs.slice(0, -1), ended], ...(run.state === 'succeeded' && { succeededAtMs: draft.atMs }) })

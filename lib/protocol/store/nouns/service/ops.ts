@@ -289,7 +289,7 @@ export function forgetSlotsIfUnused(draft: Draft, service: string): void {
   })
 }
 
-function serviceOf(draft: Draft, id: string): Service {
+export function serviceOf(draft: Draft, id: string): Service {
   const service = draft.tables.service(id)
   if (service !== undefined) return service
   throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${id}: there is none; see the list of services`, {

@@ -17,6 +17,7 @@ import { operation } from '../../operation.js'
 import { forgetSpecIfUnused } from '../service/forget-spec.js'
 import { slotKey } from '../service/keys.js'
 import { forgetSlotsIfUnused } from '../service/ops.js'
+import { stopOf } from '../service/stopped.js'
 import { claimVolumes, settleVolumes } from '../volume/ops.js'
 import { homesOfTask } from '../volume/queries.js'
 
@@ -51,6 +52,8 @@ export const taskOps = {
       if (owner === undefined) {
         throw new SkeinError('ERR_SKEIN_NOT_FOUND', `service ${service}: was removed`, { kind: 'service', ref: service })
       }
+      // The plan was made before the stop.
+      if (stopOf(draft.tables, owner) !== undefined) return
       if (draft.tables.spec(service, specVersion) === undefined) {
         const current = draft.tables.service(service)?.specVersion
         const words = `service ${service}: spec version ${specVersion} is no longer kept, now at ${current}; plan again`

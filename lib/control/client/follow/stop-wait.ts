@@ -1,0 +1,36 @@
+/** Judges the goal `stopped`, and the goal `converged` of a stopped service. Pure. */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import { isTerminal, rank } from '../../../model/tasks/task.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { type ProgressCheck, progressOfEnds } from './progress.js'
+
+export function judgeStop(
+  { name, stopped }: Service,
+  tasks: readonly Task[],
+): { readonly checked: ProgressCheck; readonly failure: SkeinError | undefined } {
+  const ends = progressOfEnds(tasks)
+  // The leader tells the tasks to stop a moment after the write. Until then a pending task may still get a node.
+  const isTold = tasks.every(({ desired, observed }) => rank(desired) > rank('running') || isTerminal(observed))
+  const checked = { ...ends, isReached: ends.isReached && isTold }
+  if (stopped === undefined) {
+    const words = `service ${name} was started again meanwhile`
+    return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stop', reason: 'superseded' }) }
+  }
+  const away = (checked.isReached && checked.progress.away?.map((task) => `${task.name} on ${task.node}`)) || []
+  if (away.length === 0) return { checked, failure: undefined }
+  const words = `the stop of ${name} is stored, but not confirmed for ${away.join(', ')}: the node is offline, so the task may still run and write to its files; it stops when the node returns`
+  return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stop', reason: 'node-unavailable' }) }
+}
+
+export function isUnconfirmedStop(error: unknown): boolean {
+  return isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.reason === 'node-unavailable'
+}
+
+/** A stopped service has no tasks, which must not pass for a version that works. */
+export function stoppedError({ name, stopped }: Service): SkeinError | undefined {
+  if (stopped === undefined) return undefined
+  const words = `service ${name} was stopped${stopped.by && ` by ${stopped.by}`}; start it with skein service start ${name}`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+}

@@ -1,0 +1,44 @@
+/**
+ * Plans stopped services, and the operations that start them. The tasks are shut down and not removed, so each slot keeps its
+ * number, the node of its data and its finished work. Pure.
+ */
+
+import type { Service } from '../../model/spec/service.js'
+import { dependenciesOf } from '../../model/stacks/migration-order.js'
+import { isTerminal } from '../../model/tasks/task.js'
+import type { Op } from '../../protocol/store/command.js'
+import type { View } from '../../protocol/store/view.js'
+import { newTry } from './new-try.js'
+import { inSteps, type PlanStep, TaskChanges } from './plan.js'
+import { gateOf, startGate } from './start-conditions.js'
+import { isMeantToRun } from './task-facts.js'
+
+export function* planStopped(view: View, service: Service): Generator<PlanStep, void> {
+  const changes = new TaskChanges()
+  yield* inSteps(view.tasksOfService(service.id), (task) => {
+    if (isMeantToRun(task) && !isTerminal(task.observed)) changes.shutdown(task)
+  })
+  if (view.service(service.id) === service) yield { ops: changes.ops(service.id, service.specVersion), wakeAtMs: undefined }
+}
+
+/** Ends the wait of a start. From then on the usual rules choose the version of each slot. */
+export function* planStarted(view: View, id: string): Generator<PlanStep, void> {
+  const service = view.service(id)
+  const spec = service?.starting && !service.stopped ? view.spec(id, service.specVersion) : undefined
+  if (service === undefined || spec === undefined) return
+  const gate = service.starting === 'changed' ? gateOf(view, service, spec) : startGate(view, service, new Map())
+  if (gate.state === 'open') yield { ops: [{ op: 'service.started', id, version: service.version }], wakeAtMs: undefined }
+}
+
+/** Starts those that are stopped among the services and their dependencies, and retries their failed slots. */
+export function startOps(view: View, services: readonly Service[]): readonly Op[] {
+  const needed = new Set(services)
+  for (const service of needed) for (const dependency of dependenciesIn(view, service)) needed.add(dependency)
+  return [...needed].flatMap(({ id, stopped }): readonly Op[] =>
+    stopped === undefined ? [] : [...newTry(view, id), { op: 'service.start', id, isChanged: false }],
+  )
+}
+
+export function dependenciesIn(view: View, { spec, namespace }: Service): readonly Service[] {
+  return dependenciesOf(spec).flatMap((name) => view.serviceByName(name, namespace) ?? [])
+}

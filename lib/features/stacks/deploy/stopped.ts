@@ -1,0 +1,55 @@
+/** Decides what a deploy does with stopped services. Otherwise a version that no task has tried would count as deployed. */
+
+import { SkeinError } from '../../../base/errors.js'
+import { resolveDependency } from '../../../model/spec/order.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
+import type { DeployPlan } from '../compose/deploy-plan.js'
+
+export interface StoppedPlan {
+  /** The stopped services that the deploy starts. */
+  readonly starts: readonly Service[]
+  readonly remarks: readonly Remark[]
+}
+
+/**
+ * @param all The services of the namespace.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+export function planStopped(
+  { create, update, unchanged }: DeployPlan<Service>,
+  all: readonly Service[],
+  { start = false }: { readonly start?: boolean },
+): StoppedPlan {
+  const stopped = [...update.map(({ current }) => current), ...unchanged].filter((service) => service.stopped)
+  const starts = start ? stopped : []
+  const staying = all.filter((service) => service.stopped && !starts.some(({ id }) => id === service.id))
+  const refuse = (name: string, fact: string): never => {
+    const remedy = stopped.some((each) => each.name === name)
+      ? 'add --start (the option start)'
+      : `start it with skein service start ${name}`
+    const words = `${fact}; ${remedy}; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+  }
+  const tried: readonly ServiceSpec[] = [
+    ...create,
+    ...[...update, ...starts.filter((each) => unchanged.includes(each))].map(({ spec }) => spec),
+  ]
+  for (const { name, dependsOn = [] } of tried) {
+    if (staying.some((each) => each.name === name)) refuse(name, `${name} is stopped, and would change`)
+    for (const { service, required, condition } of dependsOn.map(resolveDependency)) {
+      const other = staying.find((each) => each.name === service)
+      const hasCompleted = condition === 'service_completed_successfully' && other?.job?.state === 'succeeded'
+      if (other !== undefined && !(start && (hasCompleted || !required)))
+        refuse(service, `${name} depends on ${service}, which is stopped`)
+    }
+  }
+  const note = (text: string): Remark => ({ type: 'note', about: 'rollout', text })
+  return {
+    starts,
+    remarks: stopped.map(({ name }) =>
+      note(start ? `${name} is stopped, and starts with this deploy` : `${name} stays stopped; to start it, add --start`),
+    ),
+  }
+}

@@ -1,0 +1,123 @@
+/** `stacks.stop`, `stacks.start` and `stacks.restart`. */
+
+import type { ClientWorld } from '../../control/client/calls.js'
+import { type ChangeKind, goalAfter } from '../../control/client/follow/goals.js'
+import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
+import { followAll, throwGravest } from '../../control/client/waiting/goals.js'
+import { ServiceOutcomes } from '../../control/client/waiting/service-outcomes.js'
+import { stopGoals } from '../../control/client/waiting/stops.js'
+import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
+import { awaitsCompletion } from '../../model/spec/migration.js'
+import { isOneOff } from '../../model/spec/one-off.js'
+import { membersNamed } from '../../model/stacks/members.js'
+import { dependenciesOf } from '../../model/stacks/migration-order.js'
+import { removalWaves } from '../../model/stacks/release-planner.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { StackServicesOptions, StackServicesResult } from '../../protocol/contract/stack-stops.js'
+import type { GoalOutcome, ServiceWaitEvent } from '../../protocol/contract/waiting.js'
+import { getStack } from './deploy/read.js'
+import { requestOf } from './releases.js'
+
+type Options = StackServicesOptions | undefined
+
+export async function stopStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
+  const { flow, wait, read, callFor } = begin(world, 'stacks.stop', stack, o)
+  const [changed, done, outcomes] = [[] as string[], new Set<string>(), [] as GoalOutcome[]]
+  // The stack is read for each wave, because a release may create services until the first stop cancels it.
+  for (;;) {
+    const { chosen } = await read()
+    const [wave, ...later] = removalWaves(chosen.filter(({ id }) => !done.has(id)))
+    if (wave === undefined) {
+      throwGravest(flow, outcomes)
+      return { stack, changed, services: chosen }
+    }
+    if (done.size === 0) flow.throwIfOver()
+    for (const service of wave) {
+      await flow.cluster.services.stop(service.id, callFor(service))
+      done.add(service.id)
+      if (service.stopped === undefined) changed.push(service.name)
+    }
+    if (wait || later.length > 0) outcomes.push(...(await followAll(flow, await stopGoals(flow, wave))))
+    if (outcomes.every(({ error }) => error === undefined || isUnconfirmedStop(error))) continue
+    const left = later.flat().flatMap(({ name, stopped }) => (stopped ? [] : name))
+    if (left.length > 0) flow.note('rollout', `not stopped yet: ${left.join(', ')}; run the command again`)
+    throwGravest(flow, outcomes)
+  }
+}
+
+/** All starts are written at once. The leader lets each service wait for its dependencies. */
+export async function startStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
+  const { flow, wait, read, callFor } = begin(world, 'stacks.start', stack, o)
+  const { all, chosen } = await read()
+  const needed = new Set(chosen)
+  for (const { spec } of needed) for (const other of all) if (dependenciesOf(spec).includes(other.name)) needed.add(other)
+  flow.throwIfOver()
+  const written: Service[] = []
+  for (const service of inStartOrder([...needed])) written.push(await flow.cluster.services.start(service.id, callFor(service)))
+  const changed = written.flatMap(({ id, name }) => (all.some((each) => each.id === id && each.stopped) ? name : []))
+  // The outcome of a job that was never stopped is no concern of this call.
+  const kindOf = ({ name, job }: Service) => (job === undefined || changed.includes(name) ? 'scale' : undefined)
+  return { stack, changed, services: wait ? await awaitServices(flow, written, kindOf) : written }
+}
+
+export async function restartStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
+  const { flow, wait, read, callFor } = begin(world, 'stacks.restart', stack, o)
+  const { all, chosen } = await read()
+  const isSkipped = ({ name, job }: Service): boolean =>
+    !o?.services?.length && (job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, name)))
+  flow.throwIfOver()
+  const written: Service[] = []
+  for (const service of inStartOrder(chosen)) {
+    if (!isSkipped(service)) written.push(await flow.cluster.services.restart(service.id, callFor(service)))
+    else if (service.stopped) written.push(await flow.cluster.services.start(service.id, callFor(service)))
+  }
+  const services = wait ? await awaitServices(flow, written, (service) => (isSkipped(service) ? 'scale' : 'restart')) : written
+  return { stack, changed: written.map(({ name }) => name), services }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+function begin(world: ClientWorld, method: string, stack: string, o: Options) {
+  const flow = new Workflow<ServiceWaitEvent>(world, method, o, ['services', 'wait'])
+  const { services: refs = [], wait = true } = o ?? {}
+  refuseNonFlags(method, { wait })
+  if (!Array.isArray(refs) || refs.some((ref) => typeof ref !== 'string'))
+    throw invalidOption('services', `${method}: services: expected a list of names`, undefined)
+  return {
+    flow,
+    wait,
+    /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+    async read() {
+      const all = (await getStack(flow.cluster, stack, flow.call)).services.filter(({ spec }) => !isOneOff(spec))
+      const known = all.map(({ name }) => name)
+      const names = refs.length === 0 ? known : membersNamed(stack, refs, known)
+      return { all, chosen: all.filter(({ name }) => names.includes(name)) }
+    },
+    callFor: ({ id }: Service): Call => ({ ...flow.call, requestId: requestOf(method, o, id) }),
+  }
+}
+
+function inStartOrder(services: readonly Service[]): readonly Service[] {
+  return removalWaves(services).toReversed().flat()
+}
+
+/** @param kindOf Undefined for a service that is not waited for. */
+async function awaitServices(
+  flow: Workflow<ServiceWaitEvent>,
+  written: readonly Service[],
+  kindOf: (service: Service) => ChangeKind | undefined,
+): Promise<readonly Service[]> {
+  const outcomes = new ServiceOutcomes(flow)
+  for (const service of written) outcomes.add(service)
+  try {
+    await outcomes.wait((service) => {
+      const kind = kindOf(service)
+      return kind && goalAfter(kind, service)
+    })
+  } catch (error) {
+    flow.emit({ type: 'failed', error, services: outcomes.entries() })
+    throw error
+  }
+  return outcomes.services
+}

@@ -1,0 +1,92 @@
+/** Stops and starts services. The spec stays as it is, and the planner ends and creates the tasks. Pure. */
+
+import { boolean, natural, string } from '../../../../base/wire/decode.js'
+import { leastAwake } from '../../../../model/spec/autoscale.js'
+import type { Service } from '../../../../model/spec/service.js'
+import { nextStep } from '../../../../model/stacks/release-run.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { isUnderWay } from '../../../../model/tasks/rollout.js'
+import { inNamespace } from '../../../../model/tenants/namespace.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { replaceRelease } from '../release/run-ops.js'
+import { withReplicas } from './autoscale.js'
+import { specKey } from './keys.js'
+import { serviceOf } from './ops.js'
+import { verdictOnReplaced } from './version-verdict.js'
+
+/** A stop and a start change the service's `version`, so that a write which was planned before them conflicts. */
+export const stopOps = {
+  'service.stop': operation({ level: 8, fields: { id: string, by: string } }, (draft, { id, by }) => {
+    const was = serviceOf(draft, id)
+    cancelRelease(draft, was)
+    if (was.stopped !== undefined) return
+    const { atMs, version } = draft
+    const record = { ...was, ...cancelledRun(was, atMs), ...frozenRollout(draft, was), stopped: { by, atMs }, version }
+    draft.write({ kind: 'service', key: id, record })
+  }),
+  /** `isChanged`: the same command has written the service. Skips a service that is not stopped. */
+  'service.start': operation({ level: 8, fields: { id: string, isChanged: boolean } }, (draft, { id, isChanged }) => {
+    const { stopped, ...was } = serviceOf(draft, id)
+    if (stopped === undefined) return
+    const { atMs, version } = draft
+    const { rollout, spec } = was
+    const record: Service = {
+      ...was,
+      ...wokenCount(draft, was),
+      ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phaseAtMs: atMs } }),
+      ...((spec.dependsOn ?? spec.preDeploy) && { starting: isChanged ? 'changed' : (was.starting ?? 'unchanged') }),
+      startedAtMs: atMs,
+      // A schedule counts from this time, so the times that it has missed are skipped.
+      updatedAtMs: atMs,
+      version,
+    }
+    draft.write({ kind: 'service', key: id, record })
+  }),
+  /** Records that a start no longer waits. Skips a service that has changed since `version`. */
+  'service.started': operation({ level: 8, fields: { id: string, version: natural } }, (draft, { id, version }) => {
+    const was = draft.tables.service(id)
+    if (was?.version !== version) return
+    const { starting: _over, ...record } = was
+    draft.write({ kind: 'service', key: id, record })
+  }),
+}
+
+/** A repeated stop cancels only a release that would start the service. */
+function cancelRelease(draft: Draft, { spec: { name, labels }, namespace, stopped }: Service): void {
+  const stack = labels?.[stackLabel]
+  for (const release of stack === undefined ? [] : draft.tables.releasesOf({ stack, ...inNamespace(namespace) })) {
+    const { run } = release
+    if (run === undefined || nextStep(run) === undefined) continue
+    if (stopped === undefined || run.intent.services.some((each) => each.name === name && each.starts))
+      replaceRelease(draft, { ...release, run: { ...run, isCancelled: true, stoppedService: name } })
+  }
+}
+
+/** A scheduled job forgets its unfinished run, and waits for its next time. Any other job runs again when it is started. */
+function cancelledRun({ spec, runs = [], restartedVersion }: Service, atMs: number): Partial<Service> {
+  const last = runs.at(-1)
+  const isOpen = last?.state === 'running'
+  const isUnfinished = isOpen || last?.specVersion !== restartedVersion
+  return {
+    ...(isOpen && { runs: runs.with(-1, { ...last, state: 'stopped', why: 'the job was stopped', endedAtMs: atMs }) }),
+    ...(isUnfinished && spec.mode?.schedule && { restartedVersion: undefined }),
+  }
+}
+
+/** A first version that runs well counts as good, and no task will show that later. */
+function frozenRollout({ tables, atMs }: Draft, was: Service): Partial<Service> {
+  if (was.rollout === undefined)
+    return !was.spec.mode?.job && verdictOnReplaced(tables, was, atMs) === 'good' ? { provenVersion: was.specVersion } : {}
+  const { deadlineAtMs: _deadline, stuckSinceMs: _stuck, ...rollout } = was.rollout
+  return { rollout }
+}
+
+/** A sleeping service keeps the quota for one replica, so this needs no admission. */
+function wokenCount(draft: Draft, { id, spec, specVersion, autoscaled }: Service): Partial<Service> {
+  const resolved = draft.tables.spec(id, specVersion)
+  if (autoscaled === undefined || resolved === undefined) return {}
+  const replicas = autoscaled.replicas || leastAwake(spec)
+  draft.write({ kind: 'spec', key: specKey(id, specVersion), record: withReplicas(resolved, replicas) })
+  return { autoscaled: { replicas, atMs: draft.atMs, reason: 'the service was started' } }
+}

@@ -1,0 +1,165 @@
+import t from 'tap'
+import { depends_on as afterMigration, job, outcomesOf } from './migrating-shop.js'
+import { refusal, stackOf, startStopping, waiting } from './stopping.js'
+import { eventually, pass } from './support.js'
+
+const plain = (web = 'serve web', db = 'serve db', more = {}) =>
+  stackOf({ db: { command: db }, web: { command: web, depends_on: ['db'] }, ...more })
+const migrating = (version: number, migration = `work m${version} 20000`, more = {}) =>
+  stackOf({
+    migrate: { command: migration, deploy: job },
+    web: { command: `serve v${version}`, depends_on: afterMigration, ...more },
+  })
+
+t.test('a stack stops in the order of removal, starts in reverse, and gets no release', async (t) => {
+  const { client, changeLeader, news } = await startStopping(t)
+  const { stacks } = client
+  await stacks.deploy(plain())
+  news()
+  await t.rejects(stacks.stop('shop', { services: ['db', 'nope'] }), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await t.rejects(stacks.stop('shop', { services: 'db' as never }), { code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.match(await stacks.stop('shop', { services: ['db'] }), { changed: ['shop_db'] })
+  await changeLeader()
+  t.strictSame(news(), ['-db'], 'the dependant keeps running')
+  await stacks.start('shop', { services: ['shop_web'] })
+  t.strictSame(news(), ['+db'])
+  const [stop] = await Promise.all([stacks.stop('shop'), changeLeader()])
+  t.strictSame(
+    [stop.changed, news()],
+    [
+      ['shop_web', 'shop_db'],
+      ['-web', '-db'],
+    ],
+  )
+  t.strictSame((await stacks.stop('shop')).changed, [])
+  await client.services.start('shop_web')
+  await changeLeader()
+  t.strictSame(news(), ['+db', '+web'])
+  t.strictSame([(await stacks.start('shop')).changed, await outcomesOf(client)], [[], ['succeeded']])
+})
+
+t.test('a started service waits until its dependency runs', async (t) => {
+  const { client, news } = await startStopping(t, 2)
+  const db = { command: 'serve db', deploy: { placement: { constraints: ['node.name==w2'] } } }
+  await client.stacks.deploy(plain(undefined, undefined, { db }))
+  await client.stacks.stop('shop')
+  await client.nodes.drain('w2', waiting)
+  news()
+  await client.stacks.start('shop', { wait: false })
+  await pass(30_000)
+  t.match([news().length, await client.services.get('shop_web')], [0, { why: /waits for shop_db/ }])
+  await client.nodes.activate('w2')
+  await client.stacks.start('shop')
+  t.strictSame(news(), ['+db', '+web'])
+})
+
+t.test('a restart skips the jobs that it does not name, and starts what is stopped', async (t) => {
+  const { client, news } = await startStopping(t)
+  await client.stacks.deploy(migrating(1))
+  await client.stacks.stop('shop')
+  news()
+  await client.stacks.restart('shop')
+  await client.stacks.restart('shop')
+  t.strictSame(news().sort(), ['+v1', '+v1', '-v1'])
+  await client.stacks.restart('shop', { services: ['migrate'] })
+  t.strictSame([news(), await outcomesOf(client)], [['+m1', 'm1 done'], ['succeeded']])
+})
+
+t.test('a deploy leaves an unchanged service stopped, and changes it or its dependants only with start', async (t) => {
+  const { client, changeLeader, news } = await startStopping(t)
+  const { stacks } = client
+  const extra = { extra: { command: 'serve extra' } }
+  await stacks.deploy(plain())
+  await stacks.stop('shop', { services: ['db'] })
+  await changeLeader()
+  news()
+  for (const source of [plain('serve web2'), plain(undefined, 'serve db2')]) {
+    await t.rejects(stacks.plan(source), refusal)
+    await t.rejects(stacks.deploy(source), { ...refusal, message: /add --start/ })
+  }
+  const notes: string[] = []
+  const same = await stacks.deploy(plain(), { onProgress: (event) => event.type === 'note' && notes.push(event.text) })
+  t.match([same, notes], [{ release: undefined, unchanged: ['shop_db', 'shop_web'] }, [/shop_db stays stopped/]])
+  t.match(await stacks.deploy(plain(undefined, undefined, extra)), { converged: true, unchanged: ['shop_db', 'shop_web'] })
+  await stacks.stop('shop', { services: ['extra'] })
+  t.match(await stacks.deploy(plain(), { prune: true }), { removed: ['shop_extra'] })
+  t.strictSame(news(), ['+extra', '-extra'])
+  t.match(await stacks.plan(plain(), { start: true }), { hasChanges: true })
+  t.match(await stacks.deploy(plain(), { start: true }), { converged: true, release: undefined })
+  t.strictSame(news(), ['+db'])
+  await stacks.stop('shop')
+  news()
+  await stacks.deploy(plain(undefined, 'serve db2'), { start: true })
+  t.strictSame(news(), ['+db2', '+web'])
+  await stacks.stop('shop')
+  news()
+  await t.rejects(stacks.rollback('shop'), refusal)
+  await stacks.rollback('shop', { start: true })
+  t.strictSame(news(), ['+db', '+web'])
+})
+
+t.test('with start, the old version does not run while the new one waits', async (t) => {
+  for (const wait of [true, false]) {
+    const { client, changeLeader, news } = await startStopping(t)
+    await client.stacks.deploy(migrating(1))
+    await client.stacks.stop('shop')
+    news()
+    const deploy = client.stacks.deploy(migrating(2), { start: true, wait })
+    await pass(2_000)
+    await Promise.all([deploy, changeLeader(30_000)])
+    t.strictSame(
+      [news(), await outcomesOf(client)],
+      [
+        ['+m2', 'm2 done', '+v2'],
+        ['succeeded', 'succeeded'],
+      ],
+    )
+  }
+})
+
+t.test('with start, a failure follows the update policy', async (t) => {
+  for (const [failure_action, code, running] of [
+    ['rollback', 'ERR_SKEIN_ROLLED_BACK', 1],
+    ['pause', 'ERR_SKEIN_UPDATE_PAUSED', 0],
+  ] as const) {
+    const { client, news } = await startStopping(t)
+    const shop = (command: string) => stackOf({ web: { command, deploy: { update_config: { failure_action } } } })
+    await client.stacks.deploy(shop('serve v1'))
+    await client.stacks.stop('shop')
+    news()
+    await t.rejects(client.stacks.deploy(shop('crash v2'), { start: true }), { code })
+    await pass(10_000)
+    t.equal(news().filter((entry) => entry === '+v1').length, running)
+  }
+})
+
+t.test('a stop cancels a release, and discards the specs that it holds back', async (t) => {
+  for (const isStoppedBefore of [false, true]) {
+    const { client, changeLeader, news, log } = await startStopping(t)
+    await client.stacks.deploy(migrating(1))
+    if (isStoppedBefore) await client.stacks.stop('shop')
+    const deploy = client.stacks.deploy(migrating(2), { start: true })
+    const ended = t.rejects(deploy, { code: 'ERR_SKEIN_ABORTED', message: /cancelled, because shop_web was stopped/ })
+    await eventually('the migration runs', async () => log.includes('+m2'))
+    await client.stacks.stop('shop', { services: ['web'] })
+    await ended
+    news()
+    await changeLeader(60_000)
+    t.strictSame([news(), await outcomesOf(client)], [['m2 done'], ['succeeded', 'interrupted']])
+    await client.stacks.start('shop')
+    t.strictSame(news(), ['+v1'])
+  }
+})
+
+t.test('a version that is stopped before its proof is no success', async (t) => {
+  const { client, changeLeader } = await startStopping(t)
+  await client.stacks.deploy(plain())
+  const ended = t.rejects(client.stacks.deploy(plain('serve web2')), refusal)
+  await pass(2_000)
+  await client.stacks.stop('shop')
+  await ended
+  await changeLeader(60_000)
+  t.not((await outcomesOf(client))[1], 'succeeded')
+  await client.stacks.start('shop')
+  await eventually('the release succeeds', async () => (await outcomesOf(client))[1] === 'succeeded')
+})

@@ -1,0 +1,53 @@
+/** Three managers and workers whose tasks record their starts and ends. Tasks run on workers, so any manager may be replaced. */
+import { once } from 'node:events'
+import { pause } from '../../lib/base/pause.js'
+import { inlineDriver, type ServiceSpec } from '../../lib/index.js'
+import type { InlineContext } from '../../lib/runtime/drivers/index.js'
+import { leaderOf } from '../cluster/places.js'
+import { clock, pass, startCluster, type Teardown } from './support.js'
+
+export const placement = { constraints: ['node.role==worker'] }
+export const refusal = { code: 'ERR_SKEIN_PRECONDITION', detail: { reason: 'service-stopped' } }
+export const waiting = { wait: true }
+
+/** The function `serve LABEL` runs until it is stopped, `work LABEL MS` for that time, and `crash LABEL` fails. */
+export function spec(name: string, command: string, more: Partial<ServiceSpec> = {}): ServiceSpec {
+  return { name, placement, task: { driver: 'inline', command: command.split(' ') }, ...more }
+}
+
+export function stackOf(services: Record<string, { command: string; deploy?: object; [key: string]: unknown }>) {
+  const full = Object.entries(services).map(([name, each]) => [
+    name,
+    { 'x-skein-driver': 'inline', ...each, deploy: { placement, ...each.deploy } },
+  ])
+  return { name: 'shop', text: JSON.stringify({ services: Object.fromEntries(full) }, undefined, 1) }
+}
+
+export async function startStopping(t: Teardown, workers = 1) {
+  const log: string[] = []
+  const recorded = (run: (context: InlineContext) => Promise<unknown>) => async (context: InlineContext) => {
+    const [label] = context.args
+    log.push(`+${label}`)
+    await run(context)
+    log.push(context.signal.aborted ? `-${label}` : `${label} done`)
+  }
+  const functions = {
+    serve: recorded(({ signal }) => once(signal, 'abort')),
+    work: recorded(({ signal, args }) => pause(clock, Number(args[1]), signal)),
+    crash: recorded(() => Promise.reject(new Error('broken'))),
+  }
+  const cluster = await startCluster(t, { workers, options: { drivers: [inlineDriver({ functions })] } })
+  return {
+    ...cluster,
+    log,
+    /** The entries since the last call. */
+    news: () => log.splice(0),
+    async changeLeader(thenMs = 10_000): Promise<void> {
+      const leader = await leaderOf(cluster)
+      await leader.stop()
+      await pass(5_000)
+      await leader.start()
+      await pass(thenMs)
+    },
+  }
+}
