@@ -29,7 +29,7 @@ export interface Refusal {
 
 const deploys = ['deploy', 'docker stack deploy', 'stack deploy', 'stack rollback', 'rollback', 'restart']
 /** The commands that wait for the service's rollout. */
-const followers = [...deploys, 'resume', 'promote', 'abort', 'scale']
+const followers = [...deploys, 'resume', 'promote', 'abort', 'scale', 'start']
 
 export const refusals: readonly Refusal[] = [
   {
@@ -46,7 +46,7 @@ export const refusals: readonly Refusal[] = [
   },
   {
     reason: 'UPDATE_PAUSED/canary',
-    commands: [...deploys, 'resume', 'scale'],
+    commands: [...deploys, 'resume', 'scale', 'start'],
     when: 'a manual canary waits for its promotion',
     applies: (_, { ledger }) => ledger.hasManualCanary,
   },
@@ -68,6 +68,18 @@ export const refusals: readonly Refusal[] = [
     commands: ['roll back across a migration', 'deploy a broken migration'],
     when: 'the migration is broken, or rejects the newer schema',
     applies: () => true,
+  },
+  {
+    reason: 'PRECONDITION/service-stopped',
+    commands: [''],
+    when: 'the operator has stopped the service',
+    applies: ({ sinceMs }, { ledger }) => ledger.stoppedUntilMs >= sinceMs,
+  },
+  {
+    reason: 'PRECONDITION/superseded',
+    commands: ['stop'],
+    when: 'a later command has started the service',
+    applies: (_, { ledger }) => ledger.hasOverlap,
   },
   { reason: 'ABORTED', commands: ['rename (cancel)'], when: 'the caller has cancelled the deploy', applies: () => true },
   { reason: 'BAD_ACCESS_KEY', commands: ['rename (revoke)'], when: "the caller's key is revoked", applies: () => true },

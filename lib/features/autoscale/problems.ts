@@ -30,7 +30,7 @@ function findObstacles({ view }: Facts): readonly Found[] {
 function ofAutoscaler(service: Service): Found | undefined {
   const { id, spec, autoscaled } = service
   const obstacle = spec.autoscale && autoscaled?.obstacle
-  if (obstacle === undefined) return undefined
+  if (obstacle === undefined || service.stopped) return undefined
   const { kind, text } = obstacle
   const [words, remedyFor] = obstacleWords[kind]
   const title = `${qualifiedName(service, spec.name)} ${words}`

@@ -189,6 +189,9 @@ function judgeCertificate(
 /** @param entries The nodes that take the request. */
 async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: readonly Node[]): Promise<readonly PathStep[]> {
   const { view, proxies, explain, hasLeader } = world
+  const { name } = service.spec
+  if (service.stopped)
+    return [found('healthy task', 'broken', `service ${name} is stopped; start it with skein service start ${name}`)]
   if (service.autoscaled?.replicas === 0)
     return [
       found('healthy task', hasLeader ? 'ok' : 'broken', { code: 'asleep', service: service.spec.name, canWake: hasLeader }),

@@ -13,7 +13,7 @@ import type { ServiceRollouts } from './rollouts.js'
 import type { Hold } from './routes.js'
 import { byFilter, byRef, count, ref, restrictedTo, spec } from './schemas.js'
 import type { Service } from './service-state.js'
-import type { LongCall, ServiceOutcome, ServiceWaitOptions, WaitEvent } from './waiting.js'
+import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
 
 /** Whether `services.replace` waits, and which of its refusals the caller overrides. */
@@ -116,7 +116,7 @@ export interface Services extends ServiceRollouts {
    * @example
    * await cluster.services.stop('web', { wait: true })
    */
-  stop(ref: string, o?: WaitingCall & LongCall<WaitEvent>): Promise<Service>
+  stop(ref: string, o?: WaitingCall): Promise<Service>
   /** Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs. It needs feature level 8. */
   start(ref: string, o?: WaitingCall): Promise<Service>
   /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */

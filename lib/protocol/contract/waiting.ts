@@ -99,7 +99,8 @@ export type ServiceWaitEvent =
 export interface ServiceWaitOptions extends LongCall<ServiceWaitEvent> {
   /**
    * What was done to the services. A `scale` does not wait for a paused rollout, and a `restart` waits for the run of a scheduled
-   * job. With `nothing`, the call waits for whatever rollout is under way. Default: `scale` or `deploy`, as the last write shows.
+   * job. A `stop` waits until the tasks have ended. With `nothing`, the call waits for whatever rollout is under way.
+   * Default: `scale` or `deploy`, as the last write shows.
    */
-  readonly after?: 'deploy' | 'scale' | 'restart' | 'nothing' | undefined
+  readonly after?: 'deploy' | 'scale' | 'restart' | 'stop' | 'nothing' | undefined
 }

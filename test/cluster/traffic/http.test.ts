@@ -166,3 +166,17 @@ t.test('a stopping peer closes idle clients and finishes open requests', async (
   t.equal(await echoed, 'before after')
   await stopped
 })
+
+t.test('a stopped service keeps its route and its access rules, and no wider route answers for it', async (t) => {
+  const routes = [
+    { host: 'web.test', path: '/shop' },
+    { host: 'web.test', path: '/staff', allow: ['192.0.2.0/24'] },
+  ]
+  await a.services.create({ name: 'shop', task, routes, autoscale: { min: 0, max: 1, requestsPerSecond: 10 } })
+  await a.services.stop('shop', { wait: true })
+  await eventually('the proxy knows the stop', async () => /service is stopped/.test((await get(far, web('/shop'))).body))
+  t.same([(await get(far, web('/shop'))).status, (await get(far, web('/staff'))).status], [503, 403])
+  t.match(await broken(web('/shop')), { text: /shop is stopped/ })
+  t.match(await a.services.get('shop'), { desired: 0 })
+  await a.services.remove('shop', { wait: true })
+})

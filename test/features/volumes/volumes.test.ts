@@ -133,7 +133,7 @@ t.test('binding elsewhere is refused under a running task, and moves a waiting o
   const [{ node: home = '' }] = cluster.running(db) as [Task]
   const other = nodes.find((node) => node !== home) as string
   const bind = { op: 'volume.bind', name: 'data', node: other, hasData: true } as const
-  t.throws(() => rebindOps(cluster.tables, bind), /db.1 runs with the volume data .*scale db to 0/)
+  t.throws(() => rebindOps(cluster.tables, bind), /db.1 runs with the volume data .*stop db/)
   cluster.nodeState(home, 'down')
   cluster.settleWithin(10_000)
   t.match(

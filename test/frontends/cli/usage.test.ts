@@ -59,7 +59,7 @@ t.test('wrong usage exits 2, says what was expected on stderr, and asks no clust
 
 t.test('Docker commands and flags either work or get a hint at their equivalent', async (t) => {
   const cases: readonly (readonly [line: string, words: RegExp])[] = [
-    ['service stop web', /unknown command 'stop'[\s\S]*Did you mean `skein service scale SERVICE=0`/],
+    ['stop web', /unknown command 'stop'[\s\S]*Did you mean `skein service stop SERVICE`/],
     ['kv delete a', /Did you mean `skein kv rm`/],
     ['service create --restart always -- x', /unknown option '--restart'[\s\S]*Did you mean --restart-condition/],
     ['service update web --env-remove=A', /Did you mean --env-rm/],

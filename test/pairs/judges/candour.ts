@@ -27,7 +27,8 @@ export class CandourJudge {
     const { nowMs } = this.#world.time
     this.#served = status === 200 ? this.#served + 1 : 0
     const { failingMs, lastMs } = this.#outage ?? { failingMs: 0, lastMs: nowMs }
-    if (status !== 200) this.#outage = { failingMs: failingMs + Math.min(nowMs - lastMs, silenceMsMax), lastMs: nowMs }
+    if (this.#world.records.service()?.stopped) this.#outage = undefined
+    else if (status !== 200) this.#outage = { failingMs: failingMs + Math.min(nowMs - lastMs, silenceMsMax), lastMs: nowMs }
     else if (this.#served >= servedMin) this.#outage = undefined
   }
 

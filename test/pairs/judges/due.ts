@@ -33,11 +33,12 @@ export class DueJudge {
   async read(service: Service): Promise<void> {
     const { time, visitors, workers, ledger } = this.#world
     const { spec, desired, rollout } = service
-    const needed = spec.autoscale ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
+    const needed =
+      spec.autoscale && !service.stopped ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
     const promoteAt = rollout?.phase === 'updating' && rollout.canary?.state === 'watching' ? rollout.canary.promoteAt : undefined
     const due: Record<Duty, boolean> = {
       'a scheduled copy': await this.#isCopyDue(service),
-      'a job': workers.owed.size > 0 && workers.busy.size === 0,
+      'a job': !service.stopped && workers.owed.size > 0 && workers.busy.size === 0,
       'the verdict on a timed canary': promoteAt !== undefined && promoteAt.getTime() < time.clock.wallMs(),
       growth: desired < Math.floor(needed),
       'a shrink': desired > Math.ceil(needed) && !isRolling(service) && workers.owed.size === 0,

@@ -68,7 +68,7 @@ export const counts = {
 } satisfies Record<string, Operation>
 
 /** A service that stops and starts must run in the same slots, because the volumes of the others are outdated. */
-async function returningToSlots(world: World, stopAndStart: (count: number) => Promise<void>): Promise<void> {
+export async function returningToSlots(world: World, stopAndStart: (count: number) => Promise<void>): Promise<void> {
   const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
   const [before, { ledger, judge }] = [slotsInUse(), world]
   // An overlapping scale-up may have slots that have not started yet.

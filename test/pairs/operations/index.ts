@@ -1,4 +1,5 @@
 /** The table of operations. A new entry is crossed with all others. */
+
 import { apps } from './apps.js'
 import { backups } from './backups.js'
 import { composeMode } from './compose-mode.js'
@@ -13,6 +14,7 @@ import { rollouts } from './rollouts.js'
 import { routes } from './routes.js'
 import { settings } from './settings.js'
 import { stacks } from './stacks.js'
+import { stops } from './stops.js'
 import { streams } from './streams.js'
 import { surroundings } from './surroundings.js'
 
@@ -22,6 +24,7 @@ const operations = {
   ...releases,
   ...composeMode,
   ...counts,
+  ...stops,
   ...migrations,
   ...streams,
   ...settings,

@@ -31,7 +31,9 @@ export class Ledger {
   replacedDataAtMs = never
   /** When a command last asked for other tasks, or for another number of them. */
   changedTasksAtMs = never
-  /** Infinite while the service is scaled to 0, or removed. */
+  /** The operations that have stopped the service, and have not finished its start. */
+  openStops = 0
+  /** Infinite while the service is stopped, scaled to 0, or removed. */
   stoppedUntilMs = never
   /** Infinite while the operator keeps the rollout paused. */
   pausedUntilMs = never

@@ -100,6 +100,7 @@ export class VisitedProxy implements SiteProxy {
       tried.add(id)
     }
     if (tried.size === 0 && this.#catalog.tasksOf(service.id).some(({ isUnready }) => isUnready)) return { status: 503 }
+    if (service.isStopped) return { status: 503 }
     if (service.isAsleep && !this.#isWaking) void this.#wake()
     return undefined
   }

@@ -11,6 +11,7 @@ import { warnOfKeptFiles } from './kept-files.js'
 import { warnOfLocalSnapshots } from './local-snapshots.js'
 import { awaitRoutes } from './routes.js'
 import { ServiceOutcomes } from './service-outcomes.js'
+import { awaitStops } from './stops.js'
 import { noteUnreachableNames } from './unreachable-names.js'
 
 export async function waitForServices(
@@ -20,10 +21,11 @@ export async function waitForServices(
 ): Promise<readonly ServiceOutcome[]> {
   const flow = new Workflow<ServiceWaitEvent>(world, 'services.wait', o, ['after'])
   const after = o?.after
-  if (after !== undefined && !['deploy', 'scale', 'restart', 'nothing'].includes(after))
-    throw invalidOption('after', 'services.wait: after: expected deploy, scale, restart or nothing', after)
+  if (after !== undefined && !['deploy', 'scale', 'restart', 'stop', 'nothing'].includes(after))
+    throw invalidOption('after', 'services.wait: after: expected deploy, scale, restart, stop or nothing', after)
   if (!Array.isArray(changed) || changed.some((service) => typeof service?.specVersion !== 'number'))
     throw invalidOption('services', 'services.wait: expected a list of services, as a write or `get` returns them', undefined)
+  if (after === 'stop') return await awaitStops(flow, changed)
   const outcomes = new ServiceOutcomes(flow)
   for (const service of changed) outcomes.add(service)
   try {

@@ -1,26 +1,25 @@
-/** Stops services, and waits for the end of their tasks. */
+/** Stops a service, and waits for the end of the tasks of stopped services. */
 
 import { preDeployLabels } from '../../../model/spec/one-off.js'
 import type { WaitingCall } from '../../../protocol/contract/call.js'
-import { headOf } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import type { LongCall, NamedGoal, WaitEvent } from '../../../protocol/contract/waiting.js'
-import type { ClientWorld } from '../calls.js'
+import type { NamedGoal, ServiceOutcome } from '../../../protocol/contract/waiting.js'
+import { type ClientWorld, waiting } from '../calls.js'
 import { Workflow } from '../workflow.js'
 import { reachAll } from './goals.js'
 
-export async function stopService(
-  world: ClientWorld,
-  ref: string,
-  o: (WaitingCall & LongCall<WaitEvent>) | undefined,
-): Promise<Service> {
-  const own = ['wait', 'onProgress']
-  headOf('services.stop', o, own)
-  const flow = new Workflow(world, 'services.stop', o, ['wait'])
-  const service = await world.call('services.stop', { ref }, o, { own })
-  if (o?.wait !== true) return service
-  await reachAll(flow, await stopGoals(flow, [service]))
-  return await world.cluster.services.get(service.id, flow.call)
+export async function stopService(world: ClientWorld, ref: string, o: WaitingCall | undefined): Promise<Service> {
+  const flow = new Workflow(world, 'services.stop', o, waiting.own)
+  const service = await world.call('services.stop', { ref }, o, waiting)
+  const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
+  return outcome?.service ?? service
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED */
+export async function awaitStops(flow: Workflow, stopped: readonly Service[]): Promise<readonly ServiceOutcome[]> {
+  const outcomes = await reachAll(flow, await stopGoals(flow, stopped))
+  const now = await Promise.all(stopped.map(({ id }) => flow.cluster.services.get(id, flow.call)))
+  return now.map((service, at) => ({ service, state: 'converged', waited: outcomes[at] }))
 }
 
 /** A pre-deploy task uses the volumes of its service, so its end is awaited too. */

@@ -89,7 +89,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       })
       return plan
     },
-    'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), findStarted(ref, context), store.time.peek()),
+    'services.planRebalance': async ({ ref }, context) => rebalancePlanOf(view(), find(ref, context), store.time.peek()),
     'rollouts.plan': async ({ specs: given, missing, removed = [], release }, context) => {
       const specs: ServiceSpec[] = []
       for (const spec of given) {

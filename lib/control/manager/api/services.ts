@@ -228,7 +228,8 @@ async function changeSpec(
   )
 }
 
-function isOnlyScaled(was: ServiceSpec, spec: ServiceSpec): boolean {
+/** Docker's clients also change the note with a scale. */
+function isOnlyScaled({ note: _was, ...was }: ServiceSpec, { note: _now, ...spec }: ServiceSpec): boolean {
   if (was.mode === 'global' || spec.mode?.replicas === undefined) return isDeepStrictEqual(was, spec)
   return isDeepStrictEqual({ ...was, mode: { ...was.mode, replicas: spec.mode.replicas } }, spec)
 }

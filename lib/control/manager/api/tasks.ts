@@ -245,6 +245,9 @@ function why(view: View, record: TaskRecord, world: ControlWorld, principal: Pri
   const volumes = world.features().offers.dataNote(record, reason)
   const turn = record.observed === 'pending' ? world.turn(record) : undefined
   const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
-  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}${line}`
+  const stop = view.service(record.service)?.stopped
+    ? `; the service is stopped: skein service start ${task.serviceName} starts it`
+    : ''
+  const text = `${task.name} is ${task.observed}${where}${desired}: ${reason}${volumes}${line}${stop}`
   return { task, text, ...(placement && { placement }), history }
 }

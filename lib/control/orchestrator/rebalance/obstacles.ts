@@ -34,7 +34,7 @@ export function paceOf(view: View, service: Service, spec: ResolvedServiceSpec):
 }
 
 export function obstacleOf(view: View, service: Service, spec: ResolvedServiceSpec): Obstacle | undefined {
-  const pin = pinOf(service, spec)
+  const pin = service.stopped ? 'it is stopped' : pinOf(service, spec)
   if (pin !== undefined) return { kind: 'pinned', why: pin }
   const shares = [...sharesOf(view.taskCounts(service.id))].filter(({ node }) => view.node(node)?.state !== 'down')
   if (shares.length === 0) return undefined

@@ -61,7 +61,7 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
   const { policy, width } = paceOf(view, service, spec)
   const wave = waveOf(view, record, policy, nowMs)
   const removals: Op[] = wave.overdue.length > 0 ? [{ op: 'tasks.desire', tasks: wave.overdue, desired: 'remove' }] : []
-  if (!wave.isOver) return { ops: removals, wakeAtMs: wave.wakeAtMs }
+  if (!wave.isOver && !service.stopped) return { ops: removals, wakeAtMs: wave.wakeAtMs }
   const moved = record.moved + wave.moved
   const end = (reason?: string): PlanStep => ({
     ops: [...removals, { op: 'rebalance.end', id, moved, ...(reason !== undefined && { reason }) }],

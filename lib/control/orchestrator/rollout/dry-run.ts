@@ -192,6 +192,8 @@ class Stage {
       ? { op: 'service.update', id, spec: ungated }
       : { op: 'service.create', id, spec: ungated, ...inNamespace(this.#namespace) }
     this.#applyOverQuota([{ ...write, ...(handover && { handover }) }, ...newDeploy(tables, id, spec)])
+    // Only a deploy that starts a stopped service may change it.
+    if (was?.stopped) this.#apply([{ op: 'service.start', id, isChanged: true }])
     const log = new StepLog(tables, id)
     const report = yield* this.#playOut(id, log, was?.specVersion ?? 0)
     const unplaced = unplacedOf(tables, id, report)

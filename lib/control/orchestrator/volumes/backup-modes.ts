@@ -57,6 +57,7 @@ export function backupModesOf(view: View): (binding: string) => DataMode {
 
 /** The tasks in which a backup command runs or will run, including a failed one that has not been replaced. */
 export function commandTasksOf(view: View, { service, binding }: ModeChoice): readonly Task[] {
+  if (service.stopped && view.runningOfService(service.id).size === 0) return []
   return [...view.tasksOfService(service.id)].filter(
     (task) => task.desired !== 'remove' && choicesOfSlot(view, service, task).some((each) => each.binding === binding),
   )

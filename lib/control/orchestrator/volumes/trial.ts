@@ -30,6 +30,7 @@ export type Trial =
 export function trialOf(view: View, names: readonly string[], sinceMs: number, nowMs: number, reports: Reports): Trial {
   const ran = tasksWithData(view, names).filter(({ observedAtMs }) => observedAtMs >= sinceMs)
   const wanted = followersOf(view, names).flatMap(({ service, slot }) => {
+    if (view.service(service)?.stopped) return []
     const tasks = [...view.tasksOfSlot(service, slot)].filter((task) => task.desired !== 'remove' && usesData(view, task, names))
     const last = tasks.findLast(isServing) ?? tasks.at(-1)
     if (last?.observed === 'pending' && placementHold(view, last) !== undefined) return []

@@ -35,8 +35,9 @@ export function savedBindings(view: View): readonly string[] {
 }
 
 /**
- * The choice by which the data is read without a pause now, if any. A slot that sleeps or was scaled away has no task for its
- * command, and would fail every backup. So its files are read instead, unless the command may dump data that lies elsewhere.
+ * The choice by which the data is read without a pause now, if any. A slot that sleeps, is stopped or was scaled away has no task
+ * for its command, and would fail every backup. So its files are read instead, unless the command may dump data
+ * that lies elsewhere.
  */
 function unpausedBy(view: View, { mode, by }: DataMode): ModeChoice | undefined {
   if (by === undefined || mode !== 'command') return mode === 'live' ? by : undefined

@@ -77,7 +77,9 @@ function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | und
   const key = nameKey(queue)
   const waiting = view.queues.index(key).count('waiting')
   if (waiting === 0 || queue.isPaused || workersOf(key) !== 0) return undefined
-  const scaled = [...view.servicesIn(namespaceOf(queue))].find(({ spec }) => spec.autoscale?.queue?.name === queue.name)?.spec
+  const { spec: scaled, stopped } =
+    [...view.servicesIn(namespaceOf(queue))].find(({ spec }) => spec.autoscale?.queue?.name === queue.name) ?? {}
+  if (stopped) return undefined
   const start = scaled
     ? `check that the tasks of ${scaled.name} call work() on this queue`
     : 'start a process that calls work() on it'

@@ -94,8 +94,8 @@ function refusal(
     ? `(mkdir -p ${commandText([source])} && ${commandText(['tar', '-x', '--numeric-owner', '-C', source])})`
     : skein('volume', 'import', unscopedData(source), '--outside-links', ...(state === 'empty' ? ['--force'] : ['--to', node]))
   const copy = [
-    `To copy the data, run these commands${isPath(source) ? ` as root on ${node}` : ''}, deploy again, and scale ${spec.name} up:`,
-    `  ${skein('service', 'scale', `${spec.name}=0`)}`,
+    `To copy the data, run these commands${isPath(source) ? ` as root on ${node}` : ''}, and deploy again with --start:`,
+    `  ${skein('service', 'stop', spec.name)}`,
     `  ${skein('volume', 'export', unscopedData(name))} | ${unpack}`,
   ]
   const lines = [

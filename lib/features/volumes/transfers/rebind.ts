@@ -20,7 +20,7 @@ export function rebindOps(view: View, bind: BindOp): readonly Op[] {
   const running = tasks.find(({ observed }) => rank(observed) >= rank('starting'))
   if (running !== undefined && (view.node(from.node)?.state ?? 'down') !== 'down') {
     const service = view.spec(running.service, running.specVersion)?.name
-    const words = `${service}.${running.slot} runs with the ${dataWords(name)} on ${from.nodeName}; scale ${service} to 0, copy the data, and bind it then`
+    const words = `${service}.${running.slot} runs with the ${dataWords(name)} on ${from.nodeName}; stop ${service}, copy the data, and bind it then`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used', reason: 'in-use' })
   }
   const unused = [...new Set(tasks.flatMap((task) => boundVolumesOfTask(view, task)))].filter(

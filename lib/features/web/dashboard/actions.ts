@@ -15,6 +15,7 @@ const schema = v.variant('verb', [
   v.strictObject({ verb: v.literal('rollback'), target, to: v.exactOptional(v.number()) }),
   v.strictObject({ verb: v.literal('rollbackStack'), target, to: v.number() }),
   v.strictObject({ verb: v.picklist(['restart', 'run', 'promote', 'abort', 'resume', 'drain', 'activate', 'retryAll']), target }),
+  v.strictObject({ verb: v.picklist(['stop', 'start', 'stopStack', 'startStack']), target }),
   v.strictObject({ verb: v.picklist(['retryJob', 'promoteJob', 'cancelJob']), target, id: v.string() }),
 ])
 /** A restart of a job starts a run. */
@@ -24,6 +25,8 @@ const methods = {
   promote: 'promoteRollout',
   abort: 'abortRollout',
   resume: 'resumeRollout',
+  stop: 'stop',
+  start: 'start',
 } as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -42,6 +45,10 @@ export async function carryOut(cluster: Cluster, action: Action): Promise<unknow
   if (verb === 'rollbackStack') {
     const { stacks, name } = scopeOf(cluster, target)
     return await stacks.rollback(name, { to: action.to, wait: false })
+  }
+  if (verb === 'stopStack' || verb === 'startStack') {
+    const { stacks, name } = scopeOf(cluster, target)
+    return await stacks[verb === 'stopStack' ? 'stop' : 'start'](name, { wait: false })
   }
   if (verb === 'retryAll') {
     const { queues, name } = scopeOf(cluster, target)

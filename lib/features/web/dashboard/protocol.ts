@@ -324,14 +324,17 @@ export interface VolumeRow {
   readonly isCopyOverdue: boolean
 }
 
-export type ServiceVerb = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume'
+export type ServiceVerb = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume' | 'stop' | 'start'
 
 export type Action =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
   | { readonly verb: 'rollback'; readonly target: string; readonly to?: number }
   | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }
   | { readonly verb: 'retryJob' | 'promoteJob' | 'cancelJob'; readonly target: string; readonly id: string }
-  | { readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate' | 'retryAll'; readonly target: string }
+  | {
+      readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate' | 'retryAll' | 'stopStack' | 'startStack'
+      readonly target: string
+    }
 
 /** The last message of a terminal. */
 export type TerminalEnd = { readonly exitCode: number } | { readonly why: string }

@@ -1,9 +1,11 @@
 /** Turns the API's objects into the rows that the page shows. Pure. Variables and secrets are never copied. */
+
 import { commandText } from '../../../base/text/command-text.js'
 import { clipped } from '../../../model/event.js'
 import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { modeName } from '../../../model/spec/mode.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { plainText } from '../../../model/tasks/log-text.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
@@ -67,10 +69,10 @@ function isOpen(rollout: Rollout): boolean {
   return isUnderWay(rollout) || rollout.phase === 'paused'
 }
 
-function policyOf({ spec: { autoscale, mode }, job }: Service): string | undefined {
+function policyOf({ spec: { autoscale, mode } }: Service): string | undefined {
   if (autoscale === undefined) {
     const { cron, timezone = 'UTC' } = mode?.schedule ?? {}
-    return cron && `${cron} (${timezone})${job?.nextRunAt ? '' : ', suspended'}`
+    return cron && `${cron} (${timezone})${mode?.schedule?.suspended ? ', suspended' : ''}`
   }
   return `${autoscale.min} to ${autoscale.max}`
 }
@@ -86,18 +88,20 @@ function targetsOf({ spec }: Service): string | undefined {
   return targets.join(' or ') || undefined
 }
 
-function verbsOf({ spec, job, rollout, desired }: Service): ServiceVerb[] {
+function verbsOf({ spec, job, rollout, desired, stopped }: Service): ServiceVerb[] {
+  if (stopped) return isOneOff(spec) ? [] : ['start']
   const open = rollout && isOpen(rollout) ? rollout : undefined
   const isCanary = open?.rollback === undefined && (open?.canary?.state ?? 'promoted') !== 'promoted'
-  const offered: Record<ServiceVerb, boolean> = {
+  const offered: Record<Exclude<ServiceVerb, 'start'>, boolean> = {
     promote: isCanary,
     abort: isCanary,
     resume: open?.phase === 'paused',
     run: job !== undefined,
     scale: modeName(spec.mode) === 'replicated' && spec.autoscale === undefined,
     restart: job === undefined && desired > 0,
+    stop: !isOneOff(spec),
   }
-  return (Object.keys(offered) as ServiceVerb[]).filter((verb) => offered[verb])
+  return (Object.keys(offered) as (keyof typeof offered)[]).filter((verb) => offered[verb])
 }
 
 const jobTones = { scheduled: 'off', running: 'busy', succeeded: 'ok', failed: 'bad', stopped: 'off' } as const
@@ -120,7 +124,7 @@ function serviceCondition(service: Service, wallMs: number): Condition {
     if (isShown) return { state: phase.replace('-', ' '), tone: phase === 'updating' ? 'busy' : 'warn', why: reason }
   }
   if (asleep) return { state: 'asleep', tone: 'off', why: 'the next request wakes it' }
-  if (desired === 0) return { state: 'stopped', tone: 'off', why }
+  if (desired === 0) return { state: 'no replicas', tone: 'off', why }
   if (ready < running) return { state: 'not ready', tone: ready === 0 ? 'bad' : 'warn', why }
   if (running >= desired) return { state: 'running', tone: 'ok', why: why || (scaling?.reason ?? '') }
   if (scaling !== undefined && wallMs - scaling.changedAt.getTime() < startsWithinMs)

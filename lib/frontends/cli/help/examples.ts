@@ -34,6 +34,9 @@ skein compose ps --all
 skein compose ls
 skein compose version
 skein compose config
+skein compose stop web
+skein compose start
+skein compose restart web
 skein config create nginx-1 nginx.conf
 skein config ls
 skein config inspect nginx-1
@@ -144,6 +147,8 @@ skein service ps web
 skein service inspect web
 skein service endpoints web
 skein service autoscale web --min 1 --max 10 --rps 50
+skein service stop web
+skein service start web
 skein service restart web
 skein service rebalance web --plan
 skein service rollback web
@@ -156,6 +161,9 @@ skein stack move shop --to h2
 skein stack config --compose-file compose.yaml
 skein stack plan shop --exit-code
 skein stack export shop --kubernetes > shop.yaml
+skein stack stop shop web
+skein stack start shop
+skein stack restart shop
 skein stack ls
 skein stack ps shop
 skein stack services shop

@@ -1,14 +1,16 @@
 import type { Service } from '../../../protocol/contract/service-state.js'
 
-/** What a count of running tasks does not show: autoscaling, tasks that are not ready, and a canary that holds the rollout back. */
+/** What a count of running tasks does not show: a stop, autoscaling, tasks that are not ready, and a canary that holds the rollout back. */
 export function notesOn({
   running,
   ready = running,
   rollout,
   rebalance,
   asleep,
+  stopped,
   spec: { autoscale },
 }: Service): readonly string[] {
+  if (stopped) return ['stopped']
   const state = rollout?.canary?.state ?? 'promoted'
   return [
     ...(autoscale === undefined ? [] : [asleep ? 'asleep' : `auto ${autoscale.min}-${autoscale.max}`]),

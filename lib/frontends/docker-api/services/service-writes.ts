@@ -76,7 +76,8 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
     .catch((error: unknown) => inSwarmWords(world, error))
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
-  return [...warnings, ...ofPromises, ...(isForced ? [] : jobWarnings(was, now))]
+  const ofStop = now.stopped && !isForced ? [`${now.name} stays stopped; start it with skein service start ${now.name}`] : []
+  return [...warnings, ...ofPromises, ...ofStop, ...(isForced ? [] : jobWarnings(was, now))]
 }
 
 /** Swarm's nodes would read the tag for these tasks, so a fix under the same tag arrives with an unchanged deploy. */

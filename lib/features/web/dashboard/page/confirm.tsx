@@ -12,6 +12,13 @@ const words = {
   promote: ['Promote', 'The canary’s version replaces the other tasks.'],
   abort: ['Abort', 'The canary is stopped, and the last good version is restored.'],
   resume: ['Resume', 'The paused rollout resumes and retries its failed replicas.'],
+  stop: [
+    'Stop',
+    'Its tasks are stopped, and its routes answer 503. Its data and settings stay. A deploy in progress is cancelled.',
+  ],
+  start: ['Start', 'Its tasks start again, after those of the stopped services that it depends on.'],
+  stopStack: ['Stop', 'Every service is stopped, dependents first. Data and settings stay. A deploy in progress is cancelled.'],
+  startStack: ['Start', 'Every stopped service starts again, after its dependencies.'],
   rollback: ['Roll back', 'The tasks are replaced with that version, with its secrets and configs.'],
   rollbackStack: ['Roll back', 'Every service returns to that release. Services that were added since are removed.'],
   drain: ['Drain', 'Its tasks move to other nodes. Tasks that fit nowhere else are stopped.'],

@@ -46,7 +46,10 @@ export function Services(props: { services: readonly ServiceRow[]; tools?: Compo
                 {cellsOf(usage.get(service.id))}
                 {identity.mayOperate && (
                   <td class="figure">
-                    <ServiceButtons service={service} verbs={service.verbs.filter((verb) => verb !== 'restart').slice(0, 1)} />
+                    <ServiceButtons
+                      service={service}
+                      verbs={service.verbs.filter((verb) => verb !== 'restart' && verb !== 'stop').slice(0, 1)}
+                    />
                   </td>
                 )}
               </tr>

@@ -1,4 +1,4 @@
-import type { ServiceRow } from '../protocol.js'
+import type { ServiceRow, ServiceVerb } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { Graphs } from './graphs.js'
@@ -23,6 +23,7 @@ export function StackPage({ name, services }: { name: string; services: readonly
     .join()
   const { answer, fault } = useRead('stack', path, { revision, everyMs: releasesEveryMs })
   const [ids, names] = [new Set(services.map(({ id }) => id)), new Set(services.map((service) => service.name))]
+  const offers = (verb: ServiceVerb): boolean => services.some(({ verbs }) => verbs.includes(verb))
   return (
     <>
       <div class="panel stack">
@@ -30,6 +31,8 @@ export function StackPage({ name, services }: { name: string; services: readonly
           <a class="end" href={hrefOf('stack-logs', name)}>
             Logs
           </a>
+          {identity.mayOperate && offers('start') && <ActionButton name={name} action={{ verb: 'startStack', target: name }} />}
+          {identity.mayOperate && offers('stop') && <ActionButton name={name} action={{ verb: 'stopStack', target: name }} />}
         </Title>
         <Facts facts={{ URLs: linksOf(answer?.urls) }} />
         <Fault text={fault} />

@@ -6,6 +6,7 @@ import { addRemovalCommands } from './down.js'
 import { addImageCommands } from './images.js'
 import { addListCommands } from './lists.js'
 import { addProjectOptions, printProject } from './project.js'
+import { addComposeStopCommands } from './stop.js'
 import { addUpCommand } from './up.js'
 
 export function addComposeCommands(program: Command, act: Act): void {
@@ -16,4 +17,5 @@ export function addComposeCommands(program: Command, act: Act): void {
   addImageCommands(compose, act)
   addListCommands(compose, act)
   addSharedOptions(compose.command('config').description('print the merged Compose file')).action(act(printProject))
+  addComposeStopCommands(compose, act)
 }

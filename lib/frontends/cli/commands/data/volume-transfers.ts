@@ -138,7 +138,7 @@ async function follow(
     sayKept(session, kept)
     const left = kind === 'restore' ? kept.find((each) => each.id === id) : undefined
     const binds = left?.volumes.map((name) => `\`${bindCommand(name, left.nodeName)}\``)
-    if (binds !== undefined) session.output.say(`to undo this, scale its services to 0 and run ${binds.join(' and ')}`)
+    if (binds !== undefined) session.output.say(`to undo this, stop its services and run ${binds.join(' and ')}`)
   }
   return exitCodes.done
 }

@@ -38,7 +38,7 @@ export function scheduleLines(service: Service): readonly string[] {
 const jobColumns: readonly Column<Service>[] = [
   { head: 'NAME', text: ({ name }) => name },
   { head: 'SCHEDULE', text: ({ spec }) => spec.mode?.schedule?.cron ?? '-' },
-  { head: 'STATE', text: ({ job }) => job?.state ?? '-', tone: ({ job }) => toneOf(job?.state) },
+  { head: 'STATE', text: (service) => stateOf(service) ?? '-', tone: (service) => toneOf(stateOf(service)) },
   { head: 'LAST SUCCESS', text: ({ job }) => timeText(job?.lastSuccessAt) },
   { head: 'NEXT RUN', text: nextText },
   { head: 'WHY', text: ({ why }) => why ?? '' },
@@ -52,6 +52,10 @@ const runColumns: readonly Column<PastRun>[] = [
   { head: 'TOOK', text: ({ startedAt, endedAt }) => (endedAt ? durationText(endedAt.getTime() - startedAt.getTime()) : '-') },
   { head: 'WHY', text: ({ why }) => why ?? '' },
 ]
+
+function stateOf({ job, stopped }: Service): string | undefined {
+  return stopped ? 'stopped' : job?.state
+}
 
 function toneOf(state: string | undefined): 'good' | 'waiting' | 'bad' {
   if (state === 'failed' || state === 'timed-out') return 'bad'
@@ -81,7 +85,11 @@ async function listRuns(session: Session, ref: string): Promise<ExitCode> {
 }
 
 async function runNow(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
-  const { id } = await jobOf(session, ref)
+  const { id, name, stopped } = await jobOf(session, ref)
+  if (stopped) {
+    const words = `job ${name} is stopped; start it first with skein service start ${name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+  }
   return waitFor(session, [await (await session.cluster()).services.restart(id, session.call)], options, 'restart')
 }
 

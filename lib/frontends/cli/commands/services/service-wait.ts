@@ -25,7 +25,10 @@ export async function waitFor(
   const outcomes = detach ? latest.map((service) => ({ service, waited: undefined })) : await showWait(session, changed, kind)
   const addresses = await Promise.all(outcomes.map(({ service }) => services.addresses(service, session.call)))
   const texts = [
-    ...(detach ? changed.map(({ name, desired }) => `${name} is scaling to ${desired}`) : []),
+    ...changed.flatMap(({ name, desired, stopped }) => {
+      if (stopped) return `${name} stays stopped; the count applies when it is started`
+      return detach ? `${name} is scaling to ${desired}` : []
+    }),
     ...outcomes.flatMap(({ waited }) => (waited ? reachedText(waited) : [])),
     ...outcomes.flatMap(({ service }, index) => addressLines(service, addresses[index] ?? [])),
   ]

@@ -29,6 +29,7 @@ import { addAutoscaleCommand } from './service-autoscale.js'
 import { createService, runImage } from './service-create.js'
 import { rebalanceServices } from './service-rebalance.js'
 import { addServiceRun } from './service-run.js'
+import { addServiceStopCommands } from './service-stop.js'
 import { UpdateCommand, updateService } from './service-update.js'
 import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
@@ -74,6 +75,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
   add('scale <service=n...>', 'set the number of replicas, and wait for tasks to start or stop')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
     .action(act(scale))
+  addServiceStopCommands(service, act)
   addAutoscaleCommand(service, act, surroundings)
   add(
     'restart <service...>',
@@ -119,13 +121,14 @@ export const serviceColumns: readonly Column<Service>[] = [
 
 const marks = { good: '✔', waiting: '○', bad: '✖' } as const
 
-function toneOf({ running, ready = running, desired, completed = 0, job }: Service): keyof typeof marks {
+function toneOf({ running, ready = running, desired, completed = 0, job, stopped }: Service): keyof typeof marks {
+  if (stopped) return 'waiting'
   if (job?.state === 'failed') return 'bad'
   return (job === undefined ? running + completed === desired && ready === running : job.state !== 'running') ? 'good' : 'waiting'
 }
 
-function countText({ running, desired, completed, job, spec: { mode } }: Service): string {
-  if (job === undefined)
+function countText({ running, desired, completed, job, stopped, spec: { mode } }: Service): string {
+  if (job === undefined || stopped)
     return `${running}/${desired}${mode === 'global' ? ' (global)' : ''}${completed ? ` (${completed} completed)` : ''}`
   return `${job.completed}/${desired} completed${mode?.schedule ? ` (${mode.schedule.cron}${mode.schedule.suspended ? ', suspended' : ''})` : ''}`
 }
@@ -141,6 +144,7 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   const service = await cluster.services.get(ref, session.call)
   const { id, name, why } = service
   if (why !== undefined) session.output.say(`${name}: ${why}`)
+  if (service.stopped) session.output.say(`${name} is stopped; start it with skein service start ${name}`)
   if (service.asleep) session.output.say(`${name} is asleep; the next request or connection wakes it`)
   if (service.scaling?.obstacle) session.output.say(`${name}: ${service.scaling.obstacle.text}`)
   for (const line of scheduleLines(service)) session.output.say(line)

@@ -85,7 +85,10 @@ function internalOf(networks: readonly Pick<StackNetwork, 'name' | 'engine'>[]):
 
 async function fromCluster(session: Session, stack: string): Promise<Source> {
   const cluster = await session.cluster()
-  const running = (await servicesOf(session, cluster, stack)).items.map(({ spec }) => spec).filter((spec) => !isOneOff(spec))
+  const { items } = await servicesOf(session, cluster, stack)
+  for (const { name, stopped } of items)
+    if (stopped) session.output.say(`warning: ${name} is stopped, but Kubernetes will run it`)
+  const running = items.map(({ spec }) => spec).filter((spec) => !isOneOff(spec))
   if (running.some(({ task, preDeploy }) => Object.values({ ...task.env, ...preDeploy?.env }).includes(hiddenValue))) {
     const words = "this key may not read the values of variables; export with a deployer's key, or from the stack file with -c"
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'compose-file' })

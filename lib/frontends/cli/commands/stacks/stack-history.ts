@@ -67,12 +67,13 @@ interface RollbackFlags {
   readonly exitCode?: boolean
   readonly ifVersion?: number
   readonly detach?: boolean
+  readonly start?: boolean
 }
 
 export async function rollBackStack(session: Session, stack: string, flags: RollbackFlags): Promise<ExitCode> {
-  const { to, ifVersion, detach } = flags
+  const { to, start, ifVersion, detach } = flags
   const { stacks, services } = await session.cluster()
-  if (flags.plan) return printPlan(session, await stacks.planRollback(stack, { ...shownStackCall(session), to }), flags)
+  if (flags.plan) return printPlan(session, await stacks.planRollback(stack, { ...shownStackCall(session), to, start }), flags)
   const { items } = await services.list({ labels: { [stackLabel]: stack } }, session.call)
   const report = (result: DeployResult): DeployResult => {
     for (const { service } of session.output.options.quiet ? [] : result.services) {
@@ -86,6 +87,6 @@ export async function rollBackStack(session: Session, stack: string, flags: Roll
       if (event.type === 'failed') report(event.result)
       call.onProgress?.(event)
     }
-    return report(await stacks.rollback(stack, { ...call, onProgress, to, ifVersion, wait: !detach }))
+    return report(await stacks.rollback(stack, { ...call, onProgress, to, start, ifVersion, wait: !detach }))
   })
 }

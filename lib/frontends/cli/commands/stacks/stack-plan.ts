@@ -14,6 +14,7 @@ export interface PlanFlags {
   readonly prune?: boolean
   readonly service?: readonly string[]
   readonly shareVolumes?: boolean
+  readonly start?: boolean
   /** False with `--no-build`. */
   readonly build?: boolean
 }
@@ -31,6 +32,7 @@ export async function planStack(
       ...shownStackCall(session),
       prune: flags.prune,
       shareVolumes: flags.shareVolumes,
+      start: flags.start,
       build: flags.build,
       mode: flags.mode,
       services: flags.service,

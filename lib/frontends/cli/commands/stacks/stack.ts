@@ -17,6 +17,7 @@ import { moveStack } from './stack-move.js'
 import { planStack } from './stack-plan.js'
 import { removeStacks } from './stack-remove.js'
 import { servicesOf } from './stack-services.js'
+import { addStackStopCommands } from './stack-stop.js'
 
 export function addStackCommands(program: Command, act: Act): void {
   const stack = program.command('stack').description('manage stacks: groups of services deployed from Compose files')
@@ -41,6 +42,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .addOption(modeOption())
     .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)
     .option('--prune', 'plan a deploy with --prune')
+    .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
     .option('--exit-code', exitCodeWords)
     .action(act(planStack))
@@ -61,6 +63,7 @@ export function addStackCommands(program: Command, act: Act): void {
       'a release from skein stack history (default: the last one that succeeded before the newest)',
       count,
     )
+    .addOption(startOption())
     .option('--plan', 'show the planned changes without applying them (dry run)')
     .addOption(new Option('--exit-code', `like --plan, and ${exitCodeWords}`).implies({ plan: true }))
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
@@ -72,6 +75,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('-f, --force', 'move the stack even if a host path or a project file stays behind')
     .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
     .action(act(moveStack))
+  addStackStopCommands(stack, act)
   add('ls', 'list stacks').addOption(allNamespacesOption()).action(act(listStacks))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))
@@ -88,9 +92,14 @@ function addDeployOptions(command: Command): Command {
     .option('--prune', 'remove services that are no longer in the Compose files, once the others are running')
     .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
     .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', gathered)
+    .addOption(startOption())
     .option('--no-build', 'use existing images instead of building them')
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
+}
+
+function startOption(): Option {
+  return new Option('--start', 'start stopped services; without it, they and their dependents cannot be changed')
 }
 
 function modeOption(): Option {
@@ -102,17 +111,27 @@ interface StackRow {
   readonly services: number
   readonly running: number
   readonly desired: number
+  /** The number of stopped services. Absent if there are none. */
+  readonly stopped?: number
 }
 
 const stackColumns: readonly Column<StackRow>[] = [
   { head: 'NAME', text: ({ name }) => name },
   { head: 'SERVICES', text: ({ services: number }) => String(number) },
-  { head: 'RUNNING', text: ({ running, desired }) => `${running === desired ? '✔' : '○'} ${running}/${desired}` },
+  { head: 'RUNNING', text: runningText },
 ]
+
+function runningText({ services, running, desired, stopped }: StackRow): string {
+  if (stopped === undefined) return `${running === desired ? '✔' : '○'} ${running}/${desired}`
+  return `○ ${running}/${desired}, ${stopped === services ? '' : `${stopped} `}stopped`
+}
 
 export async function listStacks(session: Session): Promise<ExitCode> {
   const all = await (await session.cluster()).stacks.list(session.call)
-  const items = all.items.map((stack) => ({ ...stack, services: stack.services.length }))
+  const items = all.items.map((stack) => {
+    const stopped = stack.services.filter((service) => service.stopped).length
+    return { ...stack, services: stack.services.length, ...(stopped > 0 && { stopped }) }
+  })
   session.output.list({ ...all, items }, stackColumns, ({ name }) => name)
   return exitCodes.done
 }

@@ -1,0 +1,82 @@
+/** `skein compose stop`, `start` and `restart`. */
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { SkeinError } from '../../../../base/errors.js'
+import { membersNamed } from '../../../../model/stacks/members.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import type { Session } from '../../session.js'
+import { changeServices, type StopVerb, stopVerbs } from '../stacks/stack-stop.js'
+import { projectName, readProject } from './project.js'
+import { confirmRemote, yesOption } from './remote.js'
+
+export function addComposeStopCommands(compose: Command, act: Act): void {
+  const add = (verb: StopVerb): Command =>
+    addSharedOptions(compose.command(`${verb} [service...]`).description(stopVerbs[verb].help))
+  refusingGracePeriod(add('stop'))
+    .addOption(yesOption())
+    .action(
+      act((session, services: readonly string[], flags: { readonly yes?: boolean }) => change(session, 'stop', services, flags)),
+    )
+  add('start')
+    .option('--wait', 'has no effect; start always waits until the services are running')
+    .action(act((session, services: readonly string[]) => change(session, 'start', services)))
+  refusingGracePeriod(add('restart'))
+    .option('--no-deps', 'has no effect; only the named services restart')
+    .action(act((session, services: readonly string[]) => change(session, 'restart', services)))
+}
+
+/**
+ * Stops deployed services without asking, as after Ctrl-C of `compose up`.
+ * @param session One whose signal is not aborted.
+ * @param services Empty for all services of the stack.
+ */
+export async function stopProject(session: Session, stack: string, services: readonly string[]): Promise<ExitCode> {
+  return await changeServices(session, 'stop', stack, services)
+}
+
+/** After the verb, Compose's `--timeout` is a grace period in seconds. skein's own time limit goes before the verb. */
+function refusingGracePeriod(command: Command): Command {
+  const refuse = (): never => {
+    const limit = `skein compose --timeout 30s ${command.name()}`
+    throw new InvalidArgumentError(`Set stop_grace_period in the Compose file instead. To limit the wait, use ${limit}.`)
+  }
+  command.options
+    .find(({ long }) => long === '--timeout')
+    ?.argParser(refuse)
+    .hideHelp()
+  return command.addOption(new Option('-t <seconds>').argParser(refuse).hideHelp())
+}
+
+async function change(
+  session: Session,
+  verb: StopVerb,
+  refs: readonly string[],
+  flags: { readonly yes?: boolean } = {},
+): Promise<ExitCode> {
+  const stack = await projectName(session)
+  const { items, stale } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
+  const deployed = items.map(({ name }) => name)
+  // A manager without a quorum may not know the stack, so the library must answer.
+  const names = stale ? refs : (await resolved(session, stack, refs, deployed)).filter((name) => deployed.includes(name))
+  if (!stale && (refs.length > 0 ? names : deployed).length === 0) return nothingDeployed(session, verb, stack, refs)
+  if (verb === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)
+  return await changeServices(session, verb, stack, names)
+}
+
+/** The files are read only for a name that the cluster does not know. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+async function resolved(session: Session, stack: string, refs: readonly string[], deployed: readonly string[]) {
+  if (refs.every((ref) => deployed.includes(`${stack}_${ref}`) || deployed.includes(ref)))
+    return membersNamed(stack, refs, deployed)
+  const { services, leftOut } = await readProject(session)
+  return membersNamed(stack, refs, [...new Set([...deployed, ...services.map(({ name }) => name), ...leftOut])])
+}
+
+/** As in Compose, only a start fails. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
+function nothingDeployed({ output }: Session, verb: StopVerb, stack: string, refs: readonly string[]): ExitCode {
+  const fact = `${refs.length === 0 ? stack : refs.join(', ')}: not deployed`
+  if (verb === 'start')
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${fact}; use skein compose up -d`, { kind: 'stack', ref: stack })
+  output.value({ stack, changed: [], services: [] }, `${fact}, so there is nothing to ${verb}`, [])
+  return exitCodes.done
+}

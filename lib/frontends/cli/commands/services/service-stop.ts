@@ -1,0 +1,45 @@
+/** `skein service stop` and `start`. */
+import type { Command } from 'commander'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import type { Session } from '../../session.js'
+import { showWait, type WaitOptions, waitFor } from './service-wait.js'
+
+export function addServiceStopCommands(service: Command, act: Act): void {
+  const add = (usage: string, words: string): Command =>
+    addSharedOptions(service.command(usage).description(words)).option(
+      '-d, --detach',
+      'exit immediately instead of waiting for completion',
+    )
+  add('stop <service...>', 'stop services and wait for their processes to exit; specs, data and routes stay').action(act(stop))
+  add('start <service...>', 'start stopped services and their dependencies, and wait until they are running').action(act(start))
+}
+
+/** All stops are stored before the first wait, so that an offline node leaves no service running. */
+async function stop(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const stopped: Service[] = []
+  for (const id of await idsOf(session, refs)) stopped.push(await services.stop(id, session.call))
+  if (!detach) await showWait(session, stopped, 'stop')
+  const items = detach ? stopped : await Promise.all(stopped.map(({ id }) => services.get(id, session.call)))
+  session.output.value(
+    refs.length === 1 ? (items[0] as Service) : { items },
+    items.map(({ name }) => (detach ? `○ ${name} is being stopped` : `✔ ${name} stopped`)),
+    items.map(({ id }) => id),
+  )
+  return exitCodes.done
+}
+
+async function start(session: Session, refs: readonly string[], options: WaitOptions): Promise<ExitCode> {
+  const { services } = await session.cluster()
+  const started: Service[] = []
+  for (const id of await idsOf(session, refs)) started.push(await services.start(id, session.call))
+  return await waitFor(session, started, options, 'scale')
+}
+
+/** Looks up all services before any is changed, so that a typo changes nothing. */
+async function idsOf(session: Session, refs: readonly string[]): Promise<ReadonlySet<string>> {
+  const { services } = await session.cluster()
+  return new Set(await Promise.all(refs.map(async (ref) => (await services.get(ref, session.call)).id)))
+}

@@ -1,0 +1,57 @@
+/** `skein stack stop`, `start` and `restart`. `skein compose` has the same actions. */
+import type { Command } from 'commander'
+import type { ServiceOutcome, ServiceWaitEvent } from '../../../../protocol/contract/waiting.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { shownCall } from '../../print/progress.js'
+import { failureWith } from '../../print/service-outcomes.js'
+import type { Session } from '../../session.js'
+import type { WaitOptions } from '../services/service-wait.js'
+
+/** Each verb with its help, and with what is printed for a service that it has changed, and for one that it has not. */
+export const stopVerbs = {
+  stop: { help: 'stop services, and keep their specs, data and routes', changed: 'stopped', same: 'was stopped already' },
+  start: { help: 'start stopped services and their dependencies', changed: 'started', same: 'was not stopped' },
+  restart: { help: 'restart services, and start stopped ones; a job runs only if it is named', changed: 'restarted', same: '' },
+} as const
+export type StopVerb = keyof typeof stopVerbs
+
+export function addStackStopCommands(stack: Command, act: Act): void {
+  for (const verb of Object.keys(stopVerbs) as StopVerb[])
+    addSharedOptions(stack.command(`${verb} <stack> [service...]`).description(stopVerbs[verb].help))
+      .option('-d, --detach', 'exit after the last change instead of waiting for completion')
+      .action(
+        act((session, name: string, services: readonly string[], flags: WaitOptions) =>
+          changeServices(session, verb, name, services, flags),
+        ),
+      )
+}
+
+/** @param services Empty for all services of the stack. */
+export async function changeServices(
+  session: Session,
+  verb: StopVerb,
+  stack: string,
+  services: readonly string[],
+  { detach = false }: WaitOptions = {},
+): Promise<ExitCode> {
+  const { stacks } = await session.cluster()
+  const call = shownCall(session)
+  let outcomes: readonly ServiceOutcome[] = []
+  const onProgress = (event: ServiceWaitEvent): void => {
+    if (event.type === 'failed') outcomes = event.services
+    else call.onProgress(event)
+  }
+  const result = await stacks[verb](stack, { ...call, onProgress, services, wait: !detach }).catch((error: unknown) => {
+    throw failureWith(session, error, outcomes, { stack })
+  })
+  const words = stopVerbs[verb]
+  const lines = result.services.map(({ name, job }) => {
+    if (!result.changed.includes(name)) return `= ${name} ${words.same}`
+    const isSkippedJob = verb === 'restart' && job !== undefined && services.length === 0
+    const done = isSkippedJob ? stopVerbs.start.changed : words.changed
+    return detach ? `○ ${name} is being ${done}` : `✔ ${name} ${done}`
+  })
+  session.output.value(result, lines, result.changed)
+  return exitCodes.done
+}

@@ -1,0 +1,34 @@
+/** The data of a stopped service. */
+import t from 'tap'
+import { play } from './play.js'
+
+for (const [kind, variant] of [
+  ['image', 'election'],
+  ['compose-anonymous', 'plain'],
+] as const)
+  t.test(`data of the kind ${kind} outlasts a stop`, async (t) => {
+    await play({ kind, operation: 'stop', variant }, async ({ site, cluster, host }) => {
+      await cluster.services.stop('db', { wait: true })
+      const allow = variant === 'election' ? site.leader?.killPeer() : undefined
+      await site.sleep(15_000)
+      allow?.()
+      await cluster.services.start('db', { wait: true })
+      t.equal(site.seenOn()?.name, host.name)
+    })
+  })
+
+t.test('a snapshot and a drain with its volumes leave the service stopped, and it starts with its data', async (t) => {
+  await play({ kind: 'database', operation: 'move', variant: 'plain' }, async ({ site, cluster, host }) => {
+    await cluster.services.stop('db', { wait: true })
+    await cluster.volumes.copy('/skein-image/data@db.1', { to: 'h3', wait: true })
+    await cluster.nodes.drain(host.name, { moveVolumes: true, wait: true })
+    await site.sleep(20_000)
+    t.strictSame(
+      (await cluster.volumes.transfers()).items.map(({ phase }) => phase),
+      ['done', 'done'],
+    )
+    t.strictSame([site.running(), (await cluster.problems()).items], [[], []])
+    await cluster.services.start('db', { wait: true })
+    t.match(site.seenOn()?.name, /^h[23]$/)
+  })
+})
