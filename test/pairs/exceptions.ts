@@ -180,6 +180,13 @@ export const exceptions: readonly Rule[] = [
       withoutData.includes(reason) && outages.of([...hosts, ...records.hostsOf(names.volume, sinceMs)], sinceMs).length > 0,
   },
   {
+    name: "a stop is unconfirmed while a task's host is unavailable",
+    why: 'The task may still run there, and the command says so.',
+    kinds: ['failure'],
+    covers: ({ reason, hosts, sinceMs }, { outages }) =>
+      reason === 'PRECONDITION/node-unavailable' && outages.of(hosts, sinceMs).length > 0,
+  },
+  {
     name: 'a deploy is refused while the only host of its stack is down',
     why: 'The image may exist only there, and no other host may run it. Repeating the deploy must succeed.',
     kinds: ['failure'],

@@ -172,10 +172,15 @@ t.test('a stopped service keeps its route and its access rules, and no wider rou
     { host: 'web.test', path: '/shop' },
     { host: 'web.test', path: '/staff', allow: ['192.0.2.0/24'] },
   ]
-  await a.services.create({ name: 'shop', task, routes, autoscale: { min: 0, max: 1, requestsPerSecond: 10 } })
+  await a.services.create({
+    name: 'shop',
+    task,
+    routes,
+    autoscale: { min: 0, max: 1, requestsPerSecond: 10, wakeTimeoutMs: 300_000 },
+  })
   await a.services.stop('shop', { wait: true })
-  await eventually('the proxy knows the stop', async () => /service is stopped/.test((await get(far, web('/shop'))).body))
-  t.same([(await get(far, web('/shop'))).status, (await get(far, web('/staff'))).status], [503, 403])
+  await eventually('the proxy knows the stop', async () => (await get(far, web('/shop'))).status === 503)
+  t.equal((await get(far, web('/staff'))).status, 403)
   t.match(await broken(web('/shop')), { text: /shop is stopped/ })
   t.match(await a.services.get('shop'), { desired: 0 })
   await a.services.remove('shop', { wait: true })

@@ -109,20 +109,25 @@ t.test('shared and nested data gets the safer mode, with a warning', async (t) =
   )
 })
 
-t.test('the files of a stopped service stand in for its command, unless that may dump other data', async (t) => {
-  const cluster = clusterWith(
-    [['aa'], ['command']],
-    [
-      ['bb', 'cc'],
-      ['command', 'skip'],
-    ],
-  )
-  for (const { id, spec } of [...cluster.tables.services()])
-    cluster.apply({ op: 'service.update', id, spec: { ...spec, mode: { replicas: 0 } } })
-  cluster.settle()
-  t.same(
-    ['aa', 'bb'].map((name) => readingOf(cluster.tables, name, [name]).choice?.setting.mode),
-    [undefined, 'command'],
-  )
-  t.match(modeWarnings(cluster.tables, ['bb', 'aa']), [/no task uses aa/])
-})
+for (const how of ['stopped', 'scaled to 0'])
+  t.test(`the files of a service that is ${how} stand in for its command, unless that may dump other data`, async (t) => {
+    const cluster = clusterWith(
+      [['aa'], ['command']],
+      [
+        ['bb', 'cc'],
+        ['command', 'skip'],
+      ],
+    )
+    for (const { id, spec } of [...cluster.tables.services()])
+      cluster.apply(
+        how === 'stopped'
+          ? { op: 'service.stop', id, by: '' }
+          : { op: 'service.update', id, spec: { ...spec, mode: { replicas: 0 } } },
+      )
+    cluster.settle()
+    t.same(
+      ['aa', 'bb'].map((name) => readingOf(cluster.tables, name, [name]).choice?.setting.mode),
+      [undefined, 'command'],
+    )
+    t.match(modeWarnings(cluster.tables, ['bb', 'aa']), [/no task uses aa/])
+  })

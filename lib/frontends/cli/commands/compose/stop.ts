@@ -58,8 +58,11 @@ async function change(
   const { items, stale } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
   const deployed = items.map(({ name }) => name)
   // A manager without a quorum may not know the stack, so the library must answer.
-  const names = stale ? refs : (await resolved(session, stack, refs, deployed)).filter((name) => deployed.includes(name))
-  if (!stale && (refs.length > 0 ? names : deployed).length === 0) return nothingDeployed(session, verb, stack, refs)
+  const asked = stale ? refs : await resolved(session, stack, refs, deployed)
+  const missing = stale ? [] : asked.filter((name) => !deployed.includes(name))
+  const names = asked.filter((name) => !missing.includes(name))
+  const isEmpty = !stale && (refs.length > 0 ? names : deployed).length === 0
+  if (isEmpty || (verb === 'start' && missing.length > 0)) return nothingDeployed(session, verb, stack, missing)
   if (verb === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)
   return await changeServices(session, verb, stack, names)
 }
@@ -73,8 +76,8 @@ async function resolved(session: Session, stack: string, refs: readonly string[]
 }
 
 /** As in Compose, only a start fails. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-function nothingDeployed({ output }: Session, verb: StopVerb, stack: string, refs: readonly string[]): ExitCode {
-  const fact = `${refs.length === 0 ? stack : refs.join(', ')}: not deployed`
+function nothingDeployed({ output }: Session, verb: StopVerb, stack: string, missing: readonly string[]): ExitCode {
+  const fact = `${missing.join(', ') || stack}: not deployed`
   if (verb === 'start')
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${fact}; use skein compose up -d`, { kind: 'stack', ref: stack })
   output.value({ stack, changed: [], services: [] }, `${fact}, so there is nothing to ${verb}`, [])
