@@ -273,7 +273,6 @@ export type {
   ServiceRunOptions,
   Services,
 } from './protocol/contract/services.js'
-export type { StackServicesOptions, StackServicesResult, StackStops } from './protocol/contract/stack-stops.js'
 export type {
   DeployOptions,
   DeployResult,
@@ -294,6 +293,8 @@ export type {
   StackPlan,
   StackPullOptions,
   StackRollbackOptions,
+  StackServicesOptions,
+  StackServicesResult,
   StackSource,
   StackSummary,
   Stacks,

@@ -32,3 +32,15 @@ t.test('a snapshot and a drain with its volumes leave the service stopped, and i
     t.match(site.seenOn()?.name, /^h[23]$/)
   })
 })
+
+t.test('a stopped service is pruned, and its successor gets its volume', async (t) => {
+  await play({ kind: 'image', operation: 'stop', variant: 'plain' }, async ({ cluster: { stacks } }) => {
+    const shop = (name: string) => ({
+      name: 'shop',
+      text: `services: { ${name}: { image: registry.test/app:v1, volumes: ['rows:/data'] } }\nvolumes: { rows: {} }`,
+    })
+    await stacks.deploy(shop('old'))
+    await stacks.stop('shop')
+    t.match(await stacks.deploy(shop('new'), { prune: true }), { removed: ['shop_old'], created: ['shop_new'], converged: true })
+  })
+})

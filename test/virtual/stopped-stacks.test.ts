@@ -163,3 +163,14 @@ t.test('a version that is stopped before its proof is no success', async (t) => 
   await client.stacks.start('shop')
   await eventually('the release succeeds', async () => (await outcomesOf(client))[1] === 'succeeded')
 })
+
+t.test('a partial deploy with start leaves the other services stopped', async (t) => {
+  const { client, changeLeader, news } = await startStopping(t)
+  await client.stacks.deploy(plain())
+  await client.stacks.stop('shop')
+  news()
+  await t.rejects(client.stacks.deploy(plain(), { start: true, services: ['web'], dependencies: false }), refusal)
+  await client.stacks.deploy(plain('serve web2', 'serve db2'), { start: true, services: ['db'] })
+  await changeLeader()
+  t.strictSame(news(), ['+db2'])
+})

@@ -12,11 +12,10 @@ import type { Network } from './networks.js'
 import type { List } from './objects.js'
 import type { StackChange, StackRelease } from './releases.js'
 import type { Service } from './service-state.js'
-import type { StackStops } from './stack-stops.js'
-import type { GoalOutcome, LongCall, ServiceOutcome, WaitEvent } from './waiting.js'
+import type { GoalOutcome, LongCall, ServiceOutcome, ServiceWaitEvent, WaitEvent } from './waiting.js'
 
 /** `cluster.stacks`: deploys, rolls back and removes the services of Compose files. */
-export interface Stacks extends StackStops {
+export interface Stacks {
   /**
    * Creates and updates what the stack defines, and waits until its services run. A deploy writes only what differs, so after a
    * failure or a crash the same call goes on from where the last one stopped.
@@ -84,6 +83,28 @@ export interface Stacks extends StackStops {
   rollback(name: string, o?: StackRollbackOptions): Promise<DeployResult>
   /** Works out what `rollback` would do, and changes nothing. */
   planRollback(name: string, o?: RollbackPlanOptions): Promise<StackPlan>
+  /**
+   * Stops services, each after those that depend on it, and waits until their tasks have ended. Specs, data and routes stay. A
+   * release in progress is cancelled. It needs feature level 8.
+   * @example
+   * await cluster.stacks.stop('shop', { services: ['web'] })
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_PRECONDITION (the stop is stored, but a task's node is offline)
+   */
+  stop(name: string, o?: StackServicesOptions): Promise<StackServicesResult>
+  /**
+   * Starts stopped services and their dependencies, and waits until they run. It needs feature level 8.
+   * @example
+   * const { changed } = await cluster.stacks.start('shop')
+   * @throws ERR_SKEIN_NOT_FOUND, and as `services.wait`
+   */
+  start(name: string, o?: StackServicesOptions): Promise<StackServicesResult>
+  /**
+   * Replaces the tasks of services as `services.restart` does, and starts those that are stopped. A job runs only if it is named.
+   * @example
+   * await cluster.stacks.restart('shop', { services: ['worker'] })
+   * @throws ERR_SKEIN_NOT_FOUND, and as `services.wait`
+   */
+  restart(name: string, o?: StackServicesOptions): Promise<StackServicesResult>
   /**
    * Moves a stack in Compose mode to another node, with its volumes and project files, and waits until its services run there.
    * The data is copied while they run. A repeated call finds the move under way. It needs feature level 8.
@@ -249,6 +270,24 @@ export interface RemoveStackOptions extends LongCall<StackEvent> {
   readonly confirm?:
     | ((doomed: { readonly services: readonly string[]; readonly volumes: readonly string[] }) => boolean | Promise<boolean>)
     | undefined
+}
+
+/** Chooses the services that `stacks.stop`, `stacks.start` or `stacks.restart` acts on. */
+export interface StackServicesOptions extends LongCall<ServiceWaitEvent> {
+  /** Named as in the file (`db`) or as in the cluster (`shop_db`). Default, and if empty: all services of the stack. */
+  readonly services?: readonly string[] | undefined
+  /** With false, resolves after the last write. A stop still waits for dependent services before it goes on. Default true. */
+  readonly wait?: boolean | undefined
+}
+
+/** What `stacks.stop`, `stacks.start` or `stacks.restart` has done. */
+export interface StackServicesResult {
+  /** The stack's name. */
+  readonly stack: string
+  /** The names of the services that this call has stopped, started or restarted. */
+  readonly changed: readonly string[]
+  /** The chosen services, and for a start their dependencies, as they are now. */
+  readonly services: readonly Service[]
 }
 
 /** What the reader of the stack's files has to say, each note with its line. */

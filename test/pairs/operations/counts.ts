@@ -96,8 +96,8 @@ function scaleTo(replicas: number): Operation {
           return service
         },
         wait: (service) => cluster.services.wait([service], { after: 'scale' }),
-        doubt: () =>
-          world.running().length >= replicas
+        doubt: (service) =>
+          world.running().length >= replicas || service.stopped
             ? undefined
             : {
                 kind: 'too-few',

@@ -64,7 +64,13 @@ export async function carryOutStep(world: StepWorld, step: Step): Promise<StepRe
     }
     return { name, goal }
   })
-  await reachAll(flow, goals)
+  // A stopped service that gives way to a successor never converges. Only the end of its tasks counts.
+  const stopped =
+    step.phase === 'stopping' && step.until === 'converged' && (await read(flow, goals[0]?.goal.service ?? ''))?.stopped
+  await reachAll(
+    flow,
+    stopped ? goals.map(({ name, goal }) => ({ name, goal: { type: 'stopped', service: goal.service } })) : goals,
+  )
   return undefined
 }
 
