@@ -62,6 +62,12 @@ export const exceptions: readonly Rule[] = [
     covers: (finding, world) => finding.sinceMs <= world.ledger.stoppedUntilMs + startMs,
   },
   {
+    name: 'a stop freezes a rollout',
+    why: 'It goes on after the start.',
+    kinds: ['late-rollout'],
+    covers: ({ sinceMs }, { ledger }) => ledger.stoppedUntilMs >= sinceMs,
+  },
+  {
     name: 'the last serving task turns unready',
     why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
     kinds: unserved,

@@ -51,6 +51,21 @@ for (const node of [near, far]) {
   })
 }
 
+t.test('a stopped service keeps its route and its access rules, and no wider route answers for it', async (t) => {
+  const routes = [
+    { host: 'web.test', path: '/shop' },
+    { host: 'web.test', path: '/staff', allow: ['192.0.2.0/24'] },
+  ]
+  const autoscale = { min: 0, max: 1, requestsPerSecond: 10, wakeTimeoutMs: 300_000 }
+  await a.services.create({ name: 'shop', task, routes, autoscale, update: { monitorMs: 0 } }, { wait: true })
+  await a.services.stop('shop', { wait: true })
+  await eventually('the proxy knows the stop', async () => (await get(far, web('/shop'))).status === 503)
+  t.equal((await get(far, web('/staff'))).status, 403)
+  t.match(await broken(web('/shop')), { text: /shop is stopped/ })
+  t.match(await a.services.get('shop'), { desired: 0 })
+  await a.services.remove('shop', { wait: true })
+})
+
 t.test('malformed and oversized requests are refused and counted', async (t) => {
   const post = 'POST /api HTTP/1.1\r\nHost: x.apps.test\r\n'
   for (const [request, status] of [
@@ -165,23 +180,4 @@ t.test('a stopping peer closes idle clients and finishes open requests', async (
   request.end('after')
   t.equal(await echoed, 'before after')
   await stopped
-})
-
-t.test('a stopped service keeps its route and its access rules, and no wider route answers for it', async (t) => {
-  const routes = [
-    { host: 'web.test', path: '/shop' },
-    { host: 'web.test', path: '/staff', allow: ['192.0.2.0/24'] },
-  ]
-  await a.services.create({
-    name: 'shop',
-    task,
-    routes,
-    autoscale: { min: 0, max: 1, requestsPerSecond: 10, wakeTimeoutMs: 300_000 },
-  })
-  await a.services.stop('shop', { wait: true })
-  await eventually('the proxy knows the stop', async () => (await get(far, web('/shop'))).status === 503)
-  t.equal((await get(far, web('/staff'))).status, 403)
-  t.match(await broken(web('/shop')), { text: /shop is stopped/ })
-  t.match(await a.services.get('shop'), { desired: 0 })
-  await a.services.remove('shop', { wait: true })
 })

@@ -34,7 +34,7 @@ t.test('there is one suggestion, whatever surrounds the command', async (t) => {
     'help logs': '`skein service logs',
     '--wide help swarm init': '`skein up`',
     'logs --help': '`skein service logs',
-    'service help stop': '`skein service scale',
+    'task help stop': '`skein service stop',
     'help serivce': 'service?',
     'node drian -h': 'drain?',
     'volume snapshot creat db': 'create?',

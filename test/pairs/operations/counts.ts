@@ -17,7 +17,7 @@ export const counts = {
     play: (world, meanwhile) =>
       returningToSlots(world, async (count) => {
         await scaleTo(0).play(world, async () => undefined)
-        world.ledger.stoppedUntilMs = world.time.nowMs
+        if (world.ledger.openStops === 0) world.ledger.stoppedUntilMs = world.time.nowMs
         await scaleTo(count).play(world, meanwhile)
       }),
   },
