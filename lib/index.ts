@@ -59,6 +59,7 @@ export type { AvailabilityBudget, RollbackPolicy, UpdateOrder, UpdatePolicy } fr
 export type { DrainedService, FieldChange, PlannedStep, ServicePlan, Unplaced } from './model/tasks/service-plan.js'
 export type { Shortage } from './model/tasks/shortage.js'
 export type { DesiredState, TaskState } from './model/tasks/task.js'
+export type { PathStat } from './model/tasks/task-io.js'
 export type { KeyRole } from './model/tenants/access-key.js'
 export type { NamespaceSettings, ResourceDefaults, SettingsChange } from './model/tenants/namespace-settings.js'
 export type { Quota, QuotaUse } from './model/tenants/quota.js'
@@ -220,6 +221,7 @@ export type { Check, Diagnosis, DoctorOptions, Finding } from './protocol/contra
 export type { ClusterEvent, EventOptions } from './protocol/contract/insight/events.js'
 export type { LogLine, LogSearchOptions } from './protocol/contract/insight/logs.js'
 export type { Problem, ProblemList, Webhook, WebhookSpec, Webhooks } from './protocol/contract/insight/problems.js'
+export type { StackLogLine, StackLogOptions } from './protocol/contract/insight/stack-logs.js'
 export type {
   ClusterUsage,
   GaugeUsage,
@@ -234,7 +236,16 @@ export type {
   UsageHistory,
   UsagePoint,
 } from './protocol/contract/insight/usage.js'
-export type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from './protocol/contract/jobs.js'
+export type {
+  JobEvent,
+  JobExit,
+  JobRun,
+  JobRunOptions,
+  JobSpec,
+  JobStreams,
+  Jobs,
+  StackRunSettings,
+} from './protocol/contract/jobs.js'
 export type { Level, LevelStatus } from './protocol/contract/level.js'
 export type {
   CheckedChange,
@@ -293,6 +304,7 @@ export type {
   StackPlan,
   StackPullOptions,
   StackRollbackOptions,
+  StackRunOptions,
   StackServicesOptions,
   StackServicesResult,
   StackSource,

@@ -224,6 +224,8 @@ t.test('the command line and the dashboard reach a running cluster only through 
     'base/storage/busy-files.ts',
     // An export tells programs from other local files.
     'runtime/files/windows-files.ts',
+    // `cp` packs and unpacks local files.
+    'runtime/files/copy/index.ts',
   ]
   const inner = imports.filter(({ from, to }) => isDoor(from) && !isAmong(cannotCall, to) && !alsoAllowed.includes(to))
   t.strictSame(inner, [], 'no import of the inside of the client, a peer or a manager')

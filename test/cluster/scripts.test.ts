@@ -31,7 +31,8 @@ await t.test('the words after a command pass unchanged', async (t) => {
 })
 
 await t.test('piped input is passed with -i, and is never dropped silently', async (t) => {
-  t.strictSame(await piped('rows', 'task exec -i box.1 cat'), { stdout: 'rows\n', stderr: '' })
+  for (const words of ['task exec -i box.1 cat', 'service run -i box cat'])
+    t.strictSame(await piped('rows', words), { stdout: 'rows\n', stderr: '' }, words)
   for (const words of ['task exec box.1 cat', 'service run box true'])
     t.match((await piped('rows', words)).stderr, /stdin is not passed.*-i/, words)
 })

@@ -27,7 +27,7 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
   const services = servicesOver(world, loadFiles)
   return {
     ...workflowsOver(world, services),
-    jobs: jobsOver({ caller, clock, services }),
+    jobs: jobsOver({ caller, call, clock, services }),
     tasks: tasksOver(world),
     nodes: nodesOver(world, evacuate),
     access: accessOver(world),

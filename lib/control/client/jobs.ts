@@ -1,7 +1,6 @@
 /** Runs one-off jobs: creates a job, follows its output, and removes it. */
 
 import { customAlphabet } from 'nanoid'
-import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -9,16 +8,14 @@ import { oneOffLabel } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import { invalid, plainData } from '../../model/validate.js'
-import { headOf } from '../../protocol/contract/call-options.js'
-import type { ControlCaller } from '../../protocol/contract/control.js'
+import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import type { LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
+import type { Calls } from './calls.js'
 import type { PlainServices } from './services.js'
 
-interface JobsWorld {
-  readonly caller: ControlCaller
-  readonly clock: Clock
+interface JobsWorld extends Pick<Calls, 'caller' | 'call' | 'clock'> {
   readonly services: PlainServices
 }
 
@@ -28,6 +25,8 @@ const retryMs = 250
 /** Leaves room for the suffix within a name's 63 characters. */
 const stemLengthMax = 50
 const suffix = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 8)
+
+export const streamOptions = ['input', 'terminal', 'onOutput'] as const
 
 export function jobsOver(world: JobsWorld): Jobs {
   return { run: (spec, o = {}) => iterableRun(start(world, spec, o)) }
@@ -43,13 +42,17 @@ export function iterableRun(started: Promise<JobRun>): Promise<JobRun> & AsyncIt
 }
 
 async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise<JobRun> {
-  headOf('jobs.run', o, ['payload'])
-  const { payload, ...call } = o
-  const job = await world.services.create(runSpecOf(spec, payload), call)
+  headOf('jobs.run', o, ['payload', ...streamOptions])
+  const { payload, input, terminal, onOutput, ...call } = o
+  const isAttached = (input ?? terminal ?? onOutput) !== undefined
+  const runSpec = runSpecOf(spec, payload)
+  const job = await world.services.create(isAttached ? attached(runSpec, o) : runSpec, call)
   let exit: JobExit | undefined
   async function* read(): AsyncGenerator<JobEvent> {
     try {
-      exit = yield* outputOf(world, job, o.signal)
+      exit = yield* isAttached
+        ? (await import('./attached-run.js')).attachedOutputOf(world, job, o)
+        : outputOf(world, job, o.signal)
     } finally {
       // A failed removal must not hide the result. The leader removes the job later.
       await world.services.remove(job.id, { wait: true, deadlineMs: 15_000 }).catch(() => {})
@@ -83,6 +86,19 @@ function runSpecOf(spec: JobSpec, payload: unknown): ServiceSpec {
     restart,
     task: payload === undefined ? task : { ...task, payload: payloadText(payload) },
   }
+}
+
+/** The input can be read only once, so the job is one task that is not retried. */
+function attached(spec: ServiceSpec, { input, terminal, onOutput }: JobRunOptions): ServiceSpec {
+  if (input !== undefined && typeof input?.[Symbol.asyncIterator] !== 'function')
+    throw invalidOption('input', 'jobs.run: input: expected a stream, or another async iterable', undefined)
+  if (onOutput !== undefined && typeof onOutput !== 'function')
+    throw invalidOption('onOutput', 'jobs.run: onOutput: expected a function', undefined)
+  const size = spec.mode?.job
+  if (typeof size !== 'object' || (size.completions ?? size.parallel ?? 1) !== 1)
+    throw invalid('mode.job', 'a job with input, terminal or onOutput has one task', undefined)
+  if (spec.restart?.when !== 'none') throw invalid('restart', 'a job with input, terminal or onOutput is not retried', undefined)
+  return { ...spec, task: { ...spec.task, attach: terminal === undefined ? {} : { terminal } } }
 }
 
 function payloadText(payload: unknown): string {

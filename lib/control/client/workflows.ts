@@ -8,7 +8,7 @@ import type { JobRun } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { ServiceRunOptions } from '../../protocol/contract/services.js'
 import type { ClientWorld } from './calls.js'
-import { iterableRun } from './jobs.js'
+import { iterableRun, streamOptions } from './jobs.js'
 import { levelOver } from './level.js'
 import type { PlainServices } from './services.js'
 import { addressesOf } from './waiting/addresses.js'
@@ -20,7 +20,7 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
     typeof service === 'object' && service !== null ? service : await services.get(service, withoutRequestId(o))
   const startRun = async (service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun> => {
-    headOf('services.run', o, ['env'])
+    headOf('services.run', o, ['env', ...streamOptions])
     const { env, ...call } = o ?? {}
     // Without a command, the task would start the service's image a second time.
     if (!Array.isArray(command) || command.length === 0)

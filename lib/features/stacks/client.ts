@@ -1,6 +1,7 @@
 /** The public `stacks`. */
 
 import type { ClientWorld } from '../../control/client/calls.js'
+import { iterableRun } from '../../control/client/jobs.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { getStack, listStacks } from './deploy/read.js'
 import { moveStack } from './move.js'
@@ -30,6 +31,11 @@ export function stacksClient(world: ClientWorld): Pick<Cluster, 'stacks'> {
       start: async (name, o) => await (await import('./stop.js')).startStack(world, name, o),
       restart: async (name, o) => await (await import('./stop.js')).restartStack(world, name, o),
       move: (name, node, o) => moveStack(world, name, node, o),
+      async *logs(name, o) {
+        yield* (await import('./logs.js')).stackLogs(world, name, o)
+      },
+      run: (source, service, command, o) =>
+        iterableRun(import('./one-off/run.js').then(({ runFromFiles }) => runFromFiles(world, source, service, command, o))),
       list: (o) => listStacks(world.cluster, o),
       get: (name, o) => getStack(world.cluster, name, o),
       remove: (name, o) => removeStacks(world, name, o),

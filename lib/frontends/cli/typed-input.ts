@@ -19,7 +19,9 @@ export function openInput(mode: 'raw' | 'plain'): TypedInput {
   }
   if (isRaw) stdin.setRawMode(true)
   if (isRaw) stdout.on('resize', resized)
-  stdin.on('error', () => items.end()).pipe(items)
+  items.on('error', () => {}) // its reader sees the error
+  // An end would make half of the input look like the whole.
+  stdin.on('error', (error) => items.destroy(error)).pipe(items)
   return {
     items,
     close() {

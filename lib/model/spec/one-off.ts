@@ -15,6 +15,11 @@ export function requestedName(spec: Partial<ServiceSpec> | undefined): string | 
   return spec?.labels?.[oneOffLabel] === undefined ? spec?.name : String(spec.name).replace(/(?<=-run)-[0-9a-z]{8}$/, '')
 }
 
+/** The name of a service's pre-deploy job. The suffix must fit into a name's 63 characters. */
+export function preDeployNameOf({ id, spec: { name } }: Pick<Service, 'id' | 'spec'>): string {
+  return `${name.length <= 52 ? name : id}-pre-deploy`
+}
+
 export function isOneOff({ mode, labels = {} }: ServiceSpec): boolean {
   return mode?.job !== undefined && (oneOffLabel in labels || preDeployLabels.service in labels)
 }

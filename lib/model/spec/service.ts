@@ -12,6 +12,7 @@ import type { RebalanceRecord } from '../tasks/rebalance.js'
 import type { KeptVersion, LastingChange, PortCheck, Rollout } from '../tasks/rollout.js'
 import type { AvailabilityBudget, RollbackPolicy, UpdatePolicy } from '../tasks/rollout-policy.js'
 import type { Shortage } from '../tasks/shortage.js'
+import type { TerminalSize } from '../tasks/task-io.js'
 import type { InNamespace } from '../tenants/namespace.js'
 import type { SettingGroup } from '../tenants/tenant.js'
 import type { ResolvedRoute, Route } from '../traffic/http-route.js'
@@ -46,6 +47,11 @@ export interface TaskTemplate {
   readonly env?: Readonly<Record<string, string>>
   /** The input of a job, given to its tasks as `SKEIN_PAYLOAD`. Unlike in `env`, templates are not filled in. */
   readonly payload?: string
+  /** Set by `jobs.run`: the task waits for its caller, who gives its input and takes its output in place of the log. */
+  readonly attach?: {
+    /** The size at which the task's terminal starts. Default: no terminal. */
+    readonly terminal?: TerminalSize
+  }
   /**
    * A folder on the caller's machine, which is uploaded to the task's node. The process starts in it. `.skeinignore` in the folder
    * lists the files to exclude. A stored spec has the digest of the folder instead. See docs/guides/files.md.

@@ -253,6 +253,16 @@ const limit = {
   pids: { level: 3, change: 'replace', tenant: true, schema: wholeNumber(1, 2 ** 22, 'processes and threads') },
 } as const
 
+const side = {
+  level: 8,
+  change: 'replace',
+  tenant: true,
+  isRequired: true,
+  schema: wholeNumber(1, 65_535, 'characters'),
+} as const
+
+const attach = { terminal: { level: 8, change: 'replace', tenant: true, fields: { columns: side, rows: side } } } as const
+
 const task = {
   driver: { level: 1, change: 'replace', tenant: rules.driver, schema: nameSchema },
   image: { level: 3, change: 'replace', tenant: true, schema: image },
@@ -286,6 +296,7 @@ const task = {
     tenant: true,
     schema: text(/^[^\0]{0,65536}$/, 'text without NUL, of at most 65536 characters'),
   },
+  attach: { level: 8, change: 'replace', tenant: true, fields: attach },
   files: { level: 5, change: 'replace', tenant: true, schema: localPath },
   // `checkFiles` checks where it may lead.
   workingDir: { level: 1, change: 'replace', tenant: true, schema: text(/^[^\0]+$/, 'an absolute path') },

@@ -82,3 +82,13 @@ export interface UnitLogLine {
   /** The line is longer than 16 KiB and continues in the next entry of the same stream. */
   readonly continues?: true
 }
+
+/** What is at a path in a container. */
+export interface PathStat {
+  /** A device, a pipe or a socket counts as a file. */
+  readonly type: 'file' | 'directory' | 'link' | 'missing'
+  /** For a symbolic link, the absolute path to which it finally leads. */
+  readonly linkTarget?: string
+  /** The path lies in a volume or another mount. Other files are lost when the task is replaced. */
+  readonly isMounted: boolean
+}

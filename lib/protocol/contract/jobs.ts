@@ -1,15 +1,51 @@
 /** The public types of jobs. */
 import type { ServiceSpec } from '../../model/spec/service.js'
+import type { StackMode } from '../../model/stacks/stack-mode.js'
+import type { ExecOptions } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
 import type { LogLine } from './insight/logs.js'
+import type { TaskExecOptions } from './tasks.js'
 
 /** A service spec whose name is optional. By default the job is one task that is not retried. */
 export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string | undefined }
 
+/**
+ * With any of these, the job's one task is attached to the caller. It starts when you read the run, and is stopped if the
+ * connection breaks. Its output is not logged. It needs feature level 8.
+ */
+export interface JobStreams {
+  /** Standard input, and new sizes of the terminal. If it throws, the task is stopped before it sees the end of its input. */
+  readonly input?: TaskExecOptions['input']
+  /** Runs the task on a terminal of this size. All output then counts as stdout. */
+  readonly terminal?: ExecOptions['terminal']
+  /** Receives the exact bytes of the output, and the run then yields only its exit. A returned promise slows the task down. */
+  readonly onOutput?: ExecOptions['onOutput']
+}
+
 /** The options of a call, and the input that `jobs.run` hands to the task. */
-export interface JobRunOptions extends Call {
+export interface JobRunOptions extends Call, JobStreams {
   /** The task's `SKEIN_PAYLOAD`: text as it is, other data as JSON. At most 64 KiB. */
   readonly payload?: unknown
+}
+
+/** How the task of `stacks.run` differs from those of its service. */
+export interface StackRunSettings {
+  /** Whose defaults the file gets, as in a deploy. */
+  readonly mode?: StackMode | undefined
+  /** With false, does not start the services that this one depends on. Default true. */
+  readonly dependencies?: boolean | undefined
+  /** Variables that win over the service's own. */
+  readonly env?: Readonly<Record<string, string>> | undefined
+  /** Replaces the entrypoint of the service and the image, and drops their commands. An empty list removes it. */
+  readonly entrypoint?: readonly string[] | undefined
+  /** For a container: `name`, `uid` or `uid:gid`. */
+  readonly user?: string | undefined
+  /** An absolute directory in which the command starts. */
+  readonly workingDir?: string | undefined
+  /** More mounts, each as `[SOURCE:]TARGET[:ro]`. A relative path works only on the node that runs the command. */
+  readonly volumes?: readonly string[] | undefined
+  /** Where a relative path of `volumes` starts. Default: the working directory. */
+  readonly cwd?: string | undefined
 }
 
 /** The last event of a run, which says how its task ended. */

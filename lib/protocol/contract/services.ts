@@ -6,7 +6,7 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
-import type { JobEvent, JobRun } from './jobs.js'
+import type { JobEvent, JobRun, JobStreams } from './jobs.js'
 import type { Endpoint } from './networks.js'
 import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
@@ -35,7 +35,7 @@ export interface ServiceLogOptions extends LogSearchOptions {
 }
 
 /** The options of a call, and more variables for the command of `services.run`. */
-export interface ServiceRunOptions extends Call {
+export interface ServiceRunOptions extends Call, JobStreams {
   /** Variables that win over the service's own. */
   readonly env?: Readonly<Record<string, string>> | undefined
 }

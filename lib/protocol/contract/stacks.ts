@@ -8,6 +8,8 @@ import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call } from './call.js'
 import type { Config, Secret } from './data/payloads.js'
 import type { StackMove, StackMoveOptions } from './data/stack-moves.js'
+import type { StackLogLine, StackLogOptions } from './insight/stack-logs.js'
+import type { JobEvent, JobRun, JobStreams, StackRunSettings } from './jobs.js'
 import type { Network } from './networks.js'
 import type { List } from './objects.js'
 import type { StackChange, StackRelease } from './releases.js'
@@ -114,6 +116,29 @@ export interface Stacks {
    * fit, a host path would stay behind, or the move has failed), ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_TIMEOUT
    */
   move(name: string, node: string, o?: StackMoveOptions): Promise<StackMove>
+  /**
+   * Runs a command once, as `jobs.run` does, in a fresh task of a service as the files define it. The service need not be deployed.
+   * Missing and stopped dependencies are started, and running ones are left alone. It needs feature level 8.
+   * @param command Default: the service's own.
+   * @example
+   * const run = await cluster.stacks.run({ file: 'compose.yaml' }, 'web', ['node', 'migrate.mjs'])
+   * console.log((await run.wait()).exitCode)
+   * @throws as `deploy` and `jobs.run`
+   */
+  run(
+    source: StackSource,
+    service: string,
+    command?: readonly string[],
+    o?: StackRunOptions,
+  ): Promise<JobRun> & AsyncIterable<JobEvent>
+  /**
+   * Yields the output of a stack's services, also of stopped ones and of their last pre-deploy commands. Without `follow`, the
+   * lines are sorted by time.
+   * @example
+   * for await (const { service, text } of cluster.stacks.logs('shop', { tail: 20 })) console.log(service, text)
+   * @throws ERR_SKEIN_NOT_FOUND
+   */
+  logs(name: string, o?: StackLogOptions): AsyncIterable<StackLogLine>
   /**
    * The stacks that have services, by name.
    * @example
@@ -236,6 +261,9 @@ export interface PreparedImage {
   /** False if the service has this image already. */
   readonly isNew: boolean
 }
+
+/** The settings, input and output of the command of `stacks.run`. The deadline ends when its job is created. */
+export interface StackRunOptions extends LongCall<StackEvent>, StackRunSettings, JobStreams {}
 
 /** Chooses the release that `stacks.follow` waits for. */
 export interface FollowReleaseOptions extends LongCall<StackEvent> {

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { Gap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
-import type { ExecOptions, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
+import type { ExecOptions, PathStat, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
@@ -113,6 +113,21 @@ export interface Tasks {
    * const exitCode = await cluster.tasks.exec('web.1', ['nginx', '-t'], { onOutput: (stream, data) => process[stream].write(data) })
    */
   exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
+  /** Says what is at an absolute path in a running container. It needs feature level 8. @throws ERR_SKEIN_PRECONDITION */
+  statPath(ref: string, path: string, o?: Pick<Call, 'signal'>): Promise<PathStat>
+  /**
+   * Yields a tar archive of a file or directory in a running container. The image needs no `tar`. It needs feature level 8.
+   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_BAD_MESSAGE (the archive is cut), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   * @example
+   * for await (const chunk of cluster.tasks.readArchive('web.1', '/etc/nginx')) process.stdout.write(chunk)
+   */
+  readArchive(ref: string, path: string, o?: Pick<Call, 'signal'>): AsyncIterable<Uint8Array>
+  /**
+   * Unpacks an uncompressed tar archive into a directory of a running container. After a failure, some files may have been
+   * written. It needs feature level 8.
+   * @throws as `readArchive`; ERR_SKEIN_BAD_MESSAGE also for a device, and for an entry that leads outside the directory
+   */
+  writeArchive(ref: string, dir: string, archive: Uint8Array | AsyncIterable<Uint8Array>, o?: Pick<Call, 'signal'>): Promise<void>
   /** Measures a running container or process, which takes up to two seconds. @throws ERR_SKEIN_PRECONDITION */
   stats(ref: string, o?: Pick<Call, 'signal'>): Promise<UnitStats>
   /**
@@ -188,7 +203,7 @@ export const taskVerbs = {
     servedBy: 'leader',
     access: 'operators',
     keyRole: 'deployer',
-    audit: { choose: ({ request }) => (request.type === 'exec' ? 'always' : 'refusals') },
+    audit: { choose: ({ request }) => (['input', 'stats'].includes(request.type) ? 'refusals' : 'always') },
     level: 3,
   }),
   'tasks.stats': verb({

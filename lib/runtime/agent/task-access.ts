@@ -1,9 +1,12 @@
-/** Serves exec and stats for the tasks of this node. */
+/** Serves commands, files and stats for the tasks of this node. */
 import { PassThrough } from 'node:stream'
 import { abortable } from '../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import type { ExecOptions } from '../../model/tasks/task-io.js'
 import { piecesOf, type TaskAnswer, type TaskRequest } from '../../protocol/contract/peers/task-access.js'
 import type { Unit } from '../drivers/driver.js'
+import { attend } from './attend.js'
+import type { TaskRunner } from './task-runner.js'
 import type { Worker } from './worker.js'
 
 /** Each command holds a process and a few pieces of input and output. Further commands are refused. */
@@ -17,6 +20,10 @@ interface Running {
   readonly over: AbortSignal
 }
 
+type Command = Extract<TaskRequest, { type: 'exec' | 'attach' | 'read' | 'write' }>
+/** Resolves with the exit code. */
+type Work = (streams: Pick<ExecOptions, 'signal' | 'onOutput'> & { readonly input: PassThrough }) => Promise<number>
+
 export class TaskAccess {
   readonly #worker: Pick<Worker, 'runner'>
   readonly #commands = new Map<string, Running>()
@@ -28,9 +35,11 @@ export class TaskAccess {
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY */
   async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskAnswer, void> {
     try {
-      if (request.type === 'exec') yield* this.#exec(task, request, signal)
-      else if (request.type === 'input') await this.#feed(task, request)
-      else yield { type: 'stats', stats: await this.#unitWith('stats', task).stats(signal) }
+      if (request.type === 'input') await this.#feed(task, request)
+      else if (request.type === 'stats') yield { type: 'stats', stats: await this.#unitWith('stats', task).stats(signal) }
+      else if (request.type === 'stat')
+        yield { type: 'path', stat: await this.#unitWith('files', task).files().stat(request.path, signal) }
+      else yield* this.#run(task, request.id, this.#workOf(task, request), signal)
     } catch (cause) {
       // An engine that is unreachable must not look like an unreachable node.
       if (cause instanceof SkeinError && cause.code !== 'ERR_SKEIN_UNREACHABLE') throw cause
@@ -43,14 +52,27 @@ export class TaskAccess {
     }
   }
 
-  async *#exec(
-    task: string,
-    request: Extract<TaskRequest, { type: 'exec' }>,
-    caller: AbortSignal,
-  ): AsyncGenerator<TaskAnswer, void> {
-    const { command, terminal, hasInput, env, workingDir, user, backupKey } = request
-    const unit = this.#unitWith('exec', task)
-    const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, request.id)]
+  #workOf(task: string, request: Command): Work {
+    if (request.type === 'attach') {
+      const runner = this.#running(task)
+      return async ({ input, ...rest }) => await attend(runner, { ...rest, input: request.hasInput ? input : undefined })
+    }
+    if (request.type === 'exec') {
+      const { command, terminal, hasInput, env, workingDir, user, backupKey } = request
+      const unit = this.#unitWith('exec', task)
+      const settings = { terminal, env, workingDir, user, ...(backupKey && { backupKey }) }
+      return ({ input, ...rest }) => unit.exec(command, { ...settings, ...rest, input: hasInput ? input : undefined })
+    }
+    const files = this.#unitWith('files', task).files()
+    return async ({ signal, input, onOutput }) => {
+      if (request.type === 'write') await files.write(request.into, input, signal)
+      else for await (const data of files.read(request.from, signal)) await onOutput?.('stdout', data)
+      return 0
+    }
+  }
+
+  async *#run(task: string, callersId: string, work: Work, caller: AbortSignal): AsyncGenerator<TaskAnswer, void> {
+    const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, callersId)]
     const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
     if (namespace !== undefined && own >= commandsOfTenantMax) {
       const words = `namespace ${namespace} already runs ${own} commands on this node, which is its limit; stop one first`
@@ -72,8 +94,7 @@ export class TaskAccess {
     }
     try {
       output.write({ type: 'started', task })
-      const settings = { terminal, env, workingDir, user, ...(backupKey && { backupKey }) }
-      unit.exec(command, { ...settings, signal: over, onOutput, input: hasInput ? input : undefined }).then(
+      work({ signal: over, onOutput, input }).then(
         (code) => output.end({ type: 'exit', code }),
         (error: Error) => output.destroy(error),
       )
@@ -101,15 +122,21 @@ export class TaskAccess {
     return `${this.#namespaceOf(task) ?? ''} ${id}`
   }
 
-  #unitWith<Part extends 'exec' | 'stats'>(part: Part, task: string): Required<Pick<Unit, Part>> {
+  #running(task: string): TaskRunner {
     const runner = this.#worker.runner(task)
     if (runner?.unit === undefined || !['starting', 'running'].includes(runner.report.state))
       throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task} is not running; see \`skein task why ${task}\``, {
         what: 'task is not running',
         reason: 'task-not-running',
       })
-    if (runner.unit[part] !== undefined) return runner.unit as Unit & Required<Pick<Unit, Part>>
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task}: the ${runner.task.spec.driver} driver has no ${part}`, {
+    return runner
+  }
+
+  #unitWith<Part extends 'exec' | 'stats' | 'files'>(part: Part, task: string): Required<Pick<Unit, Part>> {
+    const runner = this.#running(task)
+    if (runner.unit?.[part] !== undefined) return runner.unit as Unit & Required<Pick<Unit, Part>>
+    const lack = part === 'files' ? 'cannot copy files; use exec with cat or tar' : `has no ${part}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', `task ${task}: the ${runner.task.spec.driver} driver ${lack}`, {
       what: 'driver',
       reason: 'unsupported',
     })

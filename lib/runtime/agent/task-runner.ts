@@ -16,7 +16,7 @@ import { type DesiredState, isTerminal } from '../../model/tasks/task.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { taskReason, taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
-import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd } from '../drivers/driver.js'
+import type { Assigned, KeptLog, RuntimeDriver, Unit, UnitEnd, UnitStreams } from '../drivers/driver.js'
 import type { GenericPool } from './generic-pool.js'
 import { type HealthResult, type HealthWatch, watchHealth, watchReadiness } from './health-check.js'
 import { earlyExitReason } from './health-rules.js'
@@ -85,6 +85,9 @@ const haltExtraMs = 5_000
 /** An endpoint needs up to three gossip pushes, 100 ms apart, to reach a worker. A longer time slows every stop. */
 const noticeMs = 500
 
+/** How long a task with `attach` waits for its caller, who may have gone. */
+const callerWaitMs = 60_000
+
 const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
 
 /**
@@ -114,6 +117,8 @@ export class TaskRunner {
   /** Ends the drain early. A fenced task must stop on time, whatever connections it has. */
   readonly #hurry = new AbortController()
   readonly #prepared = deferred()
+  readonly #called = deferred()
+  #awaitsCaller: boolean
   #report: TaskReport
   #task: AssignedTask
   #unit: Unit | undefined
@@ -135,6 +140,7 @@ export class TaskRunner {
     this.#options = options
     this.#report = options.report
     this.#task = options.task
+    this.#awaitsCaller = options.task.spec.attach !== undefined && options.unit === undefined
     const reason = taskReason(options.report)
     if (reason.code === 'not-ready') this.#unready = reason.detail
     if (isStopWanted(this.#task.desired)) this.#stopWanted.abort()
@@ -186,6 +192,15 @@ export class TaskRunner {
     } finally {
       cancel()
     }
+  }
+
+  /** Gives the task its caller's input and output, and lets it start. `relayed` resolves after all output. */
+  attach(streams: UnitStreams): { readonly unit: Unit; readonly relayed: Promise<void> } {
+    const unit = this.#unit
+    if (!this.#awaitsCaller || unit?.attach === undefined) throw new Error('it does not wait for a caller')
+    this.#awaitsCaller = false
+    this.#called.resolve()
+    return { unit, relayed: unit.attach(streams) }
   }
 
   /** Stops a self-fencing task permanently, by this node's own decision. */
@@ -300,6 +315,8 @@ export class TaskRunner {
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
       work = driver.prepare(assignedOf(this.task, node, await this.#options.payloads(task, signal)), signal)
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
+      if (task.spec.attach && !this.#unit?.attach)
+        return refused(`the ${driver.name} driver passes no input or terminal to a task`)
       return { type: 'prepared' }
     } catch (error) {
       if (!signal.aborted) return refused(error)
@@ -315,6 +332,7 @@ export class TaskRunner {
       // A recovered unit already runs.
       if (this.#options.unit === undefined) {
         for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
+        if (this.#awaitsCaller) await this.#awaitCaller(signal)
         await this.#startUnit(this.#unit, signal)
       }
       const first = await this.#watchHealth(this.#unit, 'starting')
@@ -329,6 +347,17 @@ export class TaskRunner {
         : { type: 'ended', code: end.code, reason: earlyExitReason(end, awaitsReady ? 'ready' : 'healthy') }
     } catch (error) {
       return signal.aborted ? undefined : refused(error)
+    }
+  }
+
+  async #awaitCaller(signal: AbortSignal): Promise<void> {
+    const giveUp = (): void => this.#called.reject(new Error(`its caller did not connect within ${callerWaitMs / 1000} s`))
+    const cancel = this.#options.clock.after(callerWaitMs, giveUp)
+    try {
+      await abortable(this.#called.promise, signal, 'start')
+    } finally {
+      this.#awaitsCaller = false
+      cancel()
     }
   }
 

@@ -4,7 +4,7 @@ import type { DriverAbility } from '../../model/nodes/driver-abilities.js'
 import type { DriverStatus } from '../../model/nodes/node.js'
 import type { HealthCheck } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
-import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../model/tasks/task-io.js'
+import type { ExecOptions, LogOptions, PathStat, UnitLogLine, UnitStats } from '../../model/tasks/task-io.js'
 import type { ContainerNames } from './container-names.js'
 import type { EngineStore } from './engine-store.js'
 import type { TaskBlobs } from './task-blobs.js'
@@ -123,6 +123,13 @@ export interface Unit {
   unfinishedLines?(): readonly UnitLogLine[]
   /** Runs a command in the running task's environment. Resolves with the exit code after all output; rejects on abort. */
   exec?(command: readonly string[], options: ExecOptions): Promise<number>
+  /**
+   * For a task with `attach`, called once before `start`. Resolves when all output has been passed on, or the start has failed.
+   * @internal
+   */
+  attach?(streams: UnitStreams): Promise<void>
+  /** The files of the running task. @internal */
+  files?(): UnitFiles
   /** Measures what the running task uses. */
   stats?(signal: AbortSignal): Promise<UnitStats>
   /**
@@ -136,6 +143,16 @@ export interface Unit {
   wasPausedWithin?(ms: number): boolean
   /** The health check that the task's image declares. The agent runs it. */
   readonly imageHealth?: HealthCheck | undefined
+}
+
+/** The caller's ends of a task's first process. @internal */
+export type UnitStreams = Pick<ExecOptions, 'input' | 'onOutput'>
+
+/** Paths are absolute, and archives are uncompressed tar. An archive that is cut is an error. @internal */
+export interface UnitFiles {
+  stat(path: string, signal: AbortSignal): Promise<PathStat>
+  read(path: string, signal: AbortSignal): AsyncIterable<Uint8Array>
+  write(dir: string, archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
 }
 
 /** Takes whole records in the format of `TaskLog`. The caller awaits a returned promise before it writes more. @internal */

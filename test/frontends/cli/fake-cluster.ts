@@ -327,6 +327,9 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     tasks: {
       exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
       stats: unmeasured,
+      statPath: unmeasured,
+      readArchive: needsPeers,
+      writeArchive: unmeasured,
       addresses: unmeasured,
       async get(ref) {
         heard('tasks.get', ref)

@@ -1,7 +1,7 @@
 /** The streams `tasks.exec` and `tasks.stats`: finds the task and passes the request to its node. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
 import type { TaskAnswer, TaskRequest } from '../../../protocol/contract/peers/task-access.js'
@@ -17,6 +17,11 @@ export async function* accessTask(
   { signal = new AbortController().signal, ...visibility }: StreamContext,
 ): AsyncGenerator<TaskAnswer> {
   const view = store.view()
+  const isNewer = !['exec', 'input', 'stats'].includes(request.type)
+  if (isNewer && levelOf(view.cluster) < 8) {
+    const words = 'copying files needs feature level 8; see skein level show'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  }
   const task = runningTask(view, visibility, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)
   const refusal = (why: string, what: string): SkeinError =>
@@ -34,6 +39,8 @@ export async function* accessTask(
       `the release on its node ${node.name} has no env, workingDir and user for a command; upgrade that node`,
       'driver',
     )
+  if (isNewer && nodeLevelOf(node) < 8)
+    throw refusal(`the release on its node ${node.name} cannot copy files or attach; upgrade that node`, 'driver')
   yield* askTask(node.id, taskId(task), request, signal)
 }
 

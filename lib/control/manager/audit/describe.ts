@@ -28,6 +28,9 @@ const details = {
   allow: 'settings.allow',
   image: 'spec.task.image',
   program: 'request.command.0',
+  'copy from': 'request.from',
+  'copy into': 'request.into',
+  path: 'request.path',
 }
 const charsMax = 120
 

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { messageOf } from '../../../base/errors.js'
 import { levelOf } from '../../../model/level.js'
 import { migrationStepsLevel } from '../../../model/spec/migration.js'
-import { oneOffSpec, preDeployLabels } from '../../../model/spec/one-off.js'
+import { oneOffSpec, preDeployLabels, preDeployNameOf } from '../../../model/spec/one-off.js'
 import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
@@ -19,12 +19,10 @@ import { isMeantToRun } from '../task-facts.js'
 import { runOf } from './run.js'
 
 const timeoutDefaultMs = specFields.preDeploy.fields.timeoutMs.default
-/** Leaves room for the suffix within a name's 63 characters. */
-const stemLengthMax = 52
 
 /** The pre-deploy job of this or an earlier version of the service. */
 export function preDeployJobOf(view: View, service: Service): Service | undefined {
-  const job = view.serviceByName(jobNameOf(service), service.namespace)
+  const job = view.serviceByName(preDeployNameOf(service), service.namespace)
   return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
 }
 
@@ -37,7 +35,7 @@ export function isAwaited(job: Service, service: Service): boolean {
 export function preDeployGate(view: View, service: Service): Gate {
   const { id, specVersion, preDeployedVersion, spec } = service
   if (spec.preDeploy === undefined || preDeployedVersion === specVersion) return { state: 'open' }
-  const reason = `waits for its pre-deploy task ${jobNameOf(service)}`
+  const reason = `waits for its pre-deploy task ${preDeployNameOf(service)}`
   const job = preDeployJobOf(view, service)
   if (job === undefined) return creation(view, service, spec.preDeploy, reason)
   const run = runOf(view, job)
@@ -69,7 +67,7 @@ export function overdueStep(view: View, job: Service, nowMs: number): PlanStep |
 
 /** Checks everything that the store would refuse, because a refused plan holds up all other services. */
 function creation(view: View, service: Service, { command, env, timeoutMs = timeoutDefaultMs }: PreDeploy, reason: string): Gate {
-  const [id, name] = [jobIdOf(service), jobNameOf(service)]
+  const [id, name] = [jobIdOf(service), preDeployNameOf(service)]
   const namesake = view.serviceByName(name, service.namespace)
   if (namesake !== undefined && namesake.spec.labels?.[preDeployLabels.service] === undefined) {
     return { state: 'failed', reason: `the pre-deploy task needs the name ${name}; remove the service of that name` }
@@ -83,10 +81,6 @@ function creation(view: View, service: Service, { command, env, timeoutMs = time
   } catch (error) {
     return { state: 'failed', reason: `the pre-deploy task cannot be created: ${messageOf(error)}` }
   }
-}
-
-export function jobNameOf({ id, spec: { name } }: Service): string {
-  return `${name.length <= stemLengthMax ? name : id}-pre-deploy`
 }
 
 /** Derived, so that every leader finds the same job. */

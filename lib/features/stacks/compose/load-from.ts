@@ -13,12 +13,13 @@ import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
-import type { Findings } from './notes.js'
+import { type Findings, noFindings } from './notes.js'
 import { placeOf, type Setting } from './places.js'
 import { printStack } from './print-stack.js'
 import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
 import { askModel } from './service/check-spec.js'
 import type { DesiredPayload } from './service/payloads.js'
+import { readStackVolumes, type StackVolumes } from './service/volumes.js'
 import { type Content, Contents, type ReadFile, whyUnreadable } from './source/contents.js'
 import { envFileBytesMax } from './source/env-file.js'
 import type { Environment } from './source/interpolate.js'
@@ -98,6 +99,8 @@ export interface Origin {
   readonly files: readonly string[]
   /** The directory at which the relative paths of the first file start. */
   readonly dir: string
+  /** The top-level `volumes`, also those that no service mounts. */
+  volumes(): StackVolumes
   placeOf(setting: Setting): Omit<Problem, 'why'>
 }
 
@@ -112,6 +115,7 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
   return {
     files,
     dir: lines.dirOf(1),
+    volumes: () => readStackVolumes(source as SourceMap, name, noFindings()),
     placeOf(setting) {
       const found = placeOf(source as SourceMap, name, services, setting)
       const { file, line } = lines.placeOf(found.line)

@@ -71,6 +71,8 @@ export interface PrepareOptions
   readonly build: boolean | 'missing'
   readonly shareVolumes?: boolean
   readonly recreate?: boolean
+  /** Only the specs and definitions are wanted, for a one-off job. No service will be written. */
+  readonly isOneOff?: boolean
   readonly start?: boolean
 }
 
@@ -87,7 +89,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const memory = await readMemory(flow, files.name)
   const whole = withKnownImages(files, memory, { pull, build })
   const { stack: given, named, isPartial } = select(whole, o)
-  if (isPartial) refusePartialDuring(given.name, memory.unfinished)
+  if (isPartial && !o.isOneOff) refusePartialDuring(given.name, memory.unfinished)
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
   const { networks, joinings } = await networksToMake(flow, given)
@@ -114,13 +116,14 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     builds,
     services: pinned.map((spec) => withAnonymousVolumes(spec, running.get(spec.name), memory, volumesOf(spec))),
   }
-  refuseConflicts({ name: stack.name, mode: applied.mode }, stack.services, others, current)
-  const services = deployPlan(current, stack, { prune })
+  const written = o.isOneOff ? { ...stack, services: [] } : stack
+  refuseConflicts({ name: stack.name, mode: applied.mode }, written.services, others, current)
+  const services = deployPlan(current, written, { prune })
   refuseImpossible(services)
   const stopped = planStopped(services, current, o)
   refuseLostRoutes(stack.notHonoured, services)
   if (namespace !== undefined || !stale) await admitDeploy(flow, namespace, { stack, services, networks, secrets, configs })
-  if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(stack.services, services, o)), stack.name, current)
+  if (!stale) refuseTakenAddresses(new ReleasePlanner(intentOf(written.services, services, o)), stack.name, current)
   const sharedVolumes = [
     ...sharedVolumeWarnings(stack.name, stack.services, current),
     ...(await admitSecondWriters(flow, secondWriters(services.create, prune ? [] : orphansOf(current, stack)), o)),

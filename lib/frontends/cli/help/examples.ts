@@ -37,6 +37,10 @@ skein compose config
 skein compose stop web
 skein compose start
 skein compose restart web
+skein compose run --rm web node migrate.js
+skein compose exec -T db psql -U postgres
+skein compose cp db:/var/backups ./backups
+skein compose logs --follow --tail 20 web
 skein config create nginx-1 nginx.conf
 skein config ls
 skein config inspect nginx-1
@@ -164,6 +168,7 @@ skein stack export shop --kubernetes > shop.yaml
 skein stack stop shop web
 skein stack start shop
 skein stack restart shop
+skein stack logs --follow shop web
 skein stack ls
 skein stack ps shop
 skein stack services shop
@@ -171,6 +176,7 @@ skein stack rm shop
 skein status
 skein task ls --service web
 skein task why web.1
+skein task cp web.1:/etc/nginx ./nginx
 skein task exec --interactive --tty web.1 -- sh
 skein task inspect web.1
 skein task logs web.1 --tail 50

@@ -1,4 +1,4 @@
-/** Requests that the leader passes on to the node of a running task: exec and stats. */
+/** Requests that the leader passes on to the node of a running task: commands, files and stats. */
 import * as v from 'valibot'
 import type { Checked } from '../define.js'
 
@@ -30,6 +30,8 @@ const settings = {
 /** From level 7. See `ExecOptions`. */
 const backupKey = v.exactOptional(v.pipe(id, v.hexadecimal()))
 
+const path = v.pipe(text, v.startsWith('/', 'expected an absolute path'), v.maxLength(4096))
+
 const amount = v.pipe(v.number(), v.finite())
 
 export const taskRequestSchema = v.variant('type', [
@@ -45,12 +47,25 @@ export const taskRequestSchema = v.variant('type', [
   // Null ends the input.
   v.object({ type: v.literal('input'), id, item: v.nullable(v.union([piece, size])) }),
   v.object({ type: v.literal('stats') }),
+  // From level 8. An archive travels as a command's output or input.
+  v.object({ type: v.literal('attach'), id, hasInput: v.boolean() }),
+  v.object({ type: v.literal('stat'), path }),
+  v.object({ type: v.literal('read'), id, from: path }),
+  v.object({ type: v.literal('write'), id, into: path }),
 ])
 
 export const taskAnswerSchema = v.variant('type', [
   v.object({ type: v.literal('started'), task: id }),
   v.object({ type: v.literal('output'), stream: v.picklist(['stdout', 'stderr']), data: piece }),
   v.object({ type: v.literal('exit'), code: amount }),
+  v.object({
+    type: v.literal('path'),
+    stat: v.object({
+      type: v.picklist(['file', 'directory', 'link', 'missing']),
+      linkTarget: v.exactOptional(path),
+      isMounted: v.boolean(),
+    }),
+  }),
   v.object({
     type: v.literal('stats'),
     stats: v.object({

@@ -10,9 +10,10 @@ import { driverPhrases, legacyTaskText } from '../../../model/legacy-text/tasks.
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { containerWaitMs } from '../../../model/tasks/outliving.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
-import type { Assigned, Unit, UnitEnd, UnitUsage } from '../driver.js'
+import type { Assigned, Unit, UnitEnd, UnitFiles, UnitStreams, UnitUsage } from '../driver.js'
 import type { LogStore } from '../log-store.js'
 import { blamed } from '../probe-failure.js'
+import { type Attachment, attachTo } from './access/attach.js'
 import { execBackup } from './backup-exec.js'
 import { ContainerLog } from './container-log.js'
 import { containerUsage } from './container-usage.js'
@@ -72,6 +73,8 @@ export class ContainerUnit implements Unit {
   #forcedAfterMs: number | undefined
   #evictedWhy: string | undefined
   #usage: Unit['usage']
+  #streams: UnitStreams | undefined
+  readonly #attached = deferred<Attachment | undefined>()
 
   constructor(parts: ContainerParts) {
     this.imageHealth = parts.imageHealth
@@ -159,6 +162,26 @@ export class ContainerUnit implements Unit {
     return execIn(engine, id, command, options).catch((cause: unknown) => Promise.reject(blamed(cause, engine.socket, options)))
   }
 
+  async attach(streams: UnitStreams): Promise<void> {
+    this.#streams = streams
+    await (await this.#attached.promise)?.relay()
+  }
+
+  /** The engine locks the container during a copy, so a stop breaks the copy off. */
+  files(): UnitFiles {
+    const inspected = this.#inspected
+    if (inspected === undefined) throw new Error('its container has not started')
+    const load = async () => (await import('./access/archives.js')).containerFiles(this.#parts.engine, inspected)
+    const untilStop = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal, this.#stopping.signal])
+    return {
+      stat: async (path, signal) => await (await load()).stat(path, signal),
+      async *read(path, signal) {
+        yield* (await load()).read(path, untilStop(signal))
+      },
+      write: async (dir, archive, signal) => await (await load()).write(dir, archive, untilStop(signal)),
+    }
+  }
+
   wasPausedWithin(ms: number): boolean {
     return this.#parts.wasPausedWithin(ms)
   }
@@ -175,7 +198,8 @@ export class ContainerUnit implements Unit {
   }
 
   async #start(signal: AbortSignal): Promise<void> {
-    const { engine, inTurn, failed } = this.#parts
+    const { engine, id, task, inTurn, failed } = this.#parts
+    let attachment: Attachment | undefined
     const unwanted = AbortSignal.any([signal, this.#stopping.signal])
     try {
       await this.#parts.awaitPredecessors(unwanted).catch((error: unknown) => {
@@ -185,11 +209,14 @@ export class ContainerUnit implements Unit {
         if (unwanted.aborted)
           throw new SkeinError('ERR_SKEIN_ABORTED', legacyTaskText({ code: 'never-started' }), { what: 'start' })
         this.#parts.entered('starting')
+        attachment = this.#streams && (await attachTo(engine, id, task.spec.attach?.terminal, this.#streams))
         // The request gets no signal, because the engine would start the container anyway.
         await engine.call('POST', `${this.#path}/start`)
       })
+      this.#attached.resolve(attachment)
       this.adopt(await engine.read<Inspected>(`${this.#path}/json`))
     } catch (cause) {
+      attachment?.close()
       const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
       if (!isAborted) failed()
       this.#isEngineAway = !isAborted && (await engine.isGone(cause))
@@ -260,6 +287,7 @@ export class ContainerUnit implements Unit {
   async #finish(end: UnitEnd): Promise<void> {
     if (this.#hasExited) return
     this.#hasExited = true
+    this.#attached.resolve(undefined)
     this.#parts.entered('ended')
     const { task, logger, release } = this.#parts
     // A lost engine may take minutes to answer, and the replacement must not wait for that.

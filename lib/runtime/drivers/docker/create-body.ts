@@ -82,6 +82,7 @@ export function createBody(task: Assigned, around: ContainerSetting) {
     Hostname: container.hostname,
     Tty: container.tty,
     OpenStdin: container.openStdin,
+    ...(spec.attach && { Tty: spec.attach.terminal !== undefined, OpenStdin: true, StdinOnce: true, AttachStdin: true }),
     StopSignal: spec.usesImageStopSignal ? undefined : spec.stopSignal,
     StopTimeout: Math.ceil(spec.stopGraceMs / 1000),
     // The agent runs health checks, including the image's.
@@ -136,6 +137,9 @@ function hostConfig({ spec, genericIds }: Assigned, around: ContainerSetting) {
     MemorySwap: limit.memoryBytes,
     PidsLimit: limit.pids,
     LogConfig: logConfig(container.logging?.driver ?? around.log.driver, container.logging?.options, around.log),
+    // The caller takes the output, which may be a dump of many gigabytes.
+    ...(spec.attach && { LogConfig: { Type: 'none', Config: {} } }),
+    ...(spec.attach?.terminal && { ConsoleSize: [spec.attach.terminal.rows, spec.attach.terminal.columns] }),
   }
 }
 

@@ -330,7 +330,7 @@ class DockerDriver {
         log,
       }
       id = await this.#inTurn(() => this.#createBounded(task, around, signal))
-      if (dir === undefined || task.spec.selfFenceAfterMs !== undefined) {
+      if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
         const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
         this.#guard.watch(task.id, { container: id, networks: own.map((network) => network.id), dir: files.dir })
       }
@@ -393,6 +393,7 @@ class DockerDriver {
 
   async #createBounded(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
     const { driver = around.log.driver, options } = task.spec.container?.logging ?? {}
+    if (task.spec.attach !== undefined) return await this.#create(task, around, signal)
     if (driver !== 'json-file' || around.log.driver !== driver) return await this.#create(task, around, signal)
     // With a size of its own, a task would show that size and not the engine's.
     if (options?.['max-size'] !== undefined) return await this.#create(task, around, signal)

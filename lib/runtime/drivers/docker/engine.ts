@@ -32,7 +32,7 @@ export interface EngineSetup {
   } | null
 }
 
-type Method = 'GET' | 'POST' | 'PUT' | 'DELETE'
+type Method = 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'
 
 export interface EngineRequest {
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>
@@ -123,7 +123,7 @@ export class Engine {
   }
 
   /** Opens a response as a stream. The caller destroys it. */
-  async stream(method: 'GET' | 'POST', path: string, request: EngineRequest = {}): Promise<IncomingMessage> {
+  async stream(method: 'GET' | 'HEAD' | 'POST', path: string, request: EngineRequest = {}): Promise<IncomingMessage> {
     if (this.#api === undefined) await this.greet(requestTimeoutMs)
     return await this.#within(request, async (signal) => {
       const response = await responseTo(this.#send(method, this.#versioned(path), request, signal))

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { whenAborted } from '../../../base/async/abort.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
+import { readAhead } from '../read-ahead.js'
 import type { Engine } from './engine.js'
 import { killExec, markVariable } from './kill-exec.js'
 import { frames } from './output.js'
@@ -140,14 +141,25 @@ async function attend(engine: Engine, Id: string, { signal, onOutput, input, ter
   void Promise.resolve(terminal && resize(terminal))
     .then(() => input && feed(socket, input, resize, terminal))
     .catch((error: Error) => socket.destroy(error))
+  const isRunning = async (signal: AbortSignal): Promise<boolean> =>
+    (await engine.read<Dockerode.ExecInspectInfo>(`/exec/${Id}/json`, { signal })).Running
   try {
-    if (terminal === undefined) for await (const { stream, data } of frames(outputOf(socket))) await onOutput?.(stream, data)
-    else for await (const data of outputOf(socket)) await onOutput?.('stdout', data)
+    await copyOutput(socket, { terminal, onOutput }, isRunning)
   } finally {
     unlisten()
     socket.destroy()
   }
   return await exitCodeOf(engine, Id, signal)
+}
+
+export async function copyOutput(
+  socket: Duplex,
+  { terminal, onOutput }: Pick<ExecOptions, 'terminal' | 'onOutput'>,
+  isRunning: (signal: AbortSignal) => Promise<boolean>,
+): Promise<void> {
+  const chunks = readAhead(outputOf(socket), isRunning)
+  if (terminal === undefined) for await (const { stream, data } of frames(chunks)) await onOutput?.(stream, data)
+  else for await (const data of chunks) await onOutput?.('stdout', data)
 }
 
 async function exitCodeOf(engine: Engine, Id: string, signal: AbortSignal): Promise<number> {
@@ -159,7 +171,7 @@ async function exitCodeOf(engine: Engine, Id: string, signal: AbortSignal): Prom
 }
 
 /** A command may end without reading all its input. A failed write would close the socket before the output has been read. */
-function ignoreWriteErrors(socket: Duplex): void {
+export function ignoreWriteErrors(socket: Duplex): void {
   const write = socket._write.bind(socket)
   socket._write = (chunk, encoding, done) => write(chunk, encoding, () => done())
 }
@@ -174,7 +186,7 @@ async function* outputOf(socket: Duplex): AsyncGenerator<Buffer, void> {
   }
 }
 
-async function feed(
+export async function feed(
   socket: Duplex,
   input: NonNullable<ExecOptions['input']>,
   resize: (size: TerminalSize) => Promise<unknown>,

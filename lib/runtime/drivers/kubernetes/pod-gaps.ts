@@ -88,6 +88,7 @@ const task: FieldMapping<Omit<ResolvedTask, LeftToCaller>> = {
       'the name of a variable must be printable ASCII',
     ),
   payload: true,
+  attach: () => 'a pod gets no input from the caller of a job',
   workingDir: true,
   ports: { name: true, target: true, published: true, protocol: true, address: true },
   stopSignal: (signal) => signal !== 'SIGTERM' && `Kubernetes sends the image's STOPSIGNAL; set ${signal} in the Dockerfile`,

@@ -4,6 +4,7 @@ import { constants as osConstants } from 'node:os'
 import { delimiter, isAbsolute, join, resolve } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import type { Assigned } from '../driver.js'
+import { offersTerminals } from './terminal.js'
 
 /** A task's command, resolved and validated. */
 export interface ReadyCommand {
@@ -15,6 +16,7 @@ export interface ReadyCommand {
   readonly workingDir: string
   readonly env: Readonly<Record<string, string>>
   readonly stopSignal: NodeJS.Signals
+  readonly attach?: Assigned['spec']['attach']
 }
 
 /** The only environment variables that a task inherits from the peer. */
@@ -42,7 +44,10 @@ export async function readyCommand(task: Assigned, peerEnv: NodeJS.ProcessEnv): 
   const file = name.includes('/')
     ? await usableFile(task, name, resolve(workingDir, name))
     : await findOnPath(task, name, env.PATH ?? '', workingDir)
-  return { file, name, args, workingDir, env, stopSignal }
+  const { attach } = task.spec
+  if (attach?.terminal !== undefined && !offersTerminals())
+    throw rejected(task, 'a terminal for a process needs Linux and the program script on its node; run the command without one')
+  return { file, name, args, workingDir, env, stopSignal, ...(attach && { attach }) }
 }
 
 /** The limit for one argument or one `NAME=VALUE`: 32 pages, less the final NUL (MAX_ARG_STRLEN, execve(2)). */

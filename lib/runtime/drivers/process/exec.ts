@@ -53,7 +53,10 @@ export function execRefusal(words: string, options?: ErrorOptions): SkeinError<'
   return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec', reason: 'task-access-failed' }, options)
 }
 
-async function* bytesOf(input: ExecOptions['input'], resize?: (size: TerminalSize) => Promise<void>): AsyncGenerator<Uint8Array> {
+export async function* bytesOf(
+  input: ExecOptions['input'],
+  resize?: (size: TerminalSize) => Promise<void>,
+): AsyncGenerator<Uint8Array> {
   for await (const item of input ?? []) {
     if (item instanceof Uint8Array) yield item
     else await resize?.(item)

@@ -7,9 +7,10 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { real } from '../../../base/timers.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
-import type { RecordSink, Unit, UnitEnd, UnitUsage } from '../driver.js'
+import type { RecordSink, Unit, UnitEnd, UnitStreams, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
+import { relay } from './attach.js'
 import type { ReadyCommand } from './command.js'
 import { execBeside, execRefusal } from './exec.js'
 import { markVariable } from './guardian.js'
@@ -61,6 +62,8 @@ export class ProcessUnit implements Unit {
   #refused = refusal()
   #forced = false
   #isGroupEmpty = false
+  #streams: UnitStreams | undefined
+  readonly #attached = deferred<TaskProcess | undefined>()
 
   constructor(command: ReadyCommand, env: Readonly<Record<string, string>>, log: TaskLog, host: UnitHost) {
     this.#command = command
@@ -97,7 +100,14 @@ export class ProcessUnit implements Unit {
       this.#end({ code: 127, why: messageOf(why) })
       throw why
     }
+    this.#attached.resolve(this.#streams && started)
     void this.#watch(started)
+  }
+
+  async attach(streams: UnitStreams): Promise<void> {
+    this.#streams = streams
+    const started = await this.#attached.promise
+    if (started !== undefined) await relay(started, streams, () => !this.#hasExited)
   }
 
   /** Records the group, and delivers a stop that was requested before the group id was known. */
@@ -234,6 +244,8 @@ export class ProcessUnit implements Unit {
   /** Copies output to the log with backpressure, so a task that floods its output blocks on its own pipe. */
   async #pump(source: Readable | null, stream: UnitLogLine['stream']): Promise<void> {
     if (source === null) return
+    // The caller of an attached task reads its output.
+    if (this.#streams !== undefined) return await new Promise((resolve) => source.once('close', () => resolve()))
     const splitter = new LineSplitter()
     let windowAtMs = performance.now()
     let windowBytes = 0
@@ -267,6 +279,7 @@ export class ProcessUnit implements Unit {
 
   #end(end: UnitEnd): void {
     this.#state = 'ended'
+    this.#attached.resolve(undefined)
     this.#ended.resolve(end)
   }
 }

@@ -4,13 +4,15 @@ import { once } from 'node:events'
 import { closeSync } from 'node:fs'
 import { constants as osConstants } from 'node:os'
 import { createInterface } from 'node:readline'
-import type { Readable } from 'node:stream'
+import type { Readable, Writable } from 'node:stream'
 import { deferred } from '../../../base/async/deferred.js'
+import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import type { ReadyCommand } from './command.js'
 import { withoutCapabilities } from './drop-capabilities.js'
 import type { OutputPipe } from './output-pipes.js'
 import { exitStatusOf } from './proc-table.js'
 import { underReaper } from './reaper.js'
+import { onTerminal } from './terminal.js'
 
 /** The bits of a wait status that hold the signal number: wait(2). */
 const signalBits = 0x7f
@@ -23,6 +25,9 @@ export interface Exit {
 }
 
 export interface TaskProcess {
+  readonly stdin: Writable | null
+  /** Says the path of the process's terminal, if it has one. */
+  readonly terminal: Readable | undefined
   readonly stdout: Readable | null
   readonly stderr: Readable | null
   /** Never rejects. */
@@ -42,9 +47,14 @@ export interface TaskStart {
 
 /** @throws the system's error, with its `code` */
 export async function startProcess(start: TaskStart): Promise<TaskProcess> {
-  const { command, env, markVariable, pipes } = start
+  const { markVariable, pipes } = start
+  const { attach } = start.command
+  const terminal = attach?.terminal
+  const command = terminal === undefined ? start.command : commandOnTerminal(start.command, terminal)
+  const env = terminal === undefined ? start.env : { TERM: 'xterm', ...start.env }
   const { [markVariable]: mark = '', ...unmarked } = env
-  const reaped = underReaper(command, `${markVariable}=${mark}`)
+  // The helper and the terminal would both report on descriptor 3.
+  const reaped = terminal === undefined ? underReaper(command, `${markVariable}=${mark}`) : undefined
   const outputs = pipes?.map(({ taskEnd }) => taskEnd) ?? (['pipe', 'pipe'] as const)
   try {
     // setpriv looks a name up as `readyCommand` has done, and keeps it as argv[0].
@@ -54,19 +64,30 @@ export async function startProcess(start: TaskStart): Promise<TaskProcess> {
       cwd: command.workingDir,
       env: reaped === undefined ? env : unmarked,
       detached: true, // its own session and process group, out of reach of the terminal's Ctrl-C
-      stdio: ['ignore', ...outputs, ...(reaped === undefined ? [] : (['pipe'] as const))],
+      stdio: [attach ? 'pipe' : 'ignore', ...outputs, ...((reaped ?? terminal) === undefined ? [] : (['pipe'] as const))],
     })
     const { started, exited } = reaped === undefined ? followChild(child, start) : followReaper(child, start)
     await started
     // A later error, such as a signal that could not be sent, must not crash the host.
     child.on('error', () => {})
-    return { stdout: pipes?.[0].source ?? child.stdout, stderr: pipes?.[1].source ?? child.stderr, exited }
+    return {
+      stdin: child.stdin,
+      terminal: terminal && (child.stdio[3] as Readable),
+      stdout: pipes?.[0].source ?? child.stdout,
+      stderr: pipes?.[1].source ?? child.stderr,
+      exited,
+    }
   } catch (error) {
     for (const { source } of pipes ?? []) source.destroy()
     throw error
   } finally {
     for (const { taskEnd } of pipes ?? []) closeSync(taskEnd)
   }
+}
+
+function commandOnTerminal(command: ReadyCommand, size: TerminalSize): ReadyCommand {
+  const [name = '', ...args] = onTerminal([command.file, ...command.args], size)
+  return { ...command, file: `/usr/bin/${name}`, name, args }
 }
 
 interface Followed {

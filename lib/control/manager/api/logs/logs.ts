@@ -2,6 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../../../base/errors.js'
 import { levelOf } from '../../../../model/level.js'
+import { preDeployNameOf } from '../../../../model/spec/one-off.js'
 import { parseTaskId } from '../../../../model/tasks/task.js'
 import type { Visibility } from '../../../../model/tenants/namespace.js'
 import type { Params } from '../../../../protocol/contract/control.js'
@@ -9,7 +10,6 @@ import { isSearch } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
 import { findService, findTask } from '../../../../protocol/store/index.js'
 import { within } from '../../../../protocol/store/within.js'
-import { jobNameOf } from '../../../orchestrator/index.js'
 import type { StreamContext } from '../handlers.js'
 import { presentMode } from '../present/present-mode.js'
 import type { ControlWorld } from '../world.js'
@@ -85,7 +85,7 @@ function scopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: V
 function preDeployScopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: Visibility): LogScope | undefined {
   const id = parseTaskId(request.task ?? '')?.service
   const parent = [...store.view().servicesIn(visibility.namespace)].find(
-    (each) => each.preDeployJob !== undefined && (each.preDeployJob === id || jobNameOf(each) === request.service),
+    (each) => each.preDeployJob !== undefined && (each.preDeployJob === id || preDeployNameOf(each) === request.service),
   )
   const { preDeployJob: service, createdAtMs } = (parent && within(store.view(), visibility).service(parent.id)) ?? {}
   return service === undefined ? undefined : { service, createdAtMs, kept: {}, tasks: () => [] }

@@ -2,10 +2,13 @@
 
 import type { Command } from 'commander'
 import { type Act, addSharedOptions } from '../../command.js'
+import { addContainerCommands } from './containers.js'
 import { addRemovalCommands } from './down.js'
 import { addImageCommands } from './images.js'
 import { addListCommands } from './lists.js'
+import { addLogsCommand } from './logs.js'
 import { addProjectOptions, printProject } from './project.js'
+import { addRunCommand } from './run.js'
 import { addComposeStopCommands } from './stop.js'
 import { addUpCommand } from './up.js'
 
@@ -18,4 +21,7 @@ export function addComposeCommands(program: Command, act: Act): void {
   addListCommands(compose, act)
   addSharedOptions(compose.command('config').description('print the merged Compose file')).action(act(printProject))
   addComposeStopCommands(compose, act)
+  addContainerCommands(compose, act)
+  addLogsCommand(compose, act)
+  addRunCommand(compose, act)
 }

@@ -28,6 +28,13 @@ export interface LogFlags {
   readonly access?: boolean
 }
 
+interface PrintFlags {
+  /** Both streams go to stdout. */
+  readonly isMerged?: boolean
+  readonly color?: boolean
+  readonly logPrefix?: boolean
+}
+
 export function addLogOptions(command: Command): Command {
   return command
     .option('-f, --follow', 'follow log output until interrupted')
@@ -78,15 +85,15 @@ export function logOptions(session: Session, flags: LogFlags): LogOptions {
  * Prints log lines as they arrive, to their original stream or as JSON on stdout. Ctrl-C ends `--follow`.
  * @param nameOf Returns the display name for a task id.
  */
-export async function printLogs(
+export async function printLogs<Line extends LogLine>(
   session: Session,
-  flags: LogFlags,
-  lines: AsyncIterable<LogLine>,
-  nameOf: (task: string) => string | Promise<string>,
+  flags: LogFlags & PrintFlags,
+  lines: AsyncIterable<Line>,
+  nameOf: (task: string, line: Line) => string | Promise<string>,
 ): Promise<ExitCode> {
   const { output, signal, world } = session
   const isForPeople = output.options.format === 'table'
-  const printer = new LogPrinter(world)
+  const printer = new LogPrinter(flags.color === false ? { ...world, env: { NO_COLOR: '1' } } : world)
   // Without `--follow`, `--format json` prints a single value, as in all other commands.
   const whole: LogLine[] | undefined = output.options.format === 'json' && flags.follow !== true ? [] : undefined
   try {
@@ -97,9 +104,10 @@ export async function printLogs(
       }
       const time = flags.timestamps === true ? `${line.at.toISOString()} ` : ''
       // A pipe or a file must also get the requests that failed.
-      const shown: LogLine = flags.access === true ? { ...line, stream: 'stdout' } : line
+      const shown: LogLine = flags.access || flags.isMerged ? { ...line, stream: 'stdout' } : line
       if (isForPeople && line.notice !== undefined) printer.print('', line)
-      else if (isForPeople) printer.print(`${time}${await nameOf(line.task)}@${line.node} | `, shown)
+      else if (isForPeople && flags.logPrefix === false) printer.print(time, shown)
+      else if (isForPeople) printer.print(`${time}${await nameOf(line.task, line)}@${line.node} | `, shown)
       else output.line(line, '')
       // Respect backpressure: a pager such as `less` may stop reading for a long time.
       await abortable(output.ready(), signal, 'logs')

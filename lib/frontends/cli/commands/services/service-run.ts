@@ -1,16 +1,19 @@
 /** `skein service run`: one command in a fresh task with a service's image, environment, secrets and networks. */
 import type { Command } from 'commander'
 import { abortable } from '../../../../base/async/abort.js'
-import type { JobRun } from '../../../../protocol/contract/jobs.js'
+import type { JobRun, JobStreams } from '../../../../protocol/contract/jobs.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodeOf, exitCodes } from '../../exit-codes.js'
 import { pair } from '../../flags.js'
 import { LogPrinter } from '../../print/log-printer.js'
 import type { Session } from '../../session.js'
+import { withStreams } from './command-streams.js'
 
 interface RunFlags {
   readonly env?: Readonly<Record<string, string>>
+  readonly interactive?: boolean
+  readonly tty?: boolean
 }
 
 /** A task that has not started after this long is explained on stderr. */
@@ -21,21 +24,36 @@ export function addServiceRun(service: Command, act: Act): void {
     .usage('[flags] <service> -- <command...>')
     .description('run a one-off command in a new task of a service, and exit with its exit code')
     .option('-e, --env <KEY=VALUE>', 'set an environment variable for this command; may be repeated', pair)
+    .option('-i, --interactive', 'pass stdin to the command, and print its output byte for byte')
+    .option('-t, --tty', 'allocate a TTY; on a terminal, also pass stdin')
   addSharedOptions(command).action(act(runOnce))
 }
 
-async function runOnce(session: Session, ref: string, command: readonly string[], { env }: RunFlags): Promise<ExitCode> {
-  const { output, world, signal } = session
+async function runOnce(session: Session, ref: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
+  const { output, world } = session
+  const { env, interactive = false, tty: hasTerminal = false } = flags
+  const hasInput = interactive || (hasTerminal && world.isTyped)
   const { services } = await session.cluster()
   const service = await services.get(ref, session.call)
-  if (world.isRedirected?.()) output.say('warning: stdin is not passed to the command; skein task exec -i passes it')
+  if (!hasInput && world.isRedirected?.()) output.say('warning: stdin is not passed to the command; add -i to pass it')
+  if (hasInput || hasTerminal) {
+    const attend = async (streams: JobStreams) =>
+      await printRun(session, await services.run(service, command, { ...session.call, ...streams, env }))
+    return await withStreams(session, { hasInput, hasTerminal }, attend)
+  }
   const run = await services.run(service, command, { ...session.call, env }).catch((error: unknown) => {
-    if (signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
+    if (session.signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
       output.say(
         'the command may have started, in which case it keeps running: skein job ls lists it, and skein service rm stops it',
       )
     throw error
   })
+  return await printRun(session, run)
+}
+
+/** Prints a run's lines, and resolves with its exit code. */
+export async function printRun(session: Session, run: JobRun): Promise<ExitCode> {
+  const { output, world, signal } = session
   // The explanation is optional. The loop below reports a lost cluster.
   const cancel = world.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
   const sayStopped = (): void => output.say(`${run.name} is being stopped and removed`)
@@ -58,7 +76,10 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
 }
 
 async function explainWait(session: Session, { id }: JobRun): Promise<void> {
-  const { items } = await (await session.cluster()).tasks.list({ service: id }, session.call)
+  const { services, tasks } = await session.cluster()
+  const { name, gate, why } = await services.get(id, session.call)
+  if (gate !== undefined) session.output.say(`${name} ${why}`)
+  const { items } = await tasks.list({ service: id }, session.call)
   const task = items.find(({ observed }) => observed === 'pending' || observed === 'preparing')
   if (task !== undefined) session.output.say(`${task.name} is ${task.observed}: ${task.why}`)
 }

@@ -1,4 +1,4 @@
-/** `skein task exec` and `skein task stats`. */
+/** `skein task exec`, `cp` and `skein task stats`. */
 import type { Command } from 'commander'
 import { limited } from '../../../../base/async/limited.js'
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
@@ -10,11 +10,16 @@ import type { Task } from '../../../../protocol/contract/tasks.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { pair as variable } from '../../flags.js'
 import { type Column, printable } from '../../print/print.js'
 import type { Session } from '../../session.js'
+import { withStreams } from './command-streams.js'
+import { addCopyOptions, copyOfTask } from './task-copy.js'
 
 interface ExecFlags {
   readonly user?: string
+  readonly env?: Readonly<Record<string, string>>
+  readonly workdir?: string
   readonly interactive?: boolean
   readonly tty?: boolean
 }
@@ -31,7 +36,12 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
     .option('-t, --tty', 'allocate a TTY (default: on for containers when run from a terminal)')
     .option('-T, --no-tty', 'do not allocate a TTY')
     .option('-u, --user <user>', "run as this user or UID, optionally with :GROUP (default: the task's user; containers only)")
+    .option('-e, --env <KEY=VALUE>', 'set an environment variable for this command; may be repeated', variable)
+    .option('-w, --workdir <dir>', "absolute working directory of the command (default: the task's)")
     .action(act(exec))
+  addCopyOptions(addSharedOptions(task.command('cp <source> <destination>')))
+    .description('copy files to or from TASK:PATH in a running container; - is a tar archive on stdin or stdout')
+    .action(act(copyOfTask))
   addSharedOptions(task.command('stats [task...]'))
     .description('show CPU, memory, network and disk usage of tasks or services (default: all)')
     .action(act(stats))
@@ -41,24 +51,13 @@ async function exec(session: Session, ref: string, command: readonly string[], f
   const { world, signal } = session
   const cluster = await session.cluster()
   const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY && (await runsContainers(session, cluster, ref)))
-  const input = flags.interactive || (hasTerminal && world.isTyped) ? world.openInput?.(hasTerminal ? 'raw' : 'plain') : undefined
+  const hasInput = flags.interactive || (hasTerminal && world.isTyped)
   // Passing it unasked would consume the input of a script that runs this command in a loop.
-  if (input === undefined && world.isRedirected?.())
-    session.output.say('warning: stdin is not passed to the command; add -i to pass it')
-  try {
-    return (await cluster.tasks.exec(ref, command, {
-      signal,
-      input: input?.items,
-      ...(flags.user !== undefined && { user: flags.user }),
-      terminal: hasTerminal ? { columns: world.stdout.columns || 80, rows: world.stdout.rows || 24 } : undefined,
-      onOutput(stream, data) {
-        world[stream].write(data)
-        return world[stream].ready()
-      },
-    })) as ExitCode
-  } finally {
-    input?.close()
-  }
+  if (!hasInput && world.isRedirected?.()) session.output.say('warning: stdin is not passed to the command; add -i to pass it')
+  const { user, env, workdir: workingDir } = flags
+  return (await withStreams(session, { hasInput, hasTerminal }, (streams) =>
+    cluster.tasks.exec(ref, command, { ...streams, user, env, workingDir, signal }),
+  )) as ExitCode
 }
 
 async function runsContainers(session: Session, { services }: Cluster, ref: string): Promise<boolean> {

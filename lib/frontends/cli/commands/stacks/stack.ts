@@ -13,6 +13,7 @@ import { type DeployFlags, deploy } from './stack-deploy.js'
 import { printExport } from './stack-export.js'
 import { addFileOptions, printConfig } from './stack-files.js'
 import { followStack, history, rollBackStack } from './stack-history.js'
+import { addStackLogOptions, printStackLogs } from './stack-logs.js'
 import { moveStack } from './stack-move.js'
 import { planStack } from './stack-plan.js'
 import { removeStacks } from './stack-remove.js'
@@ -76,6 +77,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
     .action(act(moveStack))
   addStackStopCommands(stack, act)
+  addStackLogOptions(add('logs <stack> [service...]', "show the logs of a stack's services")).action(act(printStackLogs))
   add('ls', 'list stacks').addOption(allNamespacesOption()).action(act(listStacks))
   add('ps <stack>', 'list the tasks of a stack').action(act(ps))
   add('services <stack>', 'list the services of a stack').action(act(services))

@@ -1,0 +1,107 @@
+/** Connects the caller of a one-off job to its task, which starts only then. */
+
+import { SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { isTerminal } from '../../model/tasks/task.js'
+import type { JobEvent, JobExit, JobStreams } from '../../protocol/contract/jobs.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { Task } from '../../protocol/contract/tasks.js'
+import type { Calls } from './calls.js'
+import { channelTo } from './task-channel.js'
+
+type RunCalls = Pick<Calls, 'caller' | 'call' | 'clock'>
+type Stream = 'stdout' | 'stderr'
+
+/** Most tasks start within a second, but a pull can take minutes. */
+const pollMs = { first: 25, max: 500 }
+/** How long a run waits for a dependency that is unhealthy or keeps failing. */
+const stuckMsMax = 30_000
+/** As in a task's log. */
+const lineCharsMax = 16 * 1024
+
+export async function* attachedOutputOf(
+  calls: RunCalls,
+  job: Service,
+  { input, onOutput, signal }: JobStreams & { readonly signal?: AbortSignal | undefined },
+): AsyncGenerator<JobEvent, JobExit> {
+  const task = await awaitTask(calls, job, signal, ({ observed }) => observed === 'starting' || isTerminal(observed))
+  if ('type' in task) return task
+  if (isTerminal(task.observed)) return exitOf(task)
+  const lines = new Lines(task, calls)
+  const request = { type: 'attach', hasInput: input !== undefined } as const
+  for await (const answer of channelTo(calls, { name: 'jobs.run', ref: task.id, request, input, signal })) {
+    if (answer.type !== 'output') continue
+    if (onOutput === undefined) yield* lines.push(answer.stream, answer.data)
+    else await onOutput(answer.stream, answer.data)
+  }
+  yield* lines.end()
+  // Only the record tells a command that has finished from one that its node has stopped.
+  const ended = await awaitTask(calls, job, signal, ({ id, observed, away }) => id === task.id && (away || isTerminal(observed)))
+  return 'type' in ended ? ended : exitOf(ended)
+}
+
+/** Resolves with an exit if the job fails without such a task, as after the failure of a dependency. */
+async function awaitTask(
+  { call, clock }: RunCalls,
+  job: Service,
+  signal: AbortSignal | undefined,
+  isAwaited: (task: Task) => boolean,
+): Promise<Task | JobExit> {
+  const o = { signal, deadlineMs: 60_000 }
+  let hopefulMs = clock.now()
+  for (let waitMs = pollMs.first; ; waitMs = Math.min(waitMs * 1.5, pollMs.max)) {
+    const { job: status, gate, why = 'failed' } = await call('services.get', { ref: job.id }, o)
+    const { items } = await call('tasks.list', { service: job.id }, o)
+    const task = items.find(isAwaited)
+    if (task !== undefined) return task
+    if (status?.exitCode !== undefined) return { type: 'exit', exitCode: status.exitCode || 1, why }
+    if (gate?.state !== 'stuck') hopefulMs = clock.now()
+    else if (clock.now() - hopefulMs > stuckMsMax) return { type: 'exit', exitCode: 1, why }
+    items.forEach(refuseOlderNodes)
+    await pause(clock, waitMs, signal)
+  }
+}
+
+/** The task would stay pending until an upgrade. */
+function refuseOlderNodes({ reason, why }: Task): void {
+  if (reason?.code !== 'unschedulable' || !reason.obstacles.includes('node-outdated')) return
+  const words = `a command with input or a terminal needs release 0.8.0 on its node: ${why}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'driver', reason: 'upgrade-required' })
+}
+
+function exitOf({ observed, exitCode, why }: Task): JobExit {
+  return { type: 'exit', exitCode: observed === 'complete' ? 0 : exitCode || 1, why }
+}
+
+/** Makes lines of the output, for a caller without `onOutput`. */
+class Lines {
+  readonly #task: Task
+  readonly #calls: RunCalls
+  readonly #decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() }
+  readonly #rests = { stdout: '', stderr: '' }
+
+  constructor(task: Task, calls: RunCalls) {
+    this.#task = task
+    this.#calls = calls
+  }
+
+  *push(stream: Stream, data: Uint8Array): Generator<JobEvent> {
+    const texts = (this.#rests[stream] + this.#decoders[stream].decode(data, { stream: true })).split('\n')
+    const rest = texts.pop() ?? ''
+    this.#rests[stream] = rest.length > lineCharsMax ? '' : rest
+    for (const text of texts) yield this.#line(stream, text)
+    if (rest.length > lineCharsMax) yield { ...this.#line(stream, rest), continues: true }
+  }
+
+  *end(): Generator<JobEvent> {
+    for (const stream of ['stdout', 'stderr'] as const) {
+      const rest = this.#rests[stream] + this.#decoders[stream].decode()
+      if (rest !== '') yield this.#line(stream, rest)
+    }
+  }
+
+  #line(stream: Stream, text: string) {
+    const { id, nodeName = '' } = this.#task
+    return { type: 'output', task: id, node: nodeName, stream, at: new Date(this.#calls.clock.wallMs()), text } as const
+  }
+}

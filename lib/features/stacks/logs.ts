@@ -1,0 +1,169 @@
+/** `stacks.logs`: merges the logs of a stack's services and of their pre-deploy commands. */
+
+import { setMaxListeners } from 'node:events'
+import { Channel } from '../../base/async/channel.js'
+import { limited } from '../../base/async/limited.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import { retryClassOf } from '../../base/retry.js'
+import type { ClientWorld } from '../../control/client/calls.js'
+import { preDeployNameOf } from '../../model/spec/one-off.js'
+import { membersNamed } from '../../model/stacks/members.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
+import { LogPosition } from '../../model/tasks/log-position.js'
+import type { LogOptions } from '../../model/tasks/task-io.js'
+import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
+import type { StackLogLine, StackLogOptions } from '../../protocol/contract/insight/stack-logs.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+
+type LogWorld = Pick<ClientWorld, 'cluster' | 'clock'>
+
+/** How often a follower looks for new services and new pre-deploy output. */
+const pollMs = 1_000
+/** Each read makes the leader ask every node. */
+const readsAtOnceMax = 4
+const waitingLinesMax = 1_000
+
+export async function* stackLogs(world: LogWorld, stack: string, o: StackLogOptions = {}): AsyncGenerator<StackLogLine, void> {
+  refuseUnknown('stacks.logs', o, ['services', 'follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
+  const { services: refs, ...options } = o
+  if (refs !== undefined && !(Array.isArray(refs) && refs.length > 0))
+    throw invalidOption('services', 'stacks.logs: services: expected a list with the name of at least one service', undefined)
+  const list = async (signal: AbortSignal | undefined): Promise<readonly Service[]> =>
+    (await world.cluster.services.list({ labels: { [stackLabel]: stack } }, { signal })).items
+  const all = await list(o.signal)
+  if (all.length === 0)
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no stack "${stack}"; skein stack ls lists what there is`, {
+      kind: 'stack',
+      ref: stack,
+    })
+  const known = all.map(({ name }) => name)
+  const names = refs && membersNamed(stack, refs, known)
+  const chosen = (services: readonly Service[]) => services.filter(({ name }) => names?.includes(name) ?? true)
+  if (o.follow) return yield* follow(world, async (signal) => chosen(await list(signal)), options)
+  const inTurn = limited(readsAtOnceMax)
+  const sources = chosen(all).flatMap((service) => [preDeployLines(world, service, options), linesOf(world, service, options)])
+  const lines = (await Promise.all(sources.map((source) => inTurn(() => gathered(source))))).flat()
+  yield* lines.filter(({ notice }) => notice === undefined).sort((a, b) => a.at.getTime() - b.at.getTime())
+  yield* lines.filter(({ notice }) => notice !== undefined)
+}
+
+async function* follow(
+  world: LogWorld,
+  list: (signal: AbortSignal) => Promise<readonly Service[]>,
+  options: LogOptions,
+): AsyncGenerator<StackLogLine, void> {
+  const over = new AbortController()
+  const signal = AbortSignal.any([over.signal, ...(options.signal ? [options.signal] : [])])
+  setMaxListeners(0, signal) // each service adds a listener
+  const lines = new Channel<StackLogLine>(waitingLinesMax, () => 1)
+  const followers = new Map<string, Follower>()
+  const fail = (error: unknown): void => over.abort(error)
+  const watch = async (): Promise<void> => {
+    // `tail` is about the past, so a service that comes later is shown whole.
+    for (let { tail } = options; !signal.aborted; tail = undefined) {
+      try {
+        const services = await list(signal)
+        for (const service of services) {
+          const follower = followers.get(service.id) ?? new Follower(world, { ...options, tail, signal }, lines, fail)
+          followers.set(service.id, follower)
+          await follower.update(service)
+        }
+        for (const [id, follower] of followers)
+          if (!services.some((each) => each.id === id) && follower.retire()) followers.delete(id)
+      } catch (error) {
+        if (followers.size === 0 || retryClassOf(error) === undefined) throw error
+      }
+      await pause(world.clock, pollMs, signal)
+    }
+  }
+  void watch()
+    .catch(fail)
+    .finally(() => lines.end())
+  signal.addEventListener('abort', () => lines.end())
+  try {
+    yield* lines
+    if (!options.signal?.aborted) over.signal.throwIfAborted()
+  } finally {
+    over.abort()
+  }
+}
+
+/** A removed service's tasks may write this long while they stop. */
+const retiredPollsMax = 30
+
+/** Follows one service. Its pre-deploy jobs come and go, so their output is read again whenever there may be more. */
+class Follower {
+  readonly #world: LogWorld
+  readonly #options: LogOptions
+  readonly #lines: Channel<StackLogLine>
+  readonly #fail: (error: unknown) => void
+  readonly #retired = new AbortController()
+  readonly #position: LogPosition<{ readonly tail?: number; readonly sinceMs?: number }>
+  #version: number | undefined
+  #hasJob = false
+  #retiredPolls = 0
+
+  constructor(world: LogWorld, options: LogOptions, lines: Channel<StackLogLine>, fail: (error: unknown) => void) {
+    const { tail, since, signal } = options
+    this.#world = world
+    this.#options = { ...options, signal: AbortSignal.any([this.#retired.signal, ...(signal ? [signal] : [])]) }
+    this.#lines = lines
+    this.#fail = fail
+    this.#position = new LogPosition({ ...(tail !== undefined && { tail }), ...(since && { sinceMs: since.getTime() }) })
+  }
+
+  async update(service: Service): Promise<void> {
+    if (service.spec.preDeploy !== undefined) await this.#readPreDeploy(service)
+    if (this.#version === undefined)
+      this.#follow(service).catch((error: unknown) => this.#retired.signal.aborted || this.#fail(error))
+    this.#version = service.version
+  }
+
+  /** Called at each poll after the service's removal. True once it is no longer followed. */
+  retire(): boolean {
+    if (++this.#retiredPolls > retiredPollsMax) this.#retired.abort()
+    return this.#retired.signal.aborted
+  }
+
+  async #follow(service: Service): Promise<void> {
+    for await (const line of linesOf(this.#world, service, this.#options)) await this.#lines.push(line)
+  }
+
+  async #readPreDeploy(service: Service): Promise<void> {
+    const hadJob = this.#hasJob
+    const jobs = await this.#world.cluster.services.list({ name: preDeployNameOf(service) }, { signal: this.#options.signal })
+    this.#hasJob = jobs.items.length > 0
+    if (!hadJob && !this.#hasJob && service.version === this.#version) return
+    const { tail, sinceMs } = this.#position.request()
+    const options = { ...this.#options, follow: false, tail, since: sinceMs === undefined ? undefined : new Date(sinceMs) }
+    for await (const line of preDeployLines(this.#world, service, options))
+      if (line.notice === undefined && this.#position.isNew(line)) await this.#lines.push(line)
+  }
+}
+
+async function* linesOf(
+  { cluster }: LogWorld,
+  { id, name }: Service,
+  options: LogOptions,
+  ref = id,
+): AsyncGenerator<StackLogLine> {
+  try {
+    for await (const line of cluster.services.logs(ref, options)) yield { ...line, service: name }
+  } catch (error) {
+    // The service has just been removed, or has run no pre-deploy command yet.
+    if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
+  }
+}
+
+/** The leader finds the job that runs or has failed, or else the last one that succeeded. */
+async function* preDeployLines(world: LogWorld, service: Service, options: LogOptions): AsyncGenerator<StackLogLine> {
+  if (service.spec.preDeploy === undefined) return
+  for await (const line of linesOf(world, service, options, preDeployNameOf(service))) yield { ...line, isPreDeploy: true }
+}
+
+async function gathered<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
+  const all: T[] = []
+  for await (const item of items) all.push(item)
+  return all
+}

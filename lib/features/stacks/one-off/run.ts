@@ -1,0 +1,104 @@
+/** `stacks.run`: prepares one service as a deploy would, and runs it as a one-off job. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import type { ClientWorld } from '../../../control/client/calls.js'
+import { streamOptions } from '../../../control/client/jobs.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
+import { newServiceSpec } from '../../../model/spec/new-spec.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { invalidOption } from '../../../protocol/contract/call-options.js'
+import type { JobRun } from '../../../protocol/contract/jobs.js'
+import type { StackEvent, StackRunOptions, StackSource } from '../../../protocol/contract/stacks.js'
+import { type PreparedDeploy, prepareDeploy } from '../deploy/prepare.js'
+import { readHosts } from '../deploy/read-site.js'
+import { select } from '../deploy/selection.js'
+import { loadSource } from '../deploy/source.js'
+import { sendFiles } from '../deploy/stack-files.js'
+import { refuseWithoutMemory } from '../memory.js'
+import { withVolumes } from './extra-volumes.js'
+import { runSpecOf } from './run-spec.js'
+
+const settings = ['mode', 'dependencies', 'env', 'entrypoint', 'user', 'workingDir', 'volumes', 'cwd']
+/** As in `compose up`, a run upgrades no image. */
+const knownImages = { pull: 'missing', build: 'missing' } as const
+
+export async function runFromFiles(
+  world: ClientWorld,
+  source: StackSource,
+  service: string,
+  command: readonly string[] = [],
+  o: StackRunOptions = {},
+): Promise<JobRun> {
+  const flow = new Workflow<StackEvent>(world, 'stacks.run', o, [...settings, ...streamOptions])
+  const { mode, dependencies = true, input, terminal, onOutput } = o
+  refuseNonFlags(flow.name, { dependencies })
+  if (typeof service !== 'string') throw invalidOption('service', `${flow.name}: expected the name of a service`, undefined)
+  for (const [option, list] of Object.entries({ command, volumes: o.volumes ?? [] }))
+    if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
+      throw invalidOption(option, `${flow.name}: ${option}: expected a list of strings`, undefined)
+  const whole = await loadSource(flow, source, { enable: [service] })
+  const { named, stack: needed } = select(whole, { services: [service], dependencies })
+  await refuseWithoutMemory(flow, flow.name)
+  const prepare = async () => {
+    const selection = { services: named, dependencies: false, prune: false, isOneOff: true }
+    const prepared = await prepareDeploy(flow, whole, { ...selection, ...knownImages, mode })
+    return { prepared, job: await jobOf(flow, whole, prepared, command, o) }
+  }
+  // Mistakes are reported before anything is built or started.
+  const first = await prepare()
+  flow.throwIfOver()
+  const builds = first.prepared.stack.builds.length > 0
+  if (builds) await flow.cluster.stacks.build({ loaded: whole }, { ...stepOf(flow), services: named })
+  const others = needed.services.flatMap(({ name }) => (named.includes(name) ? [] : name))
+  const hasDeployed = await startDependencies(flow, whole, others, mode)
+  const { prepared, job } = builds || hasDeployed ? await prepare() : first
+  await writeDefinitions(flow, prepared)
+  return await flow.cluster.jobs.run(job, { ...flow.call, input, terminal, onOutput })
+}
+
+async function jobOf(flow: Workflow, whole: Stack, { stack }: PreparedDeploy, command: readonly string[], o: StackRunOptions) {
+  const spec = stack.services[0] as ServiceSpec
+  const { items } = await flow.cluster.services.list({}, flow.call)
+  const id = items.find(({ name }) => name === spec.name)?.id ?? spec.name
+  const plain = runSpecOf({ id, spec }, command, o)
+  const job = o.volumes?.length ? withVolumes(plain, whole, await readHosts(flow, stack), o) : plain
+  newServiceSpec(job)
+  return job
+}
+
+/** Leaves running services as they are. Resolves with true if it has deployed a missing one. */
+async function startDependencies(
+  flow: Workflow<StackEvent>,
+  whole: Stack,
+  names: readonly string[],
+  mode: StackRunOptions['mode'],
+): Promise<boolean> {
+  const { services, stacks } = flow.cluster
+  const present = (await services.list({}, flow.call)).items.filter(({ name }) => names.includes(name))
+  for (const { id, stopped } of present) if (stopped !== undefined) await services.start(id, flow.call)
+  const missing = names.filter((name) => !present.some((each) => each.name === name))
+  if (missing.length === 0) return false
+  const selection = { services: missing, dependencies: false, anonymousVolumes: 'keep' } as const
+  await stacks.deploy({ loaded: whole }, { ...stepOf(flow), ...selection, ...knownImages, mode })
+  return true
+}
+
+async function writeDefinitions(flow: Workflow<StackEvent>, prepared: PreparedDeploy): Promise<void> {
+  const { cluster } = flow
+  const { services } = prepared.stack
+  await sendFiles(flow, prepared.files.uploads)
+  if (services.some(({ task }) => task.mounts?.length)) await cluster.volumes.reserve(services, flow.call)
+  for (const network of prepared.networks)
+    await cluster.networks.create(network, flow.call).catch((error: unknown) => {
+      // Another run was faster.
+      if (!isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')) throw error
+    })
+  for (const kind of ['secrets', 'configs'] as const)
+    for (const payload of prepared[kind].create) await cluster[kind].create(payload, flow.call)
+}
+
+/** The options for a long call that is part of this one. */
+function stepOf(flow: Workflow<StackEvent>) {
+  return { signal: flow.call.signal, deadlineMs: flow.remainingMs, onProgress: (event: StackEvent) => flow.emit(event) }
+}

@@ -1,0 +1,43 @@
+/** `skein compose run`. */
+import type { Command } from 'commander'
+import { type Act, addSharedOptions } from '../../command.js'
+import type { ExitCode } from '../../exit-codes.js'
+import { gathered } from '../../flags.js'
+import { wordsOf } from '../../service-spec/setting.js'
+import type { Session } from '../../session.js'
+import { withStreams } from '../services/command-streams.js'
+import { printRun } from '../services/service-run.js'
+import { shownStackCall } from '../stacks/stack-progress.js'
+import { addCommandOptions, type CommandFlags, commandIn, settingsOf } from './containers.js'
+import { readProject } from './project.js'
+
+interface RunFlags extends CommandFlags {
+  readonly deps: boolean
+  readonly entrypoint?: readonly string[]
+  readonly volume?: readonly string[]
+}
+
+export function addRunCommand(compose: Command, act: Act): void {
+  addCommandOptions(addSharedOptions(compose.command('run <service> [command...]')), 'allocate a TTY')
+    .description('run a one-off command in a new container of a service, and exit with its exit code')
+    .option('--rm', 'has no effect; the container is always removed')
+    .option('--no-deps', 'do not start the services that it depends on')
+    .option('--entrypoint <command>', "replace the image's entrypoint", (text) => (text === '' ? [] : wordsOf(text)))
+    .option('-v, --volume <[source:]target[:ro]>', 'mount a volume or a path; may be repeated', gathered)
+    .action(act(run))
+}
+
+async function run(session: Session, service: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
+  const { world } = session
+  const loaded = await readProject(session, [service])
+  const { stacks } = await session.cluster()
+  const { deps: dependencies, entrypoint, volume: volumes } = flags
+  const settings = { ...settingsOf(session, flags), dependencies, entrypoint, volumes, cwd: world.cwd }
+  const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY)
+  return await withStreams(session, { hasInput: true, hasTerminal }, async (streams) =>
+    printRun(
+      session,
+      await stacks.run({ loaded }, service, commandIn(command), { ...shownStackCall(session), ...settings, ...streams }),
+    ),
+  )
+}

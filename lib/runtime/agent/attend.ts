@@ -1,0 +1,25 @@
+/** Passes a caller's input and output to a task with `attach`, and ends the task if the caller goes away. */
+import { whenAborted } from '../../base/async/abort.js'
+import type { ExecOptions } from '../../model/tasks/task-io.js'
+import type { TaskRunner } from './task-runner.js'
+
+/** Resolves with the exit code after all output. */
+export async function attend(runner: TaskRunner, { signal, input, onOutput }: ExecOptions): Promise<number> {
+  const { attach, stopGraceMs } = runner.task.spec
+  let isHalfFed = false
+  /** The input ends only after the task if the caller has gone, so that the task cannot take half of it for the whole. */
+  async function* wholeInput() {
+    for await (const item of input ?? []) {
+      if (signal.aborted) break
+      isHalfFed = attach?.terminal === undefined
+      yield item
+    }
+    if (signal.aborted) await unit.wait()
+    isHalfFed = false
+  }
+  const { unit, relayed } = runner.attach({ input: input && wholeInput(), onOutput })
+  // If this fails, the runner tries again when the job is removed.
+  whenAborted(signal, () => void unit.stop(isHalfFed ? 0 : stopGraceMs).catch(() => {}))
+  await relayed
+  return (await unit.wait()).code
+}

@@ -1,0 +1,44 @@
+/** Connects a caller to the first process of a container. Source: Docker Engine API, ContainerAttach. */
+import type Dockerode from 'dockerode'
+import type { TerminalSize } from '../../../../model/tasks/task-io.js'
+import type { UnitStreams } from '../../driver.js'
+import type { Engine } from '../engine.js'
+import { copyOutput, feed, ignoreWriteErrors } from '../exec.js'
+
+export interface Attachment {
+  /** Passes input and output until the output ends. Call it once the container has started. */
+  relay(): Promise<void>
+  /** For a container that did not start. */
+  close(): void
+}
+
+/** Call it before the start, because the engine keeps no output for a later connection. */
+export async function attachTo(
+  engine: Engine,
+  container: string,
+  terminal: TerminalSize | undefined,
+  { input, onOutput }: UnitStreams,
+): Promise<Attachment> {
+  const path = `/containers/${container}`
+  const socket = await engine.hijack(`${path}/attach`, { query: { stream: true, stdin: true, stdout: true, stderr: true } })
+  socket.on('error', () => {}) // `copyOutput` sees the error
+  ignoreWriteErrors(socket)
+  // Resizing fails once the container has ended, and then it no longer matters.
+  const resize = ({ rows, columns }: TerminalSize): Promise<unknown> =>
+    engine.call('POST', `${path}/resize`, { query: { h: rows, w: columns } }).catch(() => {})
+  const isRunning = async (signal: AbortSignal): Promise<boolean> =>
+    (await engine.read<Dockerode.ContainerInspectInfo>(`${path}/json`, { signal })).State.Running
+  const send = async (): Promise<void> => {
+    // Engines before API 1.42 ignore ConsoleSize.
+    if (terminal !== undefined) await resize(terminal)
+    if (input !== undefined) await feed(socket, input, resize, terminal)
+    else if (terminal === undefined) socket.end()
+  }
+  return {
+    async relay() {
+      send().catch((error: Error) => socket.destroy(error))
+      await copyOutput(socket, { terminal, onOutput }, isRunning).finally(() => socket.destroy())
+    },
+    close: () => socket.destroy(),
+  }
+}

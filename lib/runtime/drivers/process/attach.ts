@@ -1,0 +1,29 @@
+/** Connects a caller to a task's first process. */
+import type { Readable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import type { UnitStreams } from '../driver.js'
+import { readAhead } from '../read-ahead.js'
+import { bytesOf } from './exec.js'
+import type { TaskProcess } from './task-process.js'
+import { resizerOf } from './terminal.js'
+
+/** Resolves when all output has been passed on. */
+export async function relay(started: TaskProcess, { input, onOutput }: UnitStreams, isRunning: () => boolean): Promise<void> {
+  const { stdin, terminal } = started
+  const resize = terminal && resizerOf(terminal)
+  // A terminal without input stays open, as in a container.
+  if (stdin !== null && (input !== undefined || terminal === undefined)) pipeline(bytesOf(input, resize), stdin).catch(() => {}) // a command need not read its input
+  const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {
+    for await (const data of readAhead(chunksOf(started[stream]), async () => isRunning())) await onOutput?.(stream, data)
+  }
+  await Promise.all([copy('stdout'), copy('stderr')])
+}
+
+async function* chunksOf(source: Readable | null): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* source ?? []
+  } catch (error) {
+    // The unit closes a pipe that a stray process still holds after the exit.
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_STREAM_PREMATURE_CLOSE') throw error
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Keeps the end of a command's output from a slow reader. Two seconds after an exit, the engine and the process driver close the
+ * command's pipes, with whatever is still in them. So the rest is read into memory as soon as the command may have exited.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { deferred } from '../../base/async/deferred.js'
+
+const usualBytesMax = 256 * 1024
+/** More than the pipes and the engine hold of a command that has exited. */
+const restBytes = 4 * 1024 ** 2
+/** Bounds the memory if a busy engine makes a running command look exited again and again. */
+const heldBytesMax = 16 * 1024 ** 2
+/** A check, and the wait for its answer, must both fit into the two seconds. */
+const checkMs = 400
+
+/** @param isRunning Asked only while the reader lags. An error or a late answer counts as false: an engine blocks during an exit. */
+export async function* readAhead<Chunk extends Uint8Array>(
+  source: AsyncIterable<Chunk>,
+  isRunning: (signal: AbortSignal) => Promise<boolean>,
+): AsyncGenerator<Chunk, void> {
+  const held: Chunk[] = []
+  let [heldBytes, limit, isOver] = [0, usualBytesMax, false]
+  let changed = deferred()
+  const wake = (): void => {
+    changed.resolve()
+    changed = deferred()
+  }
+  const fill = async (): Promise<void> => {
+    for await (const chunk of source) {
+      held.push(chunk)
+      heldBytes += chunk.length
+      wake()
+      while (heldBytes >= limit && !isOver) await changed.promise
+      if (isOver) return
+    }
+  }
+  const check = async (): Promise<void> => {
+    for (; !isOver; await sleep(checkMs, undefined, { ref: false })) {
+      if (heldBytes < usualBytesMax / 2) continue
+      const runs = await isRunning(AbortSignal.timeout(checkMs)).catch(() => false)
+      limit = runs ? usualBytesMax : Math.min(heldBytes + restBytes, heldBytesMax)
+      wake()
+    }
+  }
+  const end = (): void => {
+    isOver = true
+    wake()
+  }
+  const filled = fill()
+  filled.then(end, end)
+  void check()
+  try {
+    while (held.length > 0 || !isOver) {
+      const chunk = held.shift()
+      if (chunk === undefined) await changed.promise
+      else {
+        heldBytes -= chunk.length
+        wake()
+        yield chunk
+      }
+    }
+    await filled
+  } finally {
+    end()
+  }
+}

@@ -1,0 +1,38 @@
+/** Passes a tar archive on unchanged, and fails unless it is whole. Other readers accept one that is cut between two entries. */
+import { damaged, type ReadEntry, readTar } from '../tar-reader.js'
+
+/** Bounds the headers of one entry, and the zeros after the last one. */
+const heldBytesMax = 8 * 1024 ** 2
+
+/**
+ * @param check Sees each entry before its header is passed on, and may throw.
+ * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE
+ */
+export async function* checkedTar(
+  chunks: AsyncIterable<Uint8Array>,
+  check?: (entry: ReadEntry) => void,
+): AsyncGenerator<Uint8Array, void> {
+  const held: Uint8Array[] = []
+  let heldBytes = 0
+  /** The reader asks for a chunk only when it has checked all earlier ones, so the newest one waits. */
+  function* checked(): Generator<Uint8Array> {
+    for (const chunk of held.splice(0, held.length - 1)) {
+      heldBytes -= chunk.length
+      yield chunk
+    }
+  }
+  async function* holding(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      if (heldBytes > heldBytesMax) throw damaged('it has too much data outside its files')
+      held.push(chunk)
+      heldBytes += chunk.length
+      yield chunk
+    }
+  }
+  for await (const entry of readTar(holding())) {
+    check?.(entry)
+    yield* checked()
+    for await (const _part of entry.content) yield* checked()
+  }
+  yield* held
+}

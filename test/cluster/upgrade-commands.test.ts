@@ -1,0 +1,34 @@
+/** Peers of 0.7.0 can neither attach a job's input nor copy files, and the caller learns which one to upgrade. */
+import t from 'tap'
+import { type Cluster, connect } from '../../lib/index.js'
+import { lacksRelease } from '../support/earlier-releases.js'
+import { ReleaseYard } from './releases.js'
+
+t.setTimeout(600_000)
+const needs = { skip: lacksRelease('0.7.0'), timeout: 240_000 }
+const placement = { constraints: ['node.name==old'] }
+const attached = async ({ jobs }: Cluster) =>
+  await (await jobs.run({ task: { command: ['cat'] }, placement }, { onOutput() {} })).wait()
+const sleeper = { name: 'web', task: { command: ['sleep', '1000'] }, placement, update: { monitorMs: 0 } }
+
+t.test('an old worker is named', needs, async (t) => {
+  const yard = new ReleaseYard('0.7.0')
+  t.teardown(() => yard.close())
+  const { manager = '', worker = '' } = (await yard.start('this', 'new', '--invite', '--no-docker')).ready.invite ?? {}
+  await yard.start('0.7.0', 'old', '--join', worker, '--no-docker')
+  await using client = await connect(manager)
+  await client.services.create(sleeper, { wait: true })
+  await t.rejects(attached(client), { message: /needs release 0\.8\.0.*upgrade old/, detail: { reason: 'upgrade-required' } })
+  await t.rejects(client.tasks.statPath('web', '/'), { message: /node old cannot copy/, detail: { reason: 'upgrade-required' } })
+  t.equal((await client.services.list()).items.length, 1, 'the job is removed')
+  t.equal(await client.tasks.exec('web', ['true']), 0)
+})
+
+t.test('an old manager refuses both by name', needs, async (t) => {
+  const yard = new ReleaseYard('0.7.0')
+  t.teardown(() => yard.close())
+  await using client = await connect((await yard.start('0.7.0', 'old', '--invite', '--no-docker')).ready.invite?.manager ?? '')
+  await client.services.create(sleeper, { wait: true })
+  await t.rejects(attached(client), /task\.attach/)
+  await t.rejects(client.tasks.statPath('web', '/'), /tasks.statPath needs feature level 8/)
+})

@@ -1,0 +1,181 @@
+/** The same commands under `skein compose` and Docker Compose give the same exit codes, running services, images and data. */
+import t, { type Test } from 'tap'
+import { pick, seededRandom } from '../../../lib/base/random.js'
+import { importImage, postgresImage, withoutPostgres } from '../../support/databases.js'
+import { enterLab } from '../../support/engine.js'
+import { realCompose } from '../../support/real-compose.js'
+import { startTwins } from './twins.js'
+
+if (realCompose === undefined) {
+  t.plan(0, 'needs docker-compose; see scripts/unpack-compose.sh')
+  process.exit()
+}
+const { peer, registry, publisher, push, publish, projectOf } = await startTwins(await enterLab())
+t.teardown(() => peer.end('SIGTERM'))
+t.setTimeout(7_200_000)
+const timeout = 900_000
+await publish('base', 'base')
+
+/** Each start adds a line to the service's log in a named volume, and in an anonymous one. So a needless restart shows. */
+function serviceOf(key: string, more: object) {
+  const note = `echo "$$(cat /edition /built 2>/dev/null) $$SETTING" | tee -a /data/${key}.log /cache/starts`
+  return {
+    command: ['sh', '-c', `trap exit TERM; ${note}; sleep 9999 & wait`],
+    volumes: ['data:/data', '/cache'],
+    restart: 'unless-stopped',
+    deploy: { update_config: { monitor: '100ms' } },
+    ...more,
+  }
+}
+
+async function shopOf(t: Test, name: string) {
+  const project = projectOf(t, name)
+  let serial = 0
+  const services = {
+    db: serviceOf('db', { image: `${registry}/${name}-db` }),
+    web: serviceOf('web', { image: `${registry}/${name}-web`, depends_on: ['db'], environment: ['SETTING'] }),
+    worker: serviceOf('worker', { build: '.' }),
+    tool: serviceOf('tool', { image: `${registry}/${name}-web`, profiles: ['tools'] }),
+  }
+  const changes = {
+    db: () => publish(`${name}-db`, `db${++serial}`),
+    web: () => publish(`${name}-web`, `web${++serial}`),
+    setting: () => project.write({ '.env': `SETTING=value${++serial}` }),
+    source: () => project.write({ built: ` build${++serial}` }),
+  }
+  const files = { services, volumes: { data: {} } }
+  project.write({ 'compose.yaml': files, Dockerfile: `FROM ${registry}/base\nCOPY built /built` })
+  for (const change of Object.values(changes)) await change()
+  return { project, changes, files }
+}
+
+t.test('stop, pull, up', { timeout }, async (t) => {
+  const { project, changes } = await shopOf(t, 'upgrade')
+  await project.steps([
+    'compose up -d',
+    changes.db,
+    changes.setting,
+    'compose up -d',
+    ['compose exec -T db cat /edition', 'db1'],
+    'compose stop',
+    'compose pull',
+    'compose up -d --wait',
+    ['compose exec -T db cat /edition', 'db5'],
+  ])
+})
+
+t.test('down, up, rollback', { timeout }, async (t) => {
+  const { project, changes, files } = await shopOf(t, 'back')
+  const without = { ...files, services: { db: files.services.db, web: { ...files.services.web, volumes: ['data:/data'] } } }
+  project.write({ 'compose.yaml': without, 'next.yaml': { services: { web: { image: `${registry}/base` } } } })
+  await project.steps([
+    'compose up -d',
+    changes.db,
+    'compose down',
+    'compose -f compose.yaml -f next.yaml up -d',
+    ['compose exec -T web cat /edition', 'base'],
+    // Compose goes back by deploying the earlier file.
+    'if type skein >/dev/null; then skein stack rollback back; else compose up -d; fi',
+    ['compose exec -T web cat /edition; compose exec -T db cat /edition', 'web2db1'],
+  ])
+})
+
+t.test('run before the first up', { timeout }, async (t) => {
+  const { project, changes } = await shopOf(t, 'setup')
+  await project.steps([
+    ["compose run --rm --no-deps web sh -c 'echo seeded >/data/seed.log; exit 7'", ''],
+    ["echo answer | compose run --rm -T web sh -c 'read x; echo $x; cat /data/seed.log'", 'answer\nseeded\n'],
+    ['compose run --rm --entrypoint cat tool /edition', 'web2'],
+    ['mkdir out; compose run --rm -v "$PWD/out:/out" -e A=b -u 0 -w /out db sh -c \'echo $A >file\'; cat out/file', 'b\n'],
+    changes.web,
+    'compose up -d',
+    ['compose exec -T web cat /edition', 'web2'],
+  ])
+})
+
+t.test('a dump of PostgreSQL is restored into new volumes', { timeout, skip: withoutPostgres }, async (t) => {
+  await importImage([publisher], `${registry}/postgres`, postgresImage())
+  await push(`${registry}/postgres`)
+  const { project, files } = await shopOf(t, 'dump')
+  const healthcheck = { test: 'pg_isready -h 127.0.0.1 -U postgres', interval: '1s', retries: 120 }
+  const environment = { POSTGRES_PASSWORD: 'secret', PGPASSWORD: 'secret', PGUSER: 'postgres' }
+  const db = { image: `${registry}/postgres`, environment, healthcheck, volumes: ['pg:/var/lib/postgresql/data'] }
+  const web = { ...files.services.web, depends_on: { db: { condition: 'service_healthy' } } }
+  project.write({ 'compose.yaml': { services: { db, web }, volumes: { data: {}, pg: {} } } })
+  const count = ["compose exec -T db psql -Atc 'select count(*), sum(n) from orders'", '50000|1250025000\n'] as const
+  await project.steps([
+    'compose up -d',
+    "compose exec db psql -c 'create table orders as select generate_series(1, 50000) as n'",
+    'compose exec -T db pg_dump -Fc >dump && compose exec -T db pg_dump | gzip >dump.gz',
+    'compose down -v',
+    'compose up -d --wait db',
+    count[0],
+    'compose exec -T db pg_restore -d postgres <dump',
+    count,
+    'compose down --volumes',
+    'compose up -d --wait db',
+    'gunzip <dump.gz | compose run --rm -T db psql -h db -v ON_ERROR_STOP=1',
+    'compose up -d',
+    count,
+  ])
+})
+
+t.test("the other subcommands and flags of apps' instructions", { timeout }, async (t) => {
+  const { project, changes, files } = await shopOf(t, 'census')
+  const { worker: _, ...fewer } = files.services
+  project.write({ 'fewer.yaml': { ...files, services: fewer } })
+  await project.steps([
+    'compose version',
+    'compose down',
+    'compose config >/dev/null',
+    'compose up -d',
+    ['compose ls | grep -c census', '1\n'],
+    ['compose ps --services | sort', 'db\nweb\nworker\n'],
+    ['compose ps | wc -l; compose -p census ps db | wc -l', '4\n2\n'],
+    ["compose exec -u nobody -e A=b -w /tmp web sh -c 'echo $(id -u) $A $PWD; exit 3'", '65534 b /tmp\n'],
+    ['compose logs db | grep -c db1; compose logs --tail 1 --timestamps | wc -l', '1\n3\n'],
+    'compose logs --help | grep -e --follow',
+    ['(timeout 8 bash -c "compose logs -f web" || true) | grep -c web2', '1\n'],
+    [
+      'echo in >in.log; compose cp in.log db:/data/ && compose cp web:/data copy && ls copy',
+      'db.log\nin.log\nweb.log\nworker.log\n',
+    ],
+    'compose cp db:/missing .',
+    'compose restart web',
+    'compose up -d --force-recreate web',
+    'compose up -d -V --no-deps web',
+    changes.source,
+    'compose build --pull',
+    'compose up -d',
+    'compose rm -s -f -v worker',
+    changes.source,
+    'compose up -d --build',
+    'compose -f fewer.yaml up -d',
+    'compose -f fewer.yaml up -d --remove-orphans',
+    'compose up -d worker',
+    'compose -f fewer.yaml down',
+    'compose -f fewer.yaml down --remove-orphans',
+    'compose up -d nobody',
+    'compose stop nobody',
+    'compose exec web true',
+    'compose --profile tools up -d',
+    'compose down db',
+    'compose down',
+  ])
+})
+
+const commands = [
+  ...['', ' db', ' web', ' worker', ' --no-deps web', ' --build', ' --pull always', ' --force-recreate db'].map(
+    (rest) => `up -d${rest}`,
+  ),
+  ...['up -d', 'stop', 'stop db', 'stop web', 'start', 'start web', 'restart', 'restart db', 'pull', 'pull web', 'build'],
+  ...['down', 'down -v', 'rm -f', 'rm -sf web', 'exec -T web true', "run --rm web sh -c 'cat /edition >>/data/run.log'"],
+]
+
+for (let seed = 1; seed <= 20; seed++)
+  t.test(`random sequence ${seed}`, { timeout }, async (t) => {
+    const random = seededRandom(seed)
+    const { project, changes } = await shopOf(t, `random${seed}`)
+    const next = () => (random() < 0.25 ? pick(random, Object.values(changes)) : `compose ${pick(random, commands)}`)
+    await project.steps(['compose up -d', ...Array.from({ length: 12 }, next).flatMap((step) => step ?? [])])
+  })
