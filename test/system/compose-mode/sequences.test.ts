@@ -142,6 +142,8 @@ t.test("the other subcommands and flags of apps' instructions", { timeout }, asy
     ],
     'compose cp db:/missing .',
     'compose restart web',
+    ['(timeout -s INT 15 bash -c "compose up --force-recreate web" || true) | grep -c web2', '1\n'],
+    'compose start',
     'compose up -d --force-recreate web',
     'compose up -d -V --no-deps web',
     changes.source,

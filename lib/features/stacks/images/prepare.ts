@@ -87,6 +87,14 @@ async function resolved(flow: Workflow, spec: ServiceSpec): Promise<{ spec: Serv
   }
 }
 
+/** A migration that `stacks.run` has run, and the deploy after it, must have the same image although the tag has moved. */
+export async function rememberImage(flow: Workflow, stack: string, spec: ServiceSpec): Promise<void> {
+  const { image } = spec.task
+  if (!image?.includes('@')) return
+  const { images } = await readMemory(flow, stack)
+  if (!images.some(({ service, pin }) => service === spec.name && pin.image === image)) await record(flow, stack, [spec])
+}
+
 async function record(flow: Workflow, stack: string, all: readonly ServiceSpec[]): Promise<readonly PreparedImage[]> {
   // Only the fields that decide about the image are sent.
   const specs = all.map(({ name, placement, task: { image = '', localImage, driver } }) => ({

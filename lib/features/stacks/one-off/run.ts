@@ -15,6 +15,7 @@ import { readHosts } from '../deploy/read-site.js'
 import { select } from '../deploy/selection.js'
 import { loadSource } from '../deploy/source.js'
 import { sendFiles } from '../deploy/stack-files.js'
+import { rememberImage } from '../images/prepare.js'
 import { refuseWithoutMemory } from '../memory.js'
 import { withVolumes } from './extra-volumes.js'
 import { runSpecOf } from './run-spec.js'
@@ -54,6 +55,7 @@ export async function runFromFiles(
   const hasDeployed = await startDependencies(flow, whole, others, mode)
   const { prepared, job } = builds || hasDeployed ? await prepare() : first
   await writeDefinitions(flow, prepared)
+  await rememberImage(flow, whole.name, prepared.stack.services[0] as ServiceSpec)
   return await flow.cluster.jobs.run(job, { ...flow.call, input, terminal, onOutput })
 }
 

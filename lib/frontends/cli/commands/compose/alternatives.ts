@@ -26,7 +26,7 @@ export const alternatives: Readonly<Record<string, string>> = {
   '--dry-run': 'use `skein stack plan`',
   '--ansi, --progress': 'leave it out; output is plain unless it goes to a terminal',
   '--parallel, --compatibility, --all-resources': 'leave it out',
-  'up -t, down -t, stop -t, restart -t, up --timeout, down --timeout, stop --timeout, restart --timeout': gracePeriod,
+  'up -t, down -t, up --timeout, down --timeout': gracePeriod,
   'up --wait-timeout, start --wait-timeout': deadline,
   'up --no-recreate': 'use `skein compose start`',
   'up --always-recreate-deps': 'name the dependencies too, with `--force-recreate`',

@@ -1,7 +1,9 @@
 /** Compares a project's files with the services that its stack has in the cluster. */
+
 import { isOneOff } from '../../../../model/spec/one-off.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Session } from '../../session.js'
 import { outlineProject } from './project.js'
 
@@ -23,4 +25,13 @@ export async function readDeployed(session: Session, refs: readonly string[]) {
     version: list.version,
     stale: list.stale,
   }
+}
+
+/** True for a service that Compose would list as exited. */
+export function hasEnded({ stopped, running, desired, completed = 0, job }: Service): boolean {
+  if (stopped !== undefined) return true
+  return (
+    running === 0 &&
+    (job === undefined ? completed >= desired && desired > 0 : job.state === 'succeeded' || job.state === 'failed')
+  )
 }

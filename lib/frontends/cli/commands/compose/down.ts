@@ -4,13 +4,12 @@ import { isSkeinError } from '../../../../base/errors.js'
 import { namesAwaited } from '../../../../model/spec/order.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import { declaredVolumesOf } from '../../../../model/stacks/members.js'
-import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { removeStacks } from '../stacks/stack-remove.js'
-import { readDeployed } from './deployed.js'
+import { hasEnded, readDeployed } from './deployed.js'
 import { confirmRemote, isConfirmed, unnamedContext, yesOption } from './remote.js'
 
 interface DownFlags {
@@ -93,14 +92,6 @@ function nothing({ output }: Session, why: string): ExitCode {
   output.say(why)
   if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
   return exitCodes.done
-}
-
-function hasEnded({ stopped, running, desired, completed = 0, job }: Service): boolean {
-  if (stopped !== undefined) return true
-  return (
-    running === 0 &&
-    (job === undefined ? completed >= desired && desired > 0 : job.state === 'succeeded' || job.state === 'failed')
-  )
 }
 
 function withDependents(names: readonly string[], specs: readonly ServiceSpec[]): readonly string[] {

@@ -26,15 +26,6 @@ export function addComposeStopCommands(compose: Command, act: Act): void {
     .action(act((session, services: readonly string[]) => change(session, 'restart', services)))
 }
 
-/**
- * Stops deployed services without asking, as after Ctrl-C of `compose up`.
- * @param session One whose signal is not aborted.
- * @param services Empty for all services of the stack.
- */
-export async function stopProject(session: Session, stack: string, services: readonly string[]): Promise<ExitCode> {
-  return await changeServices(session, 'stop', stack, services)
-}
-
 /** After the verb, Compose's `--timeout` is a grace period in seconds. skein's own time limit goes before the verb. */
 function refusingGracePeriod(command: Command): Command {
   const refuse = (): never => {

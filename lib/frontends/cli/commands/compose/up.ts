@@ -1,10 +1,13 @@
 /** `skein compose up`. */
+
 import { type Command, Option } from 'commander'
 import type { Stack } from '../../../../model/stacks/loaded-stack.js'
+import type { StackDiff } from '../../../../protocol/contract/stacks.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { showDeploy } from '../stacks/stack-deploy.js'
+import { inForeground } from './foreground.js'
 import { readProject } from './project.js'
 import { confirmRemote, yesOption } from './remote.js'
 
@@ -40,16 +43,29 @@ export function addUpCommand(compose: Command, act: Act): void {
 async function up(session: Session, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
   const loaded = await readProject(session, named)
   await confirmRemote(session, `deploy ${loaded.name}`, flags)
-  return await deploy(session, loaded, named, flags)
+  if (flags.detach || flags.wait) return await deploy(session, loaded, named, flags)
+  return await inForeground(session, loaded.name, (onSelected) => deploy(session, loaded, named, flags, onSelected))
 }
 
-async function deploy(session: Session, loaded: Stack, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
+async function deploy(
+  session: Session,
+  loaded: Stack,
+  named: readonly string[],
+  flags: UpFlags,
+  onSelected?: (services: readonly string[]) => void,
+): Promise<ExitCode> {
+  const confirm = ({ create, update, unchanged }: StackDiff): boolean => {
+    onSelected?.([...create, ...update.map(({ spec }) => spec), ...unchanged].map(({ name }) => name))
+    return true
+  }
   const { stacks } = await session.cluster()
   return await showDeploy(session, (call) =>
     stacks.deploy(
       { loaded },
       {
         ...call,
+        confirm,
+        acceptsAny: true,
         services: named.length > 0 ? named : undefined,
         dependencies: flags.deps,
         start: true,

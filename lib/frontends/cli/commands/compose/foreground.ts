@@ -1,0 +1,65 @@
+/** `skein compose up` without `--detach`: follows the logs until the services have ended, and stops them at Ctrl-C. */
+import { pause } from '../../../../base/pause.js'
+import { retryClassOf } from '../../../../base/retry.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
+import { Session } from '../../session.js'
+import { followStackLogs } from '../stacks/stack-logs.js'
+import { changeServices } from '../stacks/stack-stop.js'
+import { hasEnded } from './deployed.js'
+import { unnamedContext } from './remote.js'
+
+const pollMs = 1_000
+
+/** @param deploy Reports the services that it covers, before it writes them. */
+export async function inForeground(
+  session: Session,
+  stack: string,
+  deploy: (onSelected: (services: readonly string[]) => void) => Promise<ExitCode>,
+): Promise<ExitCode> {
+  const { world, output } = session
+  const stops = unnamedContext(session) === undefined
+  const since = new Date(world.clock.wallMs())
+  let selected: readonly string[] = []
+  let endRepair: (() => void) | undefined
+  // A closed pipe or terminal leaves the services running, as in Compose.
+  const forget = world.onSignal((signal) => {
+    if (stops && selected.length > 0 && (signal === 'SIGINT' || signal === 'SIGTERM')) endRepair ??= session.beginRepair()
+  })
+  try {
+    const code = await deploy((services) => (selected = services))
+    if (code !== exitCodes.done || selected.length === 0) return code
+    output.say(stops ? 'following the logs; Ctrl-C stops the services' : 'following the logs; Ctrl-C leaves the services running')
+    const following = followStackLogs(session, stack, selected, { since })
+    following.catch(() => undefined) // it fails once the connection is closed
+    return await Promise.race([following, untilEnded(session, stack, selected)])
+  } finally {
+    forget()
+    if (endRepair !== undefined) await stop(session, stack, selected).finally(endRepair)
+  }
+}
+
+async function untilEnded(session: Session, stack: string, names: readonly string[]): Promise<ExitCode> {
+  const wait = () => pause(session.world.clock, pollMs, session.signal).then(() => session.signal.throwIfAborted())
+  const isOver = () =>
+    present(session, stack, names).then(
+      (services) => services.every(hasEnded),
+      (error: unknown) => retryClassOf(error) === undefined && Promise.reject(error),
+    )
+  while (!(await isOver())) await wait()
+  await wait() // for the last lines
+  return exitCodes.done
+}
+
+async function stop({ world, options }: Session, stack: string, names: readonly string[]): Promise<void> {
+  await using session = new Session(world, options)
+  session.output.say('stopping the services; press Ctrl-C again to stop waiting')
+  const deployed = (await present(session, stack, names)).map(({ name }) => name)
+  if (deployed.length > 0) await changeServices(session, 'stop', stack, deployed)
+}
+
+async function present(session: Session, stack: string, names: readonly string[]): Promise<readonly Service[]> {
+  const { items } = await (await session.cluster()).services.list({ labels: { [stackLabel]: stack } }, session.call)
+  return items.filter(({ name }) => names.includes(name))
+}
