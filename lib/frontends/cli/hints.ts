@@ -5,7 +5,7 @@ import { alternativeTo } from './commands/compose/alternatives.js'
 
 /** Each key lists the ways to type something. The longest match wins. A test parses every suggestion. */
 export const equivalents: Readonly<Record<string, readonly string[]>> = {
-  'logs, log, stack logs': ['service logs SERVICE', 'task logs TASK'],
+  'logs, log': ['service logs SERVICE', 'task logs TASK'],
   ps: ['task ls', 'service ps SERVICE'],
   'container, containers, container ls, pod, pods, get pod, get pods, get po': ['task ls'],
   'exec, attach, service exec': ['task exec TASK -- COMMAND'],
