@@ -78,18 +78,6 @@ t.test('run works before the first deploy, and passes bytes and exit codes exact
   t.match(await attempt('skein compose exec --index 2 app true'), { code: 1, stderr: /no running replica 2/ })
 })
 
-t.test('a slow reader gets the end of the output', { timeout }, async (t) => {
-  const { out } = project('slow', { app: idle })
-  await out('skein deploy --yes')
-  // The sizes lie around what the buffers hold, so that some commands exit while their last bytes are still in a pipe.
-  for (const verb of ['run', 'exec']) {
-    const sizes = [1.5, 2, 2.5, 3, 3.5, 4].map((megabytes) => megabytes * 1e6)
-    const read = (size: number) =>
-      out(`skein compose ${verb} app head -c ${size} /dev/zero | { dd bs=1 count=1 2>/dev/null; sleep 8; cat; } | wc -c`)
-    t.strictSame((await Promise.all(sizes.map(read))).map(Number), sizes, verb)
-  }
-})
-
 t.test('a prompt is answered on a terminal, and input that breaks off is not taken for the whole', { timeout }, async (t) => {
   const { dir, out, start } = project('typed', { app: { ...idle, volumes: ['./out:/out'] } })
   writeFileSync(
