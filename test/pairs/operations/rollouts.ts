@@ -67,6 +67,8 @@ export const rollouts = {
       const askedAtMs = world.time.nowMs
       const refusal = await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
       await (refusal === undefined ? judgePause(world, askedAtMs, meanwhile) : meanwhile())
+      // A stopped service takes no resume, and its pause outlasts the start.
+      if (refusal === undefined) await world.within(120_000, () => !world.records.service()?.stopped)
       ledger.pausedUntilMs = world.time.nowMs
       await (await roll(world, 'resume', () => services.resumeRollout(names.service))).ended
     },
