@@ -25,6 +25,7 @@ import {
 import { refusePartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
+import { memoryOf } from '../../model/stacks/stack-mode.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
 import type { releaseVerbs, StackRelease } from '../../protocol/contract/releases.js'
@@ -208,6 +209,8 @@ function presentRelease(view: View, release: Release): StackRelease {
   // The warnings about the files may quote the values of variables.
   const warnings = warningsOf(release).filter(({ about }) => about !== undefined)
   const names = (kind: string) => uses.filter((use) => use.kind === kind).map(({ name }) => name)
+  const specs = specsOf(view, release)
+  const { mode, project } = memoryOf(specs)
   return {
     stack,
     ...inNamespace(release.namespace),
@@ -220,8 +223,10 @@ function presentRelease(view: View, release: Release): StackRelease {
     ...(rollbackTo !== undefined && { rollbackTo }),
     ...(selection && { selection }),
     ...(release.id === '' && { isFound: true }),
+    ...(mode === 'compose' && { mode }),
+    ...(project !== undefined && { project }),
     changes,
-    services: specsOf(view, release).map(({ name, task }) => ({ name, ...imageOf(task) })),
+    services: specs.map(({ name, task }) => ({ name, ...imageOf(task) })),
     secrets: names('secret'),
     configs: names('config'),
     networks: names('network'),

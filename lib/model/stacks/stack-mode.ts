@@ -15,6 +15,8 @@ export const modeLabels = {
   dir: 'skein.stack.dir',
   /** Marks a service whose file names the stack's node in a constraint. It stays there when the stack moves. */
   pinned: 'skein.stack.pinned',
+  /** Marks a service whose files were read by Compose's rules, in either mode. The value is Compose's name for the project. */
+  project: 'skein.stack.project',
 } as const
 
 /** One way in which a stack behaves differently than under Docker Compose. */
@@ -25,6 +27,18 @@ export interface ComposeDifference {
   readonly services: readonly string[]
   /** The difference, for a person to read. */
   readonly text: string
+}
+
+/** What the services of a stack say about how to read its files. */
+export interface StackMemory {
+  readonly mode: StackMode
+  /** Compose's name for the project. Absent unless the files were read by Compose's rules. */
+  readonly project?: string
+}
+
+export function memoryOf(specs: readonly { readonly labels?: Readonly<Record<string, string>> }[]): StackMemory {
+  const project = specs.map(({ labels }) => labels?.[modeLabels.project]).find(Boolean)
+  return { mode: specs.some((spec) => modeOfService(spec) === 'compose') ? 'compose' : 'swarm', ...(project && { project }) }
 }
 
 export function modeOfService({ labels }: { readonly labels?: Readonly<Record<string, string>> }): StackMode {

@@ -45,6 +45,10 @@ export interface StackRelease {
   readonly selection?: readonly string[]
   /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
   readonly isFound?: boolean
+  /** The mode of its services. Absent for `swarm`, and from managers before 0.8.0. */
+  readonly mode?: 'compose'
+  /** Compose's name for the project, if the files were read by Compose's rules. */
+  readonly project?: string
   /** The services that changed, and the networks, secrets and configs that were created for them. */
   readonly changes: readonly StackChange[]
   /** All services of the stack, each with its pinned image if it runs containers. */

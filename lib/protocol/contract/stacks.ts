@@ -179,6 +179,8 @@ export interface StackFromFiles {
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
   /** Also deploys the services of these profiles. */
   readonly profiles?: readonly string[] | undefined
+  /** Whose rules find the variables and merge the files. The stack remembers it. Default: as the stack was read, or by its mode. */
+  readonly reading?: StackMode | undefined
   /** Where a relative `file` starts. Default: the working directory. */
   readonly cwd?: string | undefined
 }
@@ -195,6 +197,8 @@ export interface StackFromText {
   readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** Also deploys the services of these profiles. */
   readonly profiles?: readonly string[] | undefined
+  /** Whose rules find the variables and merge the texts. The stack remembers it. Default: as the stack was read, or by its mode. */
+  readonly reading?: StackMode | undefined
   /**
    * An absolute directory on the nodes, at which relative bind mounts and the `working_dir` of a process start. Without it they
    * are refused, unless the mounted path is among `files`. Nothing is read from it.

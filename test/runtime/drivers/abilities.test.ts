@@ -115,7 +115,7 @@ t.test('a stack file gives its image to a driver that declares images', async (t
   const text = 'services: {a: {image: web, command: serve, volumes: [/data], x-skein-driver: mine}}'
   const taskWith = (drivers: Declarations) => {
     const context = { stack: 's', dir: '/', home: undefined, variables: new Variables({}), contents: new Contents(), drivers }
-    return readStack([{ file: '', text }], context).services[0]?.task
+    return readStack([{ file: '', text }], { ...context, dialect: 'swarm' }).services[0]?.task
   }
   t.match(taskWith({ mine: ['images', 'mounts'] }), { driver: 'mine', image: 'web', mounts: [{ target: '/data' }] })
   t.strictSame(taskWith({}), { driver: 'mine', command: ['serve'] }, 'and only the command to one that declares nothing')

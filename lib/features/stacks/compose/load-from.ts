@@ -1,7 +1,7 @@
-/** The loader. It has no way to a file or a variable except the `Supply` that it is handed. */
+/** Reads the files of a stack in one dialect. It has no way to a file or a variable except the `Supply` that it is handed. */
 
 import { codeOf, SkeinError } from '../../../base/errors.js'
-import { basename, dirname, homeIn, prefixOf, resolve } from '../../../base/paths.js'
+import { basename, homeIn, prefixOf, resolve } from '../../../base/paths.js'
 import { decodeText } from '../../../base/text/decode-text.js'
 import { visible } from '../../../base/text/visible.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../../../model/data/payload.js'
@@ -12,17 +12,17 @@ import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
+import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { type Enclosure, notEnclosed } from './enclosure.js'
 import { type Findings, noFindings } from './notes.js'
 import { placeOf, type Setting } from './places.js'
-import { printStack } from './print-stack.js'
 import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
 import { askModel } from './service/check-spec.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { readStackVolumes, type StackVolumes } from './service/volumes.js'
+import { type Request, type Settings, settingsOf, standardInput } from './settings.js'
 import { type Content, Contents, type ReadFile, whyUnreadable } from './source/contents.js'
 import { envFileBytesMax } from './source/env-file.js'
-import type { Environment } from './source/interpolate.js'
 import { textOf } from './source/services.js'
 import type { SourceMap } from './source/source-tree.js'
 import type { StackText } from './source/stack-source.js'
@@ -37,17 +37,15 @@ export type ListNodes = () => Promise<readonly Pick<Node, 'description'>[]>
 export type ListServices = () => Promise<readonly { readonly spec: ServiceSpec }[]>
 
 /** All that a stack can read. */
-export interface Supply {
+export interface Supply extends Request {
   readonly stack: string | undefined
-  readonly env: Environment
   /** Services whose profiles are active, by their names in the file or in the cluster. */
   readonly enable?: readonly string[] | undefined
-  /** Absolute. */
-  readonly cwd: string
-  readonly read: ReadFile
   /** Set for a stack that is given as text. */
   readonly enclosure?: Enclosure
   readonly nodes?: ListNodes | undefined
+  readonly services?: ListServices | undefined
+  /** Default: what `nodes` and `services` say. */
   readonly destination?: (() => Promise<Destination>) | undefined
 }
 
@@ -62,17 +60,14 @@ export function destinationOf(nodes: ListNodes | undefined, services: ListServic
 const stackNameForm = /^[A-Za-z0-9][-_A-Za-z0-9]{0,62}$/
 const sizeBytesMax = 1_048_576
 const problemsShownMax = 200
-export const standardInput = '-'
-/** Paths of pipes and devices, as `/dev/stdin` and those of `<(…)`. */
-const deviceForm = /^\/(?:dev|proc)\//
 
 /** Many definitions can name one file, and each is read and sent to the managers. */
 const payloadsBytesMax = 64 * 2 ** 20
 
-/** @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION */
-export async function loadFrom(files: readonly string[], supply: Supply): Promise<Stack> {
-  const { read } = supply
-  const parsed = await parseFiles(files, supply)
+export type Payloads = Pick<Stack, 'secrets' | 'configs'>
+
+/** Reads the data of the secrets and configs. What cannot be read is added to the problems of `parsed`. */
+export async function readPayloads(parsed: ParsedFiles, read: ReadFile): Promise<Payloads> {
   const payloads = { secrets: [] as StackConfig[], configs: [] as StackConfig[] }
   let totalBytes = 0
   for (const kind of ['secret', 'config'] as const)
@@ -84,10 +79,14 @@ export async function loadFrom(files: readonly string[], supply: Supply): Promis
       const why = `the secrets and configs hold more than ${payloadsBytesMax / 2 ** 20} MiB in all; split the stack`
       if (totalBytes > payloadsBytesMax) parsed.findings.problems.push({ path: desired.at.path, line: desired.at.line, why })
     }
-  const { paths } = parsed
+  return payloads
+}
+
+/** @param outline What `accepted` has made of `parsed`. */
+export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: Payloads, cwd: string): Stack {
+  const { paths, files } = parsed
   const ofSecrets = parsed.secrets.flatMap(({ from }) => (from.type === 'text' ? [] : from.path))
-  const withheld = [...files.map((file) => resolve(supply.cwd, file)), ...ofSecrets]
-  const outline = accepted(parsed)
+  const withheld = [...files.map((file) => resolve(cwd, file)), ...ofSecrets]
   const written = writtenIn(parsed.source as SourceMap, parsed.name, parsed.services)
   const stack = { ...outline, ...payloads, ...(written && { written }), ...(paths && { paths, withheld }) }
   origins.set(stack.warnings, originFrom(parsed))
@@ -124,12 +123,6 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
   }
 }
 
-export async function outlineFrom(files: readonly string[], supply: Supply): Promise<StackOutline & { readonly text: string }> {
-  const destination = supply.destination ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
-  const parsed = await parseFiles(files, { ...supply, destination })
-  return { ...accepted(parsed), text: printStack(parsed.source as SourceMap, parsed.lines) }
-}
-
 export interface ParsedFiles extends ParsedStack {
   /** As the caller named them. */
   readonly files: readonly string[]
@@ -138,21 +131,41 @@ export interface ParsedFiles extends ParsedStack {
   readonly named: (text: string) => string
 }
 
-export async function parseFiles(files: readonly string[], supply: Supply): Promise<ParsedFiles> {
+/** The files that a stack refers to, by absolute path. */
+type Known = Map<string, Content>
+
+/**
+ * Reads the files by the rules of one dialect. Problems in their content are among the findings.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK if a stack file cannot be read, ERR_SKEIN_INVALID_OPTION
+ */
+export async function parseFiles(supply: Supply, dialect: StackMode, known: Known): Promise<ParsedFiles> {
   const { stack, cwd, read, enclosure } = supply
-  if (stack !== undefined && !(typeof stack === 'string' && stackNameForm.test(stack))) {
-    const rule = 'letters, digits, - and _, at most 63, the first a letter or digit'
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `stack: expected ${rule}, got "${stack}"`, { option: 'stack', got: stack })
-  }
-  const [first] = files
-  if (first === undefined) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'file: expected a stack file', { option: 'file' })
-  const isPipe = first === standardInput || deviceForm.test(resolve(cwd, first))
-  const dir = isPipe ? cwd : dirname(resolve(cwd, first))
+  checkStackName(stack)
+  const settings = await settingsOf(supply, dialect, (path) => readContent(path, read))
+  const {
+    files,
+    files: [first = standardInput],
+  } = settings
   const texts: StackText[] = []
   for (const each of files) texts.push({ file: each, text: await readText(each, cwd, read) })
   const named = (text: string): string => (enclosure === undefined ? text : text.replaceAll(prefixOf(cwd), ''))
   const file = first === standardInput ? first : named(resolve(cwd, first))
-  return { ...(await readForDestination(texts, dir, supply)), files, file, named }
+  const parsed = await readForDestination({ ...settings, texts, dialect, known }, supply)
+  for (const warning of settings.warnings) parsed.findings.warnings.push(warning)
+  return { ...parsed, files, file, named }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkStackName(stack: string | undefined): void {
+  if (stack === undefined || (typeof stack === 'string' && stackNameForm.test(stack))) return
+  const rule = 'letters, digits, - and _, at most 63, the first a letter or digit'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `stack: expected ${rule}, got "${stack}"`, { option: 'stack', got: stack })
+}
+
+interface Input extends Settings {
+  readonly texts: readonly StackText[]
+  readonly dialect: StackMode
+  readonly known: Known
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
@@ -173,13 +186,13 @@ export function accepted({
   named,
 }: ParsedFiles): StackOutline {
   const located = (note: Note): Problem => {
-    const place = lines.placeOf(note.line)
+    const place = note.file === undefined ? lines.placeOf(note.line) : { file: note.file, line: note.line }
     return { ...note, why: named(note.why), line: place.line, file: named(place.file) }
   }
   if (findings.problems.length > 0)
     throw refusalOfStack(files, [...findings.problems].sort((a, b) => a.line - b.line).map(located))
   const placed = (note: Note): Note =>
-    lines.placeOf(note.line).file === files[0] ? { ...note, why: named(note.why) } : located(note)
+    note.file === undefined && lines.placeOf(note.line).file === files[0] ? { ...note, why: named(note.why) } : located(note)
   const [notHonoured, warnings] = [findings.notHonoured.map(placed), findings.warnings.map(placed)]
   const heads = (payloads: readonly DesiredPayload[]) => payloads.map(({ name, labels }) => ({ name, labels }))
   return {
@@ -199,10 +212,9 @@ export function accepted({
 }
 
 /** Asks the cluster only about a service that may be a process or a container. */
-async function readForDestination(texts: readonly StackText[], dir: string, supply: Supply): Promise<ParsedStack> {
-  const known = new Map<string, Content>()
+async function readForDestination(input: Input, supply: Supply): Promise<ParsedStack> {
   const readWith = (containers: readonly { readonly key: string }[]) =>
-    readWhole(texts, dir, supply, known, new Set(containers.map(({ key }) => key)))
+    readWhole(input, supply, new Set(containers.map(({ key }) => key)))
   const parsed = await readWith([])
   const undecided = undecidedIn(parsed)
   if (undecided.length === 0 || supply.destination === undefined) return parsed
@@ -229,18 +241,20 @@ async function hasDockerfile(
 
 /** Reads the stack repeatedly, loading the missing files after each pass, until none is missing. */
 async function readWhole(
-  texts: readonly StackText[],
-  dir: string,
-  { stack, env, read, enclosure, nodes, enable }: Supply,
-  known: Map<string, Content>,
+  { texts, dialect, known, dir, env, dotEnvs }: Input,
+  { stack, read, enclosure, nodes, enable }: Supply,
   containers: ReadonlySet<string>,
 ): Promise<ParsedStack> {
   let shell = env
   let drivers: Declarations | undefined
   for (;;) {
     const contents = new Contents(known)
-    const variables = new Variables(shell, { path: resolve(dir, '.env'), contents }, enclosure === undefined ? 'warn' : 'refuse')
+    const variables = dotEnvs.reduce(
+      (outer, path) => outer.over({ paths: [path], contents }),
+      new Variables(shell, undefined, enclosure === undefined ? 'warn' : 'refuse'),
+    )
     const parsed = readStack(texts, {
+      dialect,
       stack,
       dir,
       home: homeIn(env),
@@ -254,15 +268,15 @@ async function readWhole(
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
     if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
     else if (contents.wanted.size === 0) {
-      if (!variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
-      // Compose provides this variable. Its value may come from the file, so it takes another pass.
+      if (dialect === 'compose' || !variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
+      // Swarm's reading provides this variable only where it is missed. Its value may come from the file, so it takes another pass.
       shell = { ...env, COMPOSE_PROJECT_NAME: parsed.name }
     }
     for (const path of contents.wanted) known.set(path, await readContent(path, read))
   }
 }
 
-async function readContent(path: string, read: ReadFile): Promise<Content> {
+export async function readContent(path: string, read: ReadFile): Promise<Content> {
   try {
     const bytes = await read(path, envFileBytesMax + 1)
     if (bytes.length <= envFileBytesMax) return decodeText(bytes)

@@ -4,9 +4,11 @@ import { types } from 'node:util'
 import { nodePath, resolve } from '../../../base/paths.js'
 import { invalidOption, refuseUnknown } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { notEnclosed, notEnclosedWords } from './enclosure.js'
-import { destinationOf, type ListNodes, type ListServices, loadFrom } from './load-from.js'
+import type { ListNodes, ListServices, Supply } from './load-from.js'
 import { checkVariables, isRecord } from './load-options.js'
+import { loadProject } from './load-project.js'
 import type { ReadFile } from './source/contents.js'
 import type { Environment } from './source/interpolate.js'
 
@@ -20,6 +22,8 @@ export interface LoadStackTextOptions {
   readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** An absolute directory on the nodes, for relative bind mounts and working directories. Without it they are refused. */
   readonly dir?: string | undefined
+  /** Whose rules find the variables and merge the files. Default: those of the mode, until a deploy knows the stack. */
+  readonly reading?: StackMode | undefined
   /** Services whose profiles are enabled, with those of their dependencies. Default none. */
   readonly enable?: readonly string[] | undefined
   /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
@@ -36,7 +40,12 @@ const noDirectory = '/(stack)'
  * @throws {SkeinError} ERR_SKEIN_INVALID_STACK with every problem, among them each missing file and variable; ERR_SKEIN_INVALID_OPTION
  */
 export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
-  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable'])
+  refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable', 'reading'])
+  return await loadProject(supplyOfText(text, options), { reading: options?.reading })
+}
+
+/** @internal */
+export function supplyOfText(text: string | readonly string[], options: LoadStackTextOptions): Supply {
   const { stack, env, files: given = {}, dir, nodes, services, enable } = options ?? {}
   const texts = [text].flat()
   if (texts.length === 0 || texts.some((each) => typeof each !== 'string'))
@@ -54,8 +63,8 @@ export async function loadStackText(text: string | readonly string[], options: L
     return data.subarray(0, bytesMax)
   }
   const enclosure = { root, files, hasDirectory: dir !== undefined }
-  const names = own.map(([name]) => name)
-  return await loadFrom(names, {
+  return {
+    files: own.map(([name]) => name),
     stack,
     env: checkVariables('loadStackText', env),
     cwd: root,
@@ -63,8 +72,8 @@ export async function loadStackText(text: string | readonly string[], options: L
     enclosure,
     nodes,
     enable,
-    destination: destinationOf(nodes, services),
-  })
+    services,
+  }
 }
 
 function bytesOf(path: string, data: string | Uint8Array): Uint8Array {

@@ -3,18 +3,17 @@
 import { readStreamAtMost } from '../../../base/async/read-stream.js'
 import { refuseUnknown } from '../../../model/options.js'
 import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
-import {
-  destinationOf,
-  type ListNodes,
-  type ListServices,
-  loadFrom,
-  outlineFrom,
-  type Supply,
-  standardInput,
-} from './load-from.js'
+import type { StackMode } from '../../../model/stacks/stack-mode.js'
+import type { Wishes } from './choose-reading.js'
+import { destinationOf, type ListNodes, type ListServices, type Supply } from './load-from.js'
+import { loadProject } from './load-project.js'
+import { printStack } from './print-stack.js'
+import { type Chosen, Project } from './project.js'
+import { standardInput } from './settings.js'
 import type { ReadFile } from './source/contents.js'
 import type { Environment } from './source/interpolate.js'
 import { readAtMost } from './source/read-at-most.js'
+import type { SourceMap } from './source/source-tree.js'
 
 /** The name, variables and directory with which `loadStack` reads its files. */
 export interface LoadStackOptions {
@@ -26,6 +25,8 @@ export interface LoadStackOptions {
   readonly cwd?: string | undefined
   /** How files are read; default: from the disk, a pipe until it ends. The name `-` is standard input. */
   readonly read?: ReadFile | undefined
+  /** Whose rules find the variables and merge the files. Default: those of the mode, until a deploy knows the stack. */
+  readonly reading?: StackMode | undefined
   /** Services whose profiles are enabled, with those of their dependencies. Default none. */
   readonly enable?: readonly string[] | undefined
   /** Called if `x-skein-driver` names a driver that is not built in, to learn whether it runs images. Default: it runs none. */
@@ -47,8 +48,8 @@ export interface LoadStackOptions {
  * for (const spec of stack.services) console.log(spec.name, spec.task.image)
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
-  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable'])
-  return await loadFrom([file].flat(), supplyOf(options))
+  refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable', 'reading'])
+  return await loadProject(supplyOf([file].flat(), options), { reading: options.reading })
 }
 
 /** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */
@@ -56,20 +57,23 @@ export async function outlineStack(
   file: string | readonly string[],
   options: LoadStackOptions,
 ): Promise<StackOutline & { readonly text: string }> {
-  return await outlineFrom([file].flat(), supplyOf(options))
+  const { outline, parsed } = await outlineProject(supplyOf([file].flat(), options), { reading: options.reading })
+  return { ...outline, text: printStack(parsed.source as SourceMap, parsed.lines) }
+}
+
+/** Reads a project without the files of its secrets and configs, and as if its stack were new. */
+export async function outlineProject(supply: Supply, wishes: Wishes): Promise<Chosen> {
+  const destination =
+    destinationOf(supply.nodes, supply.services) ?? (async () => ({ hasEngine: true, running: [], isAssumed: true }))
+  return await new Project({ ...supply, destination }, 'specs').choose(wishes)
 }
 
 /** @internal */
-export function supplyOf({
-  stack,
-  env = {},
-  read = readFileOrStdin,
-  cwd = process.cwd(),
-  nodes,
-  services,
-  enable,
-}: LoadStackOptions): Supply {
-  return { stack, env, read, cwd, nodes, enable, destination: destinationOf(nodes, services) }
+export function supplyOf(
+  files: readonly string[] | undefined,
+  { stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes, services, enable }: LoadStackOptions,
+): Supply {
+  return { files, stack, env, read, cwd, nodes, enable, services }
 }
 
 const readFileOrStdin: ReadFile = (file, bytesMax) =>

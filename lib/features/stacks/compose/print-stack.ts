@@ -6,15 +6,17 @@ import { isUsersKey } from './source/source.js'
 import type { Source, SourceMap, SourceScalar } from './source/source-tree.js'
 
 /** Where a value is a path. Keys are joined with `/`, and the items of a list have the key of the list. */
-const pathKeys = /^\/(?:(?:secrets|configs)\/[^/]+\/file|services\/[^/]+\/(?:build|build\/context|working_dir|label_file))$/
+const pathKeys =
+  /^\/(?:(?:secrets|configs)\/[^/]+\/file|services\/[^/]+\/(?:build|build\/context|working_dir|label_file|env_file|env_file\/path))$/
 const mountKeys = /^\/services\/[^/]+\/volumes(?:\/source)?$/
 /** Shared values below this depth stay YAML aliases. Expanding them at any depth could take exponential time. */
 const expandedDepth = 4
 
-export function printStack(root: SourceMap, lines: LineBook): string {
+/** @param base Paths are printed relative to this directory. With null they are absolute. */
+export function printStack(root: SourceMap, lines: LineBook, base: string | null = lines.dirOf(1)): string {
   const done = new Map<Source, unknown>()
   const plain = (source: Source, keys: string, depth: number): unknown => {
-    if (source.kind === 'scalar') return scalarOf(source, keys, lines)
+    if (source.kind === 'scalar') return scalarOf(source, keys, lines, base)
     if (depth > expandedDepth && done.has(source)) return done.get(source)
     const value =
       source.kind === 'list'
@@ -38,11 +40,12 @@ function safely(text: string): unknown {
   return Object.assign(new Scalar(text), { type: Scalar.QUOTE_DOUBLE })
 }
 
-function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: LineBook): unknown {
+function scalarOf({ value, text, line }: SourceScalar, keys: string, lines: LineBook, base: string | null): unknown {
   // `1.10` and `0440` would change their meaning if they were printed as numbers.
   if (typeof value !== 'string') return value === null || String(value) === text ? value : text
   const isRelative = pathKeys.test(keys) ? !/^[/~]|:/.test(text) : mountKeys.test(keys) && text.startsWith('.')
-  const [dir, base] = [lines.dirOf(line), lines.dirOf(1)]
-  const moved = isRelative && dir !== base ? text.replace(/^[^:]*/, (path) => `./${relative(base, resolve(dir, path))}`) : text
+  const dir = lines.dirOf(line)
+  const move = (path: string): string => (base === null ? resolve(dir, path) : `./${relative(base, resolve(dir, path))}`)
+  const moved = isRelative && dir !== base ? text.replace(/^[^:]*/, move) : text
   return safely(moved.replaceAll('$', () => '$$'))
 }

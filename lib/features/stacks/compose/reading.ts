@@ -1,5 +1,6 @@
 /** What the readers of a stack file share. */
 
+import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import type { Findings } from './notes.js'
 import type { Contents } from './source/contents.js'
 import type { LineBook } from './source/line-book.js'
@@ -7,6 +8,8 @@ import type { Variables } from './source/variables.js'
 
 /** The state shared while reading the files of one stack. */
 export interface Reading {
+  /** Whose rules apply where Compose and `docker stack deploy` disagree. */
+  readonly dialect: StackMode
   readonly variables: Variables
   readonly contents: Contents
   readonly lines: LineBook

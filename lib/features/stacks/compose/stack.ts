@@ -1,4 +1,4 @@
-import { basename, homeIn } from '../../../base/paths.js'
+import { homeIn } from '../../../base/paths.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
@@ -10,7 +10,6 @@ import { enclosedBuild } from './enclosure.js'
 import { type Field, readMap, readText, wrong } from './fields.js'
 import { knownTopLevelKeys } from './keys.js'
 import { type Findings, noFindings, refuse } from './notes.js'
-import { inactiveAmong } from './profiles.js'
 import { choiceOf, defined, fieldAt } from './readers.js'
 import type { Reading } from './reading.js'
 import { pathsOf } from './sending.js'
@@ -28,7 +27,8 @@ import type { Environment } from './source/interpolate.js'
 import { LineBook } from './source/line-book.js'
 import { entryOf } from './source/source.js'
 import type { SourceMap } from './source/source-tree.js'
-import { readSources, type StackText } from './source/stack-source.js'
+import type { StackText } from './source/stack-source.js'
+import { type ProjectContext, readProject } from './source/stages.js'
 import { Variables } from './source/variables.js'
 import { Middlewares } from './traefik/traefik-middlewares.js'
 
@@ -78,6 +78,7 @@ export function parseStack(
 } {
   const contents = new Contents()
   const { services, builds, secrets, configs, networks, findings } = readStack([{ file: '', text }], {
+    dialect: 'swarm',
     stack,
     dir,
     home: homeIn(env),
@@ -117,11 +118,11 @@ export function readStack(texts: readonly StackText[], given: StackContext): Par
 function readWithinBudget(texts: readonly StackText[], given: StackContext, unread: ParsedStack): ParsedStack {
   const { dir, home, enclosure, variables, contents, drivers, containers } = given
   const { findings, lines } = unread
-  const source = readSources(texts, dir, { variables, contents, findings, lines })
-  const stack = given.stack ?? defaultName(source, given, findings)
-  let parsed: ParsedStack = { ...unread, name: stack, source }
+  const reading = { dialect: given.dialect, variables, contents, findings, lines }
+  const { stack, source, inactive } = readProject(texts, given, reading)
+  let parsed: ParsedStack = { ...unread, name: stack, source, leftOut: [...inactive].map((key) => serviceName(stack, key)) }
   if (source === undefined) return parsed
-  const base = { stack, dir, home, enclosure, variables, contents, lines }
+  const base = { dialect: given.dialect, stack, dir, home, enclosure, variables, contents, lines }
   const secrets = readStackPayloads(source, 'secret', base, findings)
   const configs = readStackPayloads(source, 'config', base, findings)
   const networks = readStackNetworks(source, stack, findings)
@@ -141,10 +142,9 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
       version: (field) => {
         if (field.source.kind !== 'scalar') wrong(field, 'a text', findings)
       },
-      name: (field) => noteName(readText(field, findings), field, stack, findings),
+      name: (field) => noteName(readText(field, findings), field, stack, reading),
       services: (field) => {
-        const { active, others } = byProfile(field, { stack, enable: given.enable }, variables, findings)
-        parsed = { ...parsed, ...readServices(active, context, findings), leftOut: others.map((key) => serviceName(stack, key)) }
+        parsed = { ...parsed, ...readServices(without(inactive, field, findings), context, findings) }
       },
       'x-skein-mode': (field) => {
         parsed = { ...parsed, ...defined({ mode: choiceOf(...stackModes)(field, findings) }) }
@@ -157,6 +157,7 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
     knownTopLevelKeys,
     findings,
   )
+  for (const note of variables.notes) findings.warnings.push(note)
   if (entryOf(source, 'services') === undefined)
     findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
   return {
@@ -168,21 +169,9 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
 }
 
 interface StackContext
-  extends Pick<Reading, 'variables' | 'contents'>,
-    Pick<FileContext, 'home' | 'enclosure' | 'drivers' | 'containers'> {
-  readonly stack: string | undefined
-  readonly enable?: readonly string[] | undefined
-  /** Absolute; relative paths start here. */
-  readonly dir: string
-}
-
-/** As in Compose: COMPOSE_PROJECT_NAME, the file's `name`, or the name of its directory. */
-function defaultName(source: SourceMap | undefined, { variables, dir }: StackContext, findings: Findings): string {
-  const named = source && entryOf(source, 'name')?.value
-  const given =
-    variables.valueOf('COMPOSE_PROJECT_NAME', { path: 'name', line: 1 }, findings) || (named?.kind === 'scalar' && named.text)
-  return (given || basename(dir).toLowerCase()).replace(/^[\W_]+|[^-\w]/g, '') || 'stack'
-}
+  extends ProjectContext,
+    Pick<Reading, 'dialect' | 'variables' | 'contents'>,
+    Pick<FileContext, 'home' | 'enclosure' | 'drivers' | 'containers'> {}
 
 function networksUsed(services: readonly ServiceSpec[], { stack, networks }: FileContext): readonly StackNetwork[] {
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
@@ -196,22 +185,15 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
     .map((network) => (ofContainers.has(network.name) ? network : { name: network.name, labels: network.labels }))
 }
 
-function byProfile(
-  field: Field,
-  choice: Parameters<typeof inactiveAmong>[1],
-  variables: Variables,
-  findings: Findings,
-): { readonly active: Field; readonly others: readonly string[] } {
-  const { source } = field
-  if (source.kind !== 'map') return { active: field, others: [] }
-  if (source.entries.length === 0) refuse(field, 'expected a map of services, and it is empty', findings)
-  const others = inactiveAmong(source.entries, choice, { variables, findings })
-  const entries = source.entries.filter(({ key }) => !others.has(key))
-  return { active: { ...field, source: { ...source, entries } }, others: [...others] }
+function without(inactive: ReadonlySet<string>, services: Field, findings: Findings): Field {
+  const { source } = services
+  if (source.kind !== 'map') return services
+  if (source.entries.length === 0) refuse(services, 'expected a map of services, and it is empty', findings)
+  return { ...services, source: { ...source, entries: source.entries.filter(({ key }) => !inactive.has(key)) } }
 }
 
-function noteName(name: string | undefined, { path, line }: Field, stack: string, findings: Findings): void {
-  if (name === undefined || name === stack) return
+function noteName(name: string | undefined, { path, line }: Field, stack: string, { dialect, findings }: Reading): void {
+  if (name === undefined || name === stack || (dialect === 'compose' && name.toLowerCase() === stack)) return
   findings.warnings.push({ path, line, why: `the stack is deployed as ${stack}; this name is not used` })
 }
 

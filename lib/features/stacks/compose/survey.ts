@@ -3,9 +3,10 @@
 import type { PayloadKind } from '../../../model/data/payload.js'
 import type { StackOutline, StackPath } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
+import type { Wishes } from './choose-reading.js'
 import type { Field } from './fields.js'
-import { type LoadStackOptions, supplyOf } from './load.js'
-import { accepted, originFrom, parseFiles, readPayload } from './load-from.js'
+import { outlineProject } from './load.js'
+import { accepted, originFrom, readPayload, type Supply } from './load-from.js'
 import { fieldAt } from './readers.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { serviceName } from './service/service.js'
@@ -41,13 +42,13 @@ const keysOfPath: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** @throws {SkeinError} as `loadStack` */
-export async function surveyStack(files: readonly string[], options: LoadStackOptions): Promise<StackSurvey> {
-  const supply = { ...supplyOf(options), destination: async () => ({ hasEngine: true, running: [] }) }
-  const parsed = await parseFiles(files, supply)
+export async function surveyStack(supply: Supply, wishes: Wishes): Promise<StackSurvey> {
+  const destination = async () => ({ hasEngine: true, running: [] })
+  const { parsed, outline: stack } = await outlineProject({ ...supply, destination }, wishes)
   const configs = new Map<string, Uint8Array>()
   for (const desired of parsed.configs)
     configs.set(desired.name, (await readPayload('config', desired, parsed.findings, supply.read)).data)
-  const stack = accepted(parsed)
+  accepted(parsed) // throws if a config could not be read
   const root = { path: '', line: 1, source: parsed.source as SourceMap }
   const section = fieldAt(root, 'services')
   const services = new Map(entriesOf(section.source).map(({ key }) => [serviceName(stack.name, key), fieldAt(section, key)]))

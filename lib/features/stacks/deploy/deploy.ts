@@ -44,7 +44,7 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
   const place = takePlace(flow)
   // A mistake in the files is reported first, and without a wait for the cluster.
   place.catch(() => undefined)
-  return await deployLoaded(flow, await loadSource(flow, source, { enable: options.services }), {
+  return await deployLoaded(flow, await loadSource(flow, source, { enable: options.services, mode: options.mode }), {
     ...options,
     place: await place,
   })

@@ -18,7 +18,7 @@ import { remarkOnChange, warningsSoFar } from './warnings.js'
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, planOptions)
   const options = checkPlanOptions(flow, o)
-  return await planLoaded(flow, await loadSource(flow, source, { enable: options.services }), options)
+  return await planLoaded(flow, await loadSource(flow, source, { enable: options.services, mode: options.mode }), options)
 }
 
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {

@@ -1,51 +1,69 @@
 /** Checks the source that a program gives, and loads it. */
 import { resolve } from 'node:path'
 import type { Workflow } from '../../../control/client/workflow.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { memoryOf, type StackMode } from '../../../model/stacks/stack-mode.js'
 import { invalidOption, refuseUnknown } from '../../../protocol/contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../../protocol/contract/stacks.js'
-import { loadStack, loadStackText, type Stack } from '../compose/index.js'
+import { deployedIn } from '../compose/deployed.js'
+import { supplyOf } from '../compose/load.js'
+import type { Supply } from '../compose/load-from.js'
 import { checkVariables, withProfiles } from '../compose/load-options.js'
+import { loadProject, settled } from '../compose/load-project.js'
+import { supplyOfText } from '../compose/load-text.js'
+import { readMemory } from '../memory.js'
 
 const loadedLists = ['services', 'builds', 'secrets', 'configs', 'networks', 'leftOut', 'notHonoured', 'warnings'] as const
 
 /**
  * @param enable Services whose profiles are enabled, by their names in the file or in the cluster.
+ * @param mode The option of the deploy, which may decide how the files are read.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_STACK
  */
 export async function loadSource(
-  flow: Pick<Workflow, 'name' | 'cluster' | 'call'>,
+  flow: Workflow,
   source: StackSource,
-  { enable }: { readonly enable?: readonly string[] | undefined } = {},
+  { enable, mode }: { readonly enable?: readonly string[] | undefined; readonly mode?: StackMode | undefined } = {},
 ): Promise<Stack> {
   const call = flow.name
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const services = async () => (await flow.cluster.services.list({}, flow.call)).items
+  const deployed = deployedIn(flow.cluster, flow.call, async (stack) => (await readMemory(flow, stack)).removed)
   const given: Partial<StackFromFiles & Omit<StackFromText, 'name'> & { readonly loaded: Stack }> = source ?? {}
-  const { name, file, text, loaded, env, profiles } = given
+  const { name, file, text, loaded, env, profiles, reading } = given
   // A text that is missing by mistake must never fall back to the files of this host.
   if ([file, text, loaded].filter((each) => each !== undefined).length !== 1)
     throw invalidOption('source', `${call}: expected exactly one of { file }, { name, text } and { loaded }`, undefined)
   if (loaded !== undefined) {
     refuseUnknown(call, source, ['loaded'])
-    if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key]))) return loaded
+    if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key])))
+      return noted(flow, loaded, await settled(loaded, mode, deployed))
     throw invalidOption('loaded', `${call}: loaded: expected what loadStack or loadStackText of skein/compose returns`, undefined)
   }
-  refuseUnknown(call, source, ['name', 'env', 'profiles', ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir'])])
-  const variables = withProfiles(call, checkVariables(call, env), profiles)
+  refuseUnknown(call, source, [
+    'name',
+    'env',
+    'profiles',
+    'reading',
+    ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir']),
+  ])
+  const options = { env: withProfiles(call, checkVariables(call, env), profiles), nodes, services, enable }
+  const load = (supply: Supply) => loadProject(supply, { mode, reading }, deployed)
   if (text !== undefined)
-    return await loadStackText(text, {
-      stack: name as string,
-      env: variables,
-      files: given.files,
-      dir: given.dir,
-      nodes,
-      services,
-      enable,
-    })
+    return await load(supplyOfText(text, { ...options, stack: name as string, files: given.files, dir: given.dir }))
   const { cwd = '.' } = given
   const files = [file].flat()
   if (typeof cwd !== 'string') throw invalidOption('cwd', `${call}: cwd: expected a path`, undefined)
   if (!files.every((each): each is string => typeof each === 'string' && !each.includes('\n')))
     throw invalidOption('file', `${call}: file: expected a path, or a list of paths; give YAML as \`text\``, undefined)
-  return await loadStack(files, { stack: name, env: variables, cwd: resolve(cwd), nodes, services, enable })
+  return await load(supplyOf(files, { ...options, stack: name, cwd: resolve(cwd) }))
+}
+
+/** The caller has seen only the warnings of the reading that it has loaded. */
+function noted(flow: Workflow, loaded: Stack, stack: Stack): Stack {
+  if (stack.warnings !== loaded.warnings) {
+    const rules = memoryOf(stack.services).project === undefined ? "Swarm's rules, as before" : "Compose's rules"
+    flow.note('mode', `this deploy reads the files of ${stack.name} by ${rules}`)
+  }
+  return stack
 }

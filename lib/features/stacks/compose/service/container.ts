@@ -42,7 +42,7 @@ export function containerKeys(context: FileContext) {
     labels: readLabels,
     label_file: (field, findings) =>
       Object.fromEntries(
-        readEnvFiles(field, lines.dirOf(field.line), { ...context, findings }).map(({ key, value }) => [key, value.text]),
+        readEnvFiles(field, context.variables.lookUp, { ...context, findings }).map(({ key, value }) => [key, value.text]),
       ),
     init: readFlag,
     tty: readFlag,

@@ -6,28 +6,40 @@ import { type Field, readFlag, readMap, readText } from '../fields.js'
 import { knownNowhere } from '../keys.js'
 import type { Reading } from '../reading.js'
 import { valueBytes } from '../source/budget.js'
-import { type EnvText, readEnvText, readRawEnvText } from '../source/env-file.js'
-import type { SourceEntry, SourceScalar } from '../source/source-tree.js'
+import { type EnvText, readLaterEnvText, readRawEnvText } from '../source/env-file.js'
+import type { LookUp } from '../source/interpolate.js'
+import { entryOf } from '../source/source.js'
+import type { Source, SourceEntry, SourceScalar } from '../source/source-tree.js'
 
 /** A variable as an entry of `environment`. */
 type Variable = SourceEntry & { readonly value: SourceScalar }
 
-/** Returns the variables of the files as entries of `environment`. A later file wins. */
-export function readEnvFiles(field: Field, dir: string, reading: Reading): readonly Variable[] {
+/**
+ * Returns the variables of the files as entries of `environment`. A later file wins.
+ * @param outside Gives the variables that the files' values may use.
+ */
+export function readEnvFiles(field: Field, outside: LookUp, reading: Reading): readonly Variable[] {
   const { source, path } = field
   const items = source.kind === 'list' ? source.items : [source]
   const entries = new Map<string, Variable>()
-  for (const [index, item] of items.entries()) {
+  // Compose reads a file that is listed again at its first place, with its last options.
+  const keyOf = (item: Source, index: number) => (reading.dialect === 'compose' && pathKeyOf(item, reading)) || index
+  for (const { index, item } of new Map(items.map((item, index) => [keyOf(item, index), { index, item }])).values()) {
     const at = source.kind === 'list' ? { path: pathTo(path, index), line: item.line, source: item } : field
-    for (const entry of readEnvFile(at, dir, reading, entries)) entries.set(entry.key, entry)
+    for (const entry of readEnvFile(at, outside, reading, entries)) entries.set(entry.key, entry)
   }
   return [...entries.values()]
 }
 
+function pathKeyOf(item: Source, { lines }: Reading): string | undefined {
+  const path = entryOf(item, 'path')?.value ?? item
+  return path.kind === 'scalar' ? resolve(lines.dirOf(item.line), path.text) : undefined
+}
+
 function readEnvFile(
   at: Field,
-  dir: string,
-  { contents, variables, findings }: Reading,
+  outside: LookUp,
+  { contents, variables, findings, lines, dialect }: Reading,
   before: ReadonlyMap<string, Variable>,
 ): readonly Variable[] {
   let file: string | undefined
@@ -60,12 +72,15 @@ function readEnvFile(
     if (file === undefined && problems.length === problemsBefore) return refuse('missing `path`, the file to read')
   } else file = readText(at, findings)
   if (file === undefined) return []
+  const dir = lines.dirOf(at.source.line)
   const content = contents.get(resolve(dir, file))
   if (content === undefined) return []
   if (!('text' in content)) return content.isAbsent && !isRequired ? [] : refuse(`${resolve(dir, file)} ${content.why}`)
   findings.budget.spend(content.text.length, at)
-  const lookUp = (name: string): string | undefined => variables.lookUp(name) ?? before.get(name)?.value.text
-  const found = isRaw ? readRawEnvText(content, lookUp) : readEnvText(content, lookUp)
+  const earlier: LookUp = (name) => before.get(name)?.value.text
+  const found = isRaw
+    ? readRawEnvText(content, (name) => outside(name) ?? earlier(name))
+    : readLaterEnvText(content, outside, earlier, dialect)
   return entriesOf(found, basename(file), at, { variables, findings })
 }
 
@@ -79,13 +94,14 @@ function entriesOf(
   const { path, line } = at
   findings.budget.spend(valueBytes * unreadable.length, at)
   for (const each of unreadable) findings.problems.push({ path, line, why: `${file}:${each.line}: ${each.why}` })
-  return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset }) => {
+  return [...variables.values()].flatMap(({ name, line: lineThere, value, problem, unset, caveat }) => {
     findings.budget.spend(valueBytes + (value?.length ?? 0), at)
     if (problem !== undefined) findings.problems.push({ path, line, why: `${file}:${lineThere}: ${name}: ${problem}` })
     for (const each of unset) {
       const outcome = ifMissing === 'problems' ? 'pass it in `env`, or write $$ for a dollar sign' : 'the empty text was used'
       findings[ifMissing].push({ path, line, why: `${file}:${lineThere}: ${name}: the variable ${each} is not set; ${outcome}` })
     }
-    return value === undefined ? [] : [{ key: name, line, value: { kind: 'scalar', line, value, text: value } }]
+    const placed = caveat !== undefined && { caveat: `${file}:${lineThere}: ${caveat}` }
+    return value === undefined ? [] : [{ key: name, line, value: { kind: 'scalar', line, value, text: value, ...placed } }]
   })
 }

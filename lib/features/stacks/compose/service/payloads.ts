@@ -93,7 +93,7 @@ function originKeys({ lines, variables, home }: Context) {
     file: reader((file, { line }) => ({ type: 'file', path: clientPath(file, { dir: lines.dirOf(line), home }) })),
     content: reader((text) => ({ type: 'text', text })),
     environment: reader((variable, at, findings) => {
-      const text = variables.valueOf(variable, at, findings)
+      const text = (lines.variablesOf(at.line) ?? variables).valueOf(variable, at, findings)
       return text === undefined ? refuse(at, `the variable ${variable} is not set`, findings) : { type: 'text', text }
     }),
   }

@@ -27,7 +27,7 @@ const readKeys = mapOf(
 export function readPorts(field: Field, findings: Findings): readonly Port[] {
   const ports = listOf(readPort, 'a list of ports')(field, findings)?.flat() ?? []
   const keyOf = ({ name, address, published, target, protocol = 'tcp' }: Port) =>
-    [address, published, target ?? name, protocol].join()
+    [address === '0.0.0.0' && published ? undefined : address, published, target ?? name, protocol].join()
   return [...new Map(ports.map((port) => [keyOf(port), port])).values()]
 }
 

@@ -6,7 +6,7 @@ import type { Place } from '../../../../model/stacks/note.js'
 import type { Source, SourceList, SourceMap } from './source-tree.js'
 
 /** About 500,000 values, which take a few seconds and 300 MB to print. The largest public stacks use a fiftieth of this. */
-const budgetBytes = 64 * 1024 * 1024
+export const budgetBytes = 64 * 1024 * 1024
 /** What a value costs besides its text. */
 export const valueBytes = 128
 /** Readers recurse, so a deeper value could exhaust the stack. */

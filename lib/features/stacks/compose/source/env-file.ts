@@ -1,6 +1,7 @@
 /** The text of a file of KEY=VALUE lines: the `.env` beside a stack file, an `env_file`, an `--env-file`. */
 
 import { type DecodedText, encodingRemedy } from '../../../../base/text/decode-text.js'
+import type { StackMode } from '../../../../model/stacks/stack-mode.js'
 import { type Environment, interpolate, type LookUp, Refusal, TooLong, valueIn } from './interpolate.js'
 
 /** The variables that `parseEnvFile` has read, and the problems in its lines. */
@@ -27,6 +28,8 @@ export interface EnvVariable {
   /** Why the value is invalid. This is an error only if the variable is used. */
   readonly problem?: string
   readonly isTooLong?: true
+  /** A warning that Compose gets another value. */
+  readonly caveat?: string
   /** Unset variables that the value refers to. Each became the empty string. */
   readonly unset: readonly string[]
 }
@@ -50,12 +53,14 @@ interface Assignment {
   /** The offset of the end of the assignment. */
   readonly end: number
   readonly raw: Raw
+  readonly caveat?: string
 }
 
 // Letters of any script, and the characters that Compose allows besides: a program may read names that no shell can set.
 const keyForm = /^\s*(?:export\s+)?([\p{L}\p{N}_.\-[\]]+)[^\S\n]*(?:([=:])|(?:#.*)?$)/u
 /** Matches a Windows path such as `'C:\data\'`, whose last backslash does not escape the quote. */
 const pathForm = /^'([^']*\\)'\s*(?:#.*)?$/
+const commentCaveat = 'skein drops the comment, and Compose keeps it in the value; put the comment on its own line'
 const escapeForm = /\\(?:([abfnrtv"\\$])|0([0-3][0-7]{2}))/g
 const escapes: Readonly<Record<string, string>> = {
   a: '\u0007',
@@ -73,19 +78,22 @@ const escapes: Readonly<Record<string, string>> = {
 /**
  * Reads `KEY=VALUE`, `KEY: VALUE` and `export KEY=VALUE`. In interpolation, `env` takes precedence over earlier lines. Text after
  * ` #` is a comment. `'…'` is literal and `"…"` has escapes. Both may span several lines.
+ * @param earlierFiles Gives the variables that neither `env` nor an earlier line has.
  * @see Docker's documentation, "Syntax for environment files in Docker Compose"
  */
-export function readEnvText({ text: given, damaged }: DecodedText, env: Environment | LookUp): EnvText {
+export function readEnvText({ text: given, damaged }: DecodedText, env: Environment | LookUp, earlierFiles?: LookUp): EnvText {
   const text = given.replace(/\r\n?/g, '\n')
   const variables = new Map<string, EnvVariable>()
   const unreadable: EnvNote[] = []
   const outside: LookUp = typeof env === 'function' ? env : (name) => valueIn(env, name)
+  let inherited: string | undefined
   const earlier: LookUp = (name) => {
     const found = variables.get(name)
     if (found?.isTooLong) throw new TooLong()
+    inherited ??= found?.caveat && `it uses ${name}, where ${commentCaveat}`
     return found?.value
   }
-  const lookUp: LookUp = (name) => outside(name) ?? earlier(name)
+  const lookUp: LookUp = (name) => outside(name) ?? earlier(name) ?? earlierFiles?.(name)
   let line = 1
   for (let at = 0; at < text.length; ) {
     const found = assignmentAt(text, at, line)
@@ -93,7 +101,10 @@ export function readEnvText({ text: given, damaged }: DecodedText, env: Environm
     const next = line + countLines(text, at, end)
     if (found !== undefined) {
       const isDamaged = Array.from({ length: next - line }, (_, index) => line + index).some((each) => damaged.has(each))
-      keep(valued(found, isDamaged, { outside, lookUp }), variables)
+      inherited = undefined
+      const variable = valued(found, isDamaged, { outside: (name) => outside(name) ?? earlierFiles?.(name), lookUp })
+      const caveat = found.caveat ?? inherited
+      keep({ ...variable, ...(caveat !== undefined && { caveat }) }, variables)
     } else {
       const words = text.slice(at, end).trim()
       if (words !== '' && !words.startsWith('#'))
@@ -103,6 +114,13 @@ export function readEnvText({ text: given, damaged }: DecodedText, env: Environm
     at = end + 1
   }
   return { variables, unreadable }
+}
+
+/** Reads one of several files. For Compose a file's own lines win over earlier files in its values. For Swarm they lose. */
+export function readLaterEnvText(content: DecodedText, outside: LookUp, earlierFiles: LookUp, dialect: StackMode): EnvText {
+  return dialect === 'compose'
+    ? readEnvText(content, outside, earlierFiles)
+    : readEnvText(content, (name) => outside(name) ?? earlierFiles(name))
 }
 
 /**
@@ -159,7 +177,10 @@ function assignmentAt(text: string, at: number, line: number): Assignment | unde
   const start = at + before.length + rest.search(/\S|$/)
   const quote = text[start]
   if (quote === '"' || quote === "'") return { name, line, ...quotedAt(text, start, quote) }
-  return { name, line, end, raw: { kind: 'interpolated', text: withoutComment(rest) } }
+  const value = withoutComment(rest)
+  // For Compose a comment begins only at a space after some text.
+  const isAgreed = rest.trimStart().replace(/ #.*$/, '').trim() === value
+  return { name, line, end, raw: { kind: 'interpolated', text: value }, ...(!isAgreed && { caveat: commentCaveat }) }
 }
 
 /** Only a `#` after a space begins a comment: `#ff0000` right after the `=` is a value. */

@@ -1,5 +1,7 @@
-/** Merges stack files as Docker's `stack deploy -c a -c b` does: a later file extends and overrides earlier ones. */
+/** Merges stack files as Compose does, or as `docker stack deploy` does: a later file extends and overrides earlier ones. */
 import { posix } from 'node:path'
+import type { StackMode } from '../../../../model/stacks/stack-mode.js'
+import { withDependencyCaveats, withHostCaveats } from './caveats.js'
 import { entryOf, isNothing } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
@@ -10,9 +12,11 @@ const uses = new Map([
   ['secrets', '/run/secrets'],
   ['configs', '/'],
 ])
+/** For Compose, a later one of these wins even if it is empty. */
+const commands: ReadonlySet<string> = new Set(['command', 'entrypoint', 'test'])
 const publishedForm = /^(?:(.*):)?([\d-]+):[\d-]+(?:\/(\w+))?$/
 /** A service's lists that may be written as their only item. */
-const shortLists: ReadonlySet<string> = new Set(['dns', 'dns_search', 'tmpfs'])
+const shortLists: ReadonlySet<string> = new Set(['dns', 'dns_search', 'tmpfs', 'env_file'])
 /** Maps that may be written as lists of `KEY=VALUE` or of names. */
 const pairs: ReadonlySet<string> = new Set([
   'environment',
@@ -24,22 +28,25 @@ const pairs: ReadonlySet<string> = new Set([
   'networks',
   'depends_on',
 ])
-/** Top-level sections in which a later definition replaces an earlier one as a whole. */
+/** Top-level sections in which, for Swarm, a later definition replaces an earlier one as a whole. */
 const definitions: ReadonlySet<string> = new Set(['networks', 'volumes', 'secrets', 'configs'])
 
-/** Merges two stack files. The operation is associative, except for a change of the log driver or of a mounted file. */
-export function mergeStacks(base: SourceMap, over: SourceMap): SourceMap {
+/** Merges two stack files. Swarm's merge is associative, except for a change of the log driver or of a mounted file. */
+export function mergeStacks(base: SourceMap, over: SourceMap, dialect: StackMode): SourceMap {
   return mergeMaps(base, over, (key, first, second) => {
     if (isNothing(second)) return first
     if (first.kind !== 'map' || second.kind !== 'map') return second
-    if (key === 'services') return mergeMaps(first, second, mergeServices)
-    return definitions.has(key) ? mergeMaps(first, second, (_, _first, last) => last) : second
+    if (key !== 'services' && !definitions.has(key)) return second
+    const isWhole = key !== 'services' && dialect === 'swarm'
+    return mergeMaps(first, second, (_, earlier, later) => (isWhole ? later : mergeServices(earlier, later, dialect)))
   })
 }
 
-/** Merges two definitions of one service. `extends` uses this too. */
-export function mergeServices(_name: string, base: Source, over: Source): Source {
-  return base.kind === 'map' && over.kind === 'map' ? mergeMaps(base, over, mergeSettings) : over
+/** Merges two definitions of one service, or of a network, volume, secret or config. `extends` and `include` use this too. */
+export function mergeServices(base: Source, over: Source, dialect: StackMode): Source {
+  if (isNothing(over)) return base
+  if (base.kind !== 'map' || over.kind !== 'map') return over
+  return mergeMaps(base, over, (key, first, second) => mergeSettings(key, first, second, dialect))
 }
 
 /** Removes the entries tagged `!reset`. Call it after the last merge. */
@@ -76,9 +83,12 @@ function mergeEntries(base: SourceEntry, over: SourceEntry, merge: Merge): Sourc
 }
 
 /** These rules hold only for a service's own keys. A variable or a label may have the same name. */
-function mergeSettings(key: string, base: Source, over: Source): Source {
-  if (shortLists.has(key)) return mergeValues(key, asList(base), asList(over))
-  return key === 'logging' && changesDriver(base, over) ? over : mergeValues(key, base, over)
+function mergeSettings(key: string, base: Source, over: Source, dialect: StackMode): Source {
+  const merge = dialect === 'compose' ? mergeAsCompose : mergeAsSwarm
+  if (shortLists.has(key) || (key === 'label_file' && dialect === 'compose')) return merge(key, asList(base), asList(over))
+  if (key === 'depends_on') return withDependencyCaveats(merge(key, base, over), over)
+  if (key === 'extra_hosts') return withHostCaveats(mergeAsSwarm(key, base, over), base)
+  return key === 'logging' && changesDriver(base, over) ? over : merge(key, base, over)
 }
 
 function asList(value: Source): Source {
@@ -91,23 +101,53 @@ function changesDriver(base: Source, over: Source): boolean {
   return first !== undefined && second !== undefined && first !== second
 }
 
-function mergeValues(key: string, base: Source, over: Source): Source {
+function mergeAsSwarm(key: string, base: Source, over: Source): Source {
   if (isEmpty(over)) return base
   if (isEmpty(base) || wholes.has(key)) return over
-  if (key === 'build' && base.kind !== over.kind) return mergeServices(key, asBuildMap(base), asBuildMap(over))
+  if (key === 'build' && base.kind !== over.kind) return mergeServices(asBuildMap(base), asBuildMap(over), 'swarm')
   if (pairs.has(key) && base.kind !== over.kind) {
     const [first, second] = [asMap(base), asMap(over)]
-    return first === undefined || second === undefined ? over : mergeMaps(first, second, mergeValues)
+    return first === undefined || second === undefined ? over : mergeMaps(first, second, mergeAsSwarm)
   }
-  if (base.kind === 'map' && over.kind === 'map') return mergeMaps(base, over, mergeValues)
+  if (base.kind === 'map' && over.kind === 'map') return mergeMaps(base, over, mergeAsSwarm)
   if (base.kind !== 'list' || over.kind !== 'list') return over
   if (pairs.has(key)) {
     const [first, second] = [asMap(base), asMap(over)]
-    if (first !== undefined && second !== undefined) return mergeMaps(first, second, mergeValues)
+    if (first !== undefined && second !== undefined) return mergeMaps(first, second, mergeAsSwarm)
   }
   const names = new Set(over.items.flatMap((item) => namesOf(key, item)))
   const kept = base.items.filter((item) => !namesOf(key, item).some((name) => names.has(name)))
   return { ...base, items: [...kept, ...over.items] }
+}
+
+/** @see Compose specification, "Merge and override" */
+function mergeAsCompose(key: string, base: Source, over: Source): Source {
+  if (commands.has(key)) return over
+  const [first, second] = pairs.has(key) ? [asMap(base), asMap(over)] : []
+  if (first !== undefined && second !== undefined) {
+    if (key === 'networks' || key === 'depends_on') return mergeMaps(first, second, (_, a, b) => mergeAsCompose('', a, b))
+    // A tag finds no key in a list.
+    const later = base.kind === 'list' || first.isListed ? withoutResets(second) : second
+    return { ...mergeMaps(first, later, (_, _earlier, last) => last), isListed: true }
+  }
+  if (isEmpty(over)) return base
+  if (wholes.has(key) || key === 'config') return over
+  if (key === 'build' && base.kind !== over.kind) return mergeAsCompose(key, asBuildMap(base), asBuildMap(over))
+  if (base.kind === 'map' && over.kind === 'map') return mergeMaps(base, over, mergeAsCompose)
+  if (base.kind !== 'list' || over.kind !== 'list') return over
+  // A later item takes the place of the one that it replaces.
+  const items = new Map([...base.items, ...over.items].map((item) => [identityOf(key, item) ?? item, item]))
+  return { ...base, items: [...items.values()] }
+}
+
+/** What makes two items of a list the same for Compose. The readers of ports and env files know more about theirs. */
+function identityOf(list: string, item: Source): string | undefined {
+  const text = textOf(item)
+  const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]
+  if (folder !== undefined && source !== undefined) return posix.resolve(folder, textAt(item, 'target') ?? source)
+  if (list === 'volumes' || list === 'devices')
+    return text?.split(':').findLast((part) => part.startsWith('/')) ?? textAt(item, 'target') ?? source
+  return list === 'env_file' ? undefined : text
 }
 
 /** `build: DIR` is short for `build: {context: DIR}`. */
@@ -137,7 +177,7 @@ export function asMap(source: Source): SourceMap | undefined {
   return { kind: 'map', line: source.line, entries: [...entries.values()] }
 }
 
-/** An item of a list replaces the earlier file's items that share one of these names. */
+/** For Swarm, an item of a list replaces the earlier file's items that share one of these names. */
 function namesOf(list: string, item: Source): readonly string[] {
   const text = textOf(item)
   const [folder, source] = [uses.get(list), text ?? textAt(item, 'source')]

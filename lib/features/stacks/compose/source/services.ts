@@ -1,18 +1,19 @@
-/** Resolves `extends` and `env_file`, so that each service of a stack file is self-contained. */
+/** Resolves `extends`, so that each service of a stack file is self-contained. */
 
 import { dirname, resolve } from '../../../../base/paths.js'
 import { encodingRemedy } from '../../../../base/text/decode-text.js'
+import type { Note } from '../../../../model/stacks/note.js'
 import { pathTo } from '../../../../model/validate.js'
 import { type Field, readMap, readText, wrong } from '../fields.js'
 import { knownNowhere } from '../keys.js'
 import { nearest } from '../nearest.js'
 import type { Reading } from '../reading.js'
-import { readEnvFiles } from '../service/env-files.js'
 import { valueBytes, wholeBytesOf } from './budget.js'
 import type { Content } from './contents.js'
-import { asMap, mergeServices } from './merge.js'
-import { entryOf, interpolateSource, isNothing, parseSource } from './source.js'
-import type { Source, SourceEntry, SourceMap, SourceScalar } from './source-tree.js'
+import { withEnvironment } from './environment.js'
+import { mergeServices, withoutResets } from './merge.js'
+import { entryOf, interpolateSource, parseSource, withServices } from './source.js'
+import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
 /** One file of services. */
 interface Origin {
@@ -21,6 +22,7 @@ interface Origin {
   /** Absolute; relative paths start here. */
   readonly dir: string
   readonly services: Source | undefined
+  readonly included?: Source | undefined
 }
 
 /** Longer chains of `extends` are taken for a mistake. */
@@ -35,28 +37,49 @@ export class ServiceFiles {
     this.#reading = reading
   }
 
-  /** Resolves all services of one file. Entries that are not maps are left for `readService` to report. */
-  complete(root: SourceMap, dir: string): SourceMap {
-    const entries = root.entries.map((entry) => {
-      if (entry.key !== 'services' || entry.value.kind !== 'map') return entry
-      const origin = { file: undefined, dir, services: entry.value }
-      const services = entry.value.entries.map((each) => ({ ...each, value: this.#complete(each, origin, 0) }))
-      return { ...entry, value: { ...entry.value, entries: services } }
-    })
-    return { ...root, entries }
+  /**
+   * Resolves all services of one file.
+   * @param included Its services may be extended too.
+   */
+  complete(root: SourceMap, dir: string, included?: SourceMap): SourceMap {
+    const origin = {
+      file: undefined,
+      dir,
+      services: entryOf(root, 'services')?.value,
+      included: included && entryOf(included, 'services')?.value,
+    }
+    return withServices(root, (service) => this.#complete(service, origin, 0))
   }
 
   #complete({ key, line, value }: SourceEntry, origin: Origin, depth: number): Source {
     if (value.kind !== 'map') return value
-    const field = { path: pathTo('services', key), line, source: value }
+    const { dialect, findings } = this.#reading
+    const field = {
+      path: pathTo('services', key),
+      line,
+      source: { ...value, entries: value.entries.filter((each) => each.key !== 'extends') },
+    }
     const extending = entryOf(value, 'extends')
-    const own = this.#withEnvironment(field, origin)
+    const own = dialect === 'compose' ? field.source : this.#withEarlyEnvironment(field)
     if (extending === undefined) return own
     const at = { path: pathTo(field.path, 'extends'), line: extending.line, source: extending.value }
     const base = this.#baseOf(at, origin, depth)
     if (base === undefined) return own
-    this.#reading.findings.budget.spend(wholeBytesOf(base), at)
-    return mergeServices(key, base, own)
+    findings.budget.spend(wholeBytesOf(base), at)
+    // In Compose, a tag concerns only the service that has it.
+    return mergeServices(dialect === 'compose' && base.kind === 'map' ? withoutResets(base) : base, own, dialect)
+  }
+
+  /** Swarm reads env files before any merge. Files with a problem stay listed, so that only an active service reports it. */
+  #withEarlyEnvironment(field: Field & { readonly source: SourceMap }): SourceMap {
+    const problems: Note[] = []
+    const service = withEnvironment(field, { ...this.#reading, findings: { ...this.#reading.findings, problems } })
+    const files = entryOf(field.source, 'env_file')
+    const others = problems.filter(({ path }) => !path.startsWith(pathTo(field.path, 'env_file')))
+    for (const problem of others) this.#reading.findings.problems.push(problem)
+    return files === undefined || others.length === problems.length
+      ? service
+      : { ...service, entries: [...service.entries, files] }
   }
 
   /** `extends: NAME`, or a map of `service` and `file`. */
@@ -80,7 +103,7 @@ export class ServiceFiles {
     const from = file === undefined ? origin : this.#otherFile(resolve(origin.dir, fileName ?? ''), file)
     // Each search passes the other services, and so does the search for a similar name.
     const serviceCount = from?.services?.kind === 'map' ? from.services.entries.length : 0
-    const found = from?.services && entryOf(from.services, name)
+    const found = (from?.services && entryOf(from.services, name)) ?? (from?.included && entryOf(from.included, name))
     findings.budget.spend(found === undefined ? valueBytes * serviceCount : serviceCount, at)
     const refuse = (why: string): undefined => {
       findings.problems.push({ path: at.path, line: at.line, why })
@@ -104,7 +127,7 @@ export class ServiceFiles {
     const text = content && textOf(content)
     let origin: Origin | undefined
     if (typeof text === 'string') {
-      const parsed = parseSource(text, findings, lines.add(path, text, dirname(path)))
+      const parsed = parseSource(text, findings, lines.add(path, text, dirname(path), variables))
       const root = parsed && interpolateSource(parsed, variables, findings)
       origin = { file: path, dir: dirname(path), services: root && entryOf(root, 'services')?.value }
     } else if (text !== undefined) {
@@ -113,41 +136,6 @@ export class ServiceFiles {
     this.#others.set(path, origin)
     return origin
   }
-
-  /** Merges `env_file` into `environment`, which takes precedence. Keys without a value take the shell's value. */
-  #withEnvironment(field: Field & { readonly source: SourceMap }, { dir }: Origin): SourceMap {
-    const { variables, findings } = this.#reading
-    const rest = field.source.entries.filter(({ key }) => !['env_file', 'environment', 'extends'].includes(key))
-    const files = entryOf(field.source, 'env_file')
-    const fromFiles =
-      files === undefined || isNothing(files.value)
-        ? []
-        : readEnvFiles({ path: pathTo(field.path, 'env_file'), line: files.line, source: files.value }, dir, this.#reading)
-    const given = entryOf(field.source, 'environment')
-    const own = given && asMap(given.value)
-    // Leave an invalid `environment` for `readService` to report.
-    if (given !== undefined && own === undefined && !isNothing(given.value)) return { ...field.source, entries: [...rest, given] }
-    const entries = new Map<string, SourceEntry>(fromFiles.map((entry) => [entry.key, entry]))
-    for (const entry of own?.entries ?? []) {
-      const at = { path: pathTo(pathTo(field.path, 'environment'), entry.key), line: entry.line }
-      const value = isNothing(entry.value) ? scalar(variables.valueOf(entry.key, at, findings), entry.line) : entry.value
-      if (value !== entry.value) findings.budget.spend(wholeBytesOf(value), at)
-      entries.set(entry.key, { ...entry, value })
-    }
-    if (given === undefined && entries.size === 0) return { ...field.source, entries: rest }
-    const { line } = given ?? files ?? field
-    const environment: SourceEntry = {
-      key: 'environment',
-      line,
-      value: { kind: 'map', line, entries: [...entries.values()] },
-      ...(given?.merge !== undefined && { merge: given.merge }),
-    }
-    return { ...field.source, entries: [...rest, environment] }
-  }
-}
-
-function scalar(text: string | undefined, line: number): SourceScalar {
-  return { kind: 'scalar', line, value: text ?? null, text: text ?? '' }
 }
 
 /** Returns the text with `\n` line endings. Any invalid byte is an error, because the line's meaning is then unknown. */

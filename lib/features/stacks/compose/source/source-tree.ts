@@ -7,6 +7,8 @@ export interface SourceMap {
   readonly kind: 'map'
   readonly line: number
   readonly entries: readonly SourceEntry[]
+  /** Compose holds these pairs as a list of `KEY=VALUE`, because it has merged them. */
+  readonly isListed?: true
 }
 
 export interface SourceEntry {
@@ -30,4 +32,6 @@ export interface SourceScalar {
   readonly value: string | number | boolean | null
   /** The text itself; for numbers and booleans as written in the file: `1.10` stays `1.10`. */
   readonly text: string
+  /** A warning that skein deliberately gets another value than Compose. It applies if the value is used. */
+  readonly caveat?: string
 }

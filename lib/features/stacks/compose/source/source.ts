@@ -1,9 +1,10 @@
-import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from 'yaml'
+import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseAllDocuments } from 'yaml'
 import { messageOf } from '../../../../base/errors.js'
 import { pathTo } from '../../../../model/validate.js'
 import type { Findings } from '../notes.js'
 import { depthMax, depthOf, OverBudget, readBytesOf, valueBytes } from './budget.js'
-import type { Source, SourceEntry, SourceScalar } from './source-tree.js'
+import type { Source, SourceEntry, SourceMap, SourceScalar } from './source-tree.js'
+import { unquotedCaveat } from './unquoted.js'
 import type { Variables } from './variables.js'
 
 /** Parsing is slow, so a character of YAML costs more than one of a value. The budget allows for 4 MiB of YAML in all. */
@@ -28,38 +29,46 @@ function usualMistake(text: string): { readonly line: number; readonly why: stri
   return undefined
 }
 
+/** Like `parseDocuments`, for a file that may hold only one. */
+export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
+  const [first, second] = parseDocuments(text, findings, linesBefore)
+  if (second === undefined) return first
+  findings.problems.push({ path: '', line: second.line, why: 'this file may hold one YAML document; remove what follows `---`' })
+  return undefined
+}
+
 /**
- * Parses YAML. Syntax errors, duplicate keys and unknown aliases become problems. Returns undefined for an empty or unparsable
- * document.
+ * Parses YAML. Syntax errors, duplicate keys and unknown aliases become problems. An empty or unparsable text has no documents.
  * @param linesBefore Added to every line number (see `LineBook`).
  */
-export function parseSource(text: string, findings: Findings, linesBefore = 0): Source | undefined {
+export function parseDocuments(text: string, findings: Findings, linesBefore = 0): readonly Source[] {
   findings.budget.spend(fileBytes + characterBytes * text.length, { path: '', line: linesBefore + 1 })
   const before = findings.problems.length
   const lines = new LineCounter()
-  let document: Document.Parsed
+  let documents: readonly Document.Parsed[]
   try {
-    document = parseDocument(text, { lineCounter: lines, uniqueKeys: false, prettyErrors: false })
+    documents = parseAllDocuments(text, { lineCounter: lines, uniqueKeys: false, prettyErrors: false })
   } catch (error) {
     // The parser recurses: a file nested thousands deep exhausts the stack instead of giving an error.
     findings.problems.push({ path: '', line: linesBefore + 1, why: `not readable as YAML: ${messageOf(error)}` })
-    return undefined
+    return []
   }
-  const mistake = document.errors.length > 0 ? usualMistake(text) : undefined
+  const mistake = documents.some(({ errors }) => errors.length > 0) ? usualMistake(text) : undefined
   if (mistake !== undefined) {
     findings.problems.push({ path: '', line: linesBefore + mistake.line, why: mistake.why })
-    return undefined
+    return []
   }
-  for (const { code, message, pos } of [...document.errors, ...document.warnings]) {
+  for (const { code, message, pos } of documents.flatMap(({ errors, warnings }) => [...errors, ...warnings])) {
     if (code === 'TAG_RESOLVE_FAILED' && Object.keys(mergeTags).some((tag) => message === `Unresolved tag: ${tag}`)) continue
-    const why = code === 'MULTIPLE_DOCS' ? 'a stack file holds one YAML document; remove what follows `---`' : `YAML: ${message}`
     // Report an error at the end of the file on the last non-blank line.
     const at = Math.min(pos[0], text.trimEnd().length)
-    findings.problems.push({ path: '', line: linesBefore + lines.linePos(at).line, why })
+    findings.problems.push({ path: '', line: linesBefore + lines.linePos(at).line, why: `YAML: ${message}` })
   }
-  if (findings.problems.length > before || document.contents === null) return undefined
+  if (findings.problems.length > before) return []
   const lineAt = (offset: number): number => linesBefore + lines.linePos(offset).line
-  return new Reader(lineAt, findings).read(document.contents, '', 0, linesBefore + 1)
+  return documents
+    .map(({ contents }) => new Reader(lineAt, findings).read(contents, '', 0, linesBefore + 1))
+    .filter((source) => documents.length === 1 || !isNothing(source))
 }
 
 class Reader {
@@ -98,7 +107,9 @@ class Reader {
     if (!isScalar(node)) return this.#refuse(path, line, 'not a map, a list or a value')
     const { value, source } = node
     if (value === null || typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
-      return { kind: 'scalar', line, value, text: typeof value === 'string' ? value : (source ?? String(value)) }
+      const text = typeof value === 'string' ? value : (source ?? String(value))
+      const caveat = node.type === 'PLAIN' && node.tag === undefined ? unquotedCaveat(text) : undefined
+      return { kind: 'scalar', line, value, text, ...(caveat !== undefined && { caveat }) }
     }
     return this.#refuse(path, line, `not a text, number or boolean: ${String(value)}`)
   }
@@ -195,6 +206,26 @@ function pay(root: Source, { budget }: Findings): void {
 
 export function entryOf(source: Source, key: string): SourceEntry | undefined {
   return source.kind === 'map' ? source.entries.find((each) => each.key === key) : undefined
+}
+
+/** Replaces the value of a key, if the map has that key. */
+export function withValue(map: SourceMap, key: string, change: (value: Source) => Source): SourceMap {
+  return { ...map, entries: map.entries.map((entry) => (entry.key === key ? { ...entry, value: change(entry.value) } : entry)) }
+}
+
+/** Changes each service that is a map. `readService` reports the others. */
+export function withServices(
+  root: SourceMap,
+  change: (service: SourceEntry & { readonly value: SourceMap }) => Source,
+): SourceMap {
+  return withValue(root, 'services', (services) => {
+    if (services.kind !== 'map') return services
+    const entries = services.entries.map(({ value, ...entry }) => ({
+      ...entry,
+      value: value.kind === 'map' ? change({ ...entry, value }) : value,
+    }))
+    return { ...services, entries }
+  })
 }
 
 /** Whether the value is null, as for a `key:` whose children are all commented out. */

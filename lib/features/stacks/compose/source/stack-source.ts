@@ -1,4 +1,4 @@
-/** Combines the files of a stack into one source, with `include`, `extends` and `env_file` resolved. */
+/** Combines the files of a stack into one source, with `include` and `extends` resolved. */
 import { isDeepStrictEqual } from 'node:util'
 import { basename, dirname, resolve } from '../../../../base/paths.js'
 import type { Place } from '../../../../model/stacks/note.js'
@@ -9,9 +9,10 @@ import { refuse } from '../notes.js'
 import { oneOrListOf } from '../readers.js'
 import type { Reading } from '../reading.js'
 import { depthMax, valueBytes, wholeBytesOf } from './budget.js'
-import { mergeServices, mergeStacks, withoutResets } from './merge.js'
+import { withShellValues } from './environment.js'
+import { asMap, mergeServices, mergeStacks, withoutResets } from './merge.js'
 import { ServiceFiles, textOf } from './services.js'
-import { entryOf, interpolateSource, isNothing, parseSource } from './source.js'
+import { entryOf, interpolateSource, isNothing, parseDocuments, withServices, withValue } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
 /** One of the files of a stack. */
@@ -21,73 +22,96 @@ export interface StackText {
   readonly text: string
 }
 
+/** The YAML documents of some files, in their order. */
+export interface Documents {
+  readonly sources: readonly Source[]
+  /** A file has a syntax error. */
+  readonly isBroken: boolean
+}
+
+/** @param dir The absolute base for relative paths. */
+export function parseTexts(texts: readonly StackText[], dir: string, { findings, lines, variables }: Reading): Documents {
+  const problemsBefore = findings.problems.length
+  const sources = texts.flatMap(({ file, text }) => parseDocuments(text, findings, lines.add(file, text, dir, variables)))
+  return { sources, isBroken: findings.problems.length > problemsBefore }
+}
+
 /**
- * Parses and merges the files. Returns undefined if reading cannot continue; the findings give the reason.
- * @param dir The absolute base for relative paths.
+ * Interpolates and merges the documents. Returns undefined if reading cannot continue; the findings give the reason.
  * @param includedBy Absolute paths of the files that include these, to detect cycles.
  */
-export function readSources(
-  texts: readonly StackText[],
+export function mergeDocuments(
+  { sources, isBroken }: Documents,
   dir: string,
   reading: Reading,
   includedBy: readonly string[] = [],
 ): SourceMap | undefined {
-  const { findings, lines, variables } = reading
+  const { findings, variables, dialect } = reading
   const services = new ServiceFiles(reading)
   let merged: SourceMap | undefined
-  let isBroken = false
-  for (const { file, text } of texts) {
-    const linesBefore = lines.add(file, text, dir)
-    const problemsBefore = findings.problems.length
-    const parsed = parseSource(text, findings, linesBefore)
-    isBroken ||= findings.problems.length > problemsBefore
-    if (parsed === undefined) continue
+  for (const parsed of sources) {
     const source = interpolateSource(parsed, variables, findings)
-    if (source.kind !== 'map') {
-      wrong({ path: '', line: linesBefore + 1, source }, 'a map', findings)
-      return undefined
-    }
-    const complete = withIncluded(services.complete(source, dir), dir, reading, includedBy)
+    if (source.kind !== 'map') return wrong({ path: '', line: source.line, source }, 'a map', findings)
+    const own: SourceMap = { ...source, entries: source.entries.filter(({ key }) => key !== 'include') }
+    const included = includedIn(source, dir, reading, includedBy)
+    const complete =
+      dialect === 'compose'
+        ? services.complete(overIncluded(own, included, reading), dir)
+        : overIncluded(services.complete(own, dir, included), included, reading)
     const later = merged && entryOf(complete, 'services')
     if (later !== undefined) findings.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
-    merged = merged === undefined ? complete : mergeStacks(merged, complete)
+    merged =
+      merged === undefined ? complete : mergeStacks(dialect === 'compose' ? withoutResets(merged) : merged, complete, dialect)
   }
   if (isBroken) return undefined
-  if (merged === undefined) findings.problems.push({ path: 'services', line: 1, why: 'the file is empty; it needs `services`' })
-  return merged && withoutResets(merged)
+  if (merged === undefined) return refuse({ path: 'services', line: 1 }, 'the file is empty; it needs `services`', findings)
+  return dialect === 'compose' ? withBuildContexts(withoutResets(merged)) : withoutResets(merged)
 }
 
-/** Adds the definitions of the files under `include`, each read in its own directory. The including file overrides them. */
-function withIncluded(root: SourceMap, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap {
+/** For Compose, a build without a context has the project's directory, even if it is inherited from a file elsewhere. */
+function withBuildContexts(root: SourceMap): SourceMap {
+  const { line } = root
+  const context: SourceEntry = { key: 'context', line, value: { kind: 'scalar', line, value: '.', text: '.' } }
+  return withServices(root, ({ value }) =>
+    withValue(value, 'build', (build) =>
+      build.kind === 'map' && entryOf(build, 'context') === undefined
+        ? { ...build, entries: [context, ...build.entries] }
+        : build,
+    ),
+  )
+}
+
+/** The definitions of the files under `include`, each read in its own directory. */
+function includedIn(root: SourceMap, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
   const include = entryOf(root, 'include')
-  if (include === undefined) return root
-  const own: SourceMap = { ...root, entries: root.entries.filter(({ key }) => key !== 'include') }
-  if (isNothing(include.value)) return own
-  let all: SourceMap = { ...root, entries: [] }
+  if (include === undefined || isNothing(include.value)) return undefined
+  let all: SourceMap = { kind: 'map', line: include.line, entries: [] }
   const items = include.value.kind === 'list' ? include.value.items : [include.value]
   for (const [index, source] of items.entries()) {
     const at = { path: pathTo('include', index), line: source.line, source }
     const included = readIncluded(at, dir, reading, includedBy)
     if (included === undefined) continue
-    all = joined(all, included, at, reading, (path, first) => {
-      refuse(
-        at,
-        `${path} is defined differently there and in an earlier included file; give one of them another name`,
-        reading.findings,
-      )
-      return first
+    all = joined(all, included, at, reading, (path, first, second) => {
+      if (reading.dialect === 'compose' || isNothing(first.value) || isNothing(second.value))
+        return { ...first, value: mergeServices(second.value, first.value, reading.dialect) }
+      const why = `${path} is defined differently there and in an earlier included file; give one of them another name`
+      return refuse(at, why, reading.findings) ?? first
     })
   }
-  return joined(own, all, { path: 'include', line: include.line }, reading, (path, over, base) =>
-    over.merge !== undefined
-      ? over
-      : { ...over, value: isNothing(over.value) ? base.value : mergeServices(path, base.value, over.value) },
+  return all
+}
+
+/** The including file overrides what it includes. */
+function overIncluded(own: SourceMap, included: SourceMap | undefined, reading: Reading): SourceMap {
+  if (included === undefined) return own
+  return joined(own, included, { path: 'include', line: included.line }, reading, (_, over, base) =>
+    over.merge !== undefined ? over : { ...over, value: mergeServices(base.value, over.value, reading.dialect) },
   )
 }
 
 /** A path, or a map of `path`, `project_directory` and `env_file`. */
 function readIncluded(at: Field, dir: string, reading: Reading, includedBy: readonly string[]): SourceMap | undefined {
-  const { findings, contents, variables } = reading
+  const { findings, contents, variables, dialect } = reading
   let paths: readonly string[] = []
   let givenDir: string | undefined
   let envFiles: readonly string[] = []
@@ -130,12 +154,22 @@ function readIncluded(at: Field, dir: string, reading: Reading, includedBy: read
     if (content !== undefined && !('text' in content) && content.isAbsent)
       findings[variables.ifMissing].push({ path: at.path, line: at.line, why: `${path} ${content.why}` })
   }
-  // The including stack's variables win, then those of the last file.
-  const own = {
-    ...reading,
-    variables: dotEnvs.reduceRight((outer, path) => outer.over({ path, contents }), variables),
-  }
-  return readSources(texts, ownDir, own, [...includedBy, ...files])
+  // The including stack's variables win, then those of the last file. Only for Compose does a file see the earlier ones.
+  const groups = dialect === 'compose' ? [dotEnvs] : dotEnvs.map((path) => [path])
+  const own = { ...reading, variables: groups.reduceRight((outer, paths) => outer.over({ paths, contents }), variables) }
+  const root = mergeDocuments(parseTexts(texts, ownDir, own), ownDir, own, [...includedBy, ...files])
+  return root && dialect === 'compose' ? withOwnValues(root, own) : root
+}
+
+/** Compose looks up a listed variable without a value in the `.env` of the included file, and all others in the project's. */
+function withOwnValues(root: SourceMap, reading: Reading): SourceMap {
+  return withServices(root, ({ key, value }) =>
+    withValue(value, 'environment', (given) => {
+      const pairs = asMap(given)
+      if (pairs === undefined || (given.kind === 'map' && !given.isListed)) return given
+      return { ...withShellValues(pairs, pathTo('services', key), reading), isListed: true }
+    }),
+  )
 }
 
 const joinedKeys = ['services', 'networks', 'volumes', 'secrets', 'configs']

@@ -1,32 +1,54 @@
 import type { Note } from '../../../../model/stacks/note.js'
 import type { Findings } from '../notes.js'
 import type { Contents } from './contents.js'
-import { type EnvText, readEnvText } from './env-file.js'
+import { type EnvText, type EnvVariable, readEnvText } from './env-file.js'
 import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './interpolate.js'
 
 interface DotEnv {
-  readonly path: string
+  /** A later file wins, and may use the variables of earlier ones. */
+  readonly paths: readonly string[]
   readonly contents: Contents
 }
 
+interface EnvFileText extends EnvText {
+  readonly path: string
+}
+
+/** More lines that set nothing mean that the file has another format. */
+const badLinesShownMax = 5
+
 /**
- * Looks up a stack file's variables in the shell, then in `.env` in the stack's directory. `.env` is read only when the shell
- * lacks a variable. An invalid value in `.env` is an error only where it is used.
+ * Looks up a stack file's variables in the shell, then in `.env`. `.env` is read only when the shell lacks a variable. An invalid
+ * value in `.env` is an error only where it is used.
  */
 export class Variables {
   /** Variables that a text used without a default, and that are not set. */
   readonly missed = new Set<string>()
-  /** The shell's variables or, for an included file, those of the including stack. */
-  readonly #outside: LookUp
+  /** The shell's variables, or those that win over this `.env`. */
+  readonly #outside: Environment | Variables
   readonly #dotEnv: DotEnv | undefined
   readonly #ifUnset: 'warn' | 'refuse'
-  #text: EnvText | undefined
+  /** Shared with the variables below these. */
+  readonly #notes: Map<string, Note>
+  #files: readonly EnvFileText[] | undefined
+  #project: string | undefined
 
   /** @param ifUnset What becomes of a text that uses a variable with neither a value nor a default. */
-  constructor(outside: Environment | LookUp, dotEnv?: DotEnv, ifUnset: 'warn' | 'refuse' = 'warn') {
-    this.#outside = typeof outside === 'function' ? outside : (name) => valueIn(outside, name)
+  constructor(outside: Environment | Variables, dotEnv?: DotEnv, ifUnset: 'warn' | 'refuse' = 'warn') {
+    this.#outside = outside
     this.#dotEnv = dotEnv
     this.#ifUnset = ifUnset
+    this.#notes = outside instanceof Variables ? outside.#notes : new Map()
+  }
+
+  /** Warnings about lines of the `.env` files that were read. Each has its file. */
+  get notes(): readonly Note[] {
+    return [...this.#notes.values()]
+  }
+
+  /** From now on, COMPOSE_PROJECT_NAME is this name, whatever the shell or `.env` say. */
+  setProject(name: string): void {
+    this.#project = name
   }
 
   /** Where a missing variable, or a missing file of variables, is noted. */
@@ -34,9 +56,9 @@ export class Variables {
     return this.#ifUnset === 'refuse' ? 'problems' : 'warnings'
   }
 
-  /** The variables of an included file. These variables win over those of its `.env`. */
+  /** Adds another `.env`, such as that of an included file. These variables win over it. */
   over(dotEnv: DotEnv): Variables {
-    return new Variables(this.lookUp, dotEnv, this.#ifUnset)
+    return new Variables(this, dotEnv, this.#ifUnset)
   }
 
   /** Returns a variable's value. An invalid value in `.env` records a problem and returns undefined. */
@@ -83,29 +105,63 @@ export class Variables {
   }
 
   #lookUp(name: string): string | undefined {
-    const given = this.#outside(name)
+    const given = this.#given(name)
     if (given !== undefined) return given
-    const found = this.#file(name)?.variables.get(name)
+    this.#files ??= this.#read(name)
+    const { path = '', found } = this.#find(name, this.#files) ?? {}
     if (found?.problem !== undefined) throw new Refusal(`the value of ${name} in .env, line ${found.line}: ${found.problem}`)
+    if (found?.caveat !== undefined) this.#note({ file: path, line: found.line, path: name, why: found.caveat })
     return found?.value
   }
 
+  #given(name: string): string | undefined {
+    if (name === 'COMPOSE_PROJECT_NAME' && this.#project !== undefined) return this.#project
+    return this.#outside instanceof Variables ? this.#outside.#lookUp(name) : valueIn(this.#outside, name)
+  }
+
+  #find(name: string, files: readonly EnvFileText[] = []) {
+    const isSet = (found?: EnvVariable): boolean => (found?.value ?? found?.problem) !== undefined
+    const file = files.findLast(({ variables }) => isSet(variables.get(name)))
+    return file && { path: file.path, found: file.variables.get(name) }
+  }
+
   #unsetIn(name: string): readonly string[] {
-    return this.#outside(name) === undefined ? (this.#text?.variables.get(name)?.unset ?? []) : []
+    if (this.#given(name) === undefined) return this.#find(name, this.#files)?.found?.unset ?? []
+    return this.#outside instanceof Variables ? this.#outside.#unsetIn(name) : []
   }
 
   /** A hint at the first unparsable line of `.env`, which may have been meant to set the variable. */
   #unreadableWords(): string {
-    const [first] = this.#text?.unreadable ?? []
+    const [first] = this.#files?.flatMap(({ unreadable }) => unreadable) ?? []
     return first === undefined ? '' : `; line ${first.line} of .env sets none: ${first.why}`
   }
 
-  #file(name: string): EnvText | undefined {
-    if (this.#text !== undefined || this.#dotEnv === undefined) return this.#text
-    const content = this.#dotEnv.contents.get(this.#dotEnv.path)
-    if (content === undefined) return undefined
-    if ('text' in content) this.#text = readEnvText(content, this.#outside)
-    else if (!content.isAbsent) throw new Refusal(`${name} is not set here, and .env ${content.why}`)
-    return this.#text
+  /** Undefined while a file is not loaded yet. */
+  #read(name: string): readonly EnvFileText[] | undefined {
+    const { paths = [], contents } = this.#dotEnv ?? {}
+    const loaded = paths.map((path) => ({ path, content: contents?.get(path) }))
+    const files: EnvFileText[] = []
+    for (const { path, content } of loaded) {
+      if (content === undefined) return undefined
+      if ('text' in content) {
+        const earlier: LookUp = (each) => this.#find(each, files)?.found?.value
+        files.push({ ...readEnvText(content, (each) => this.#given(each), earlier), path })
+      } else if (!content.isAbsent) throw new Refusal(`${name} is not set here, and .env ${content.why}`)
+    }
+    for (const file of files) this.#noteIgnoredLines(file)
+    return files
+  }
+
+  /** Such a line may have been meant to replace a default. The warnings do not quote it, because it may hold a password. */
+  #noteIgnoredLines({ path: file, unreadable, variables }: EnvFileText): void {
+    for (const { line } of unreadable.slice(0, badLinesShownMax))
+      this.#note({ file, line, path: '', why: 'skein skips this line, and Compose rejects it; write KEY=VALUE' })
+    const disabling = variables.get('COMPOSE_DISABLE_ENV_FILE')
+    if (disabling !== undefined)
+      this.#note({ file, line: disabling.line, path: disabling.name, why: 'has no effect in this file; set it in the shell' })
+  }
+
+  #note(note: Note): void {
+    this.#notes.set(`${note.file}:${note.line}`, note)
   }
 }

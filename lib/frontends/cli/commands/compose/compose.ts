@@ -7,7 +7,7 @@ import { addRemovalCommands } from './down.js'
 import { addImageCommands } from './images.js'
 import { addListCommands } from './lists.js'
 import { addLogsCommand } from './logs.js'
-import { addProjectOptions, printProject } from './project.js'
+import { addConfigCommand, addProjectOptions } from './project.js'
 import { addRunCommand } from './run.js'
 import { addComposeStopCommands } from './stop.js'
 import { addUpCommand } from './up.js'
@@ -19,7 +19,7 @@ export function addComposeCommands(program: Command, act: Act): void {
   addRemovalCommands(compose, act)
   addImageCommands(compose, act)
   addListCommands(compose, act)
-  addSharedOptions(compose.command('config').description('print the merged Compose file')).action(act(printProject))
+  addConfigCommand(compose, act)
   addComposeStopCommands(compose, act)
   addContainerCommands(compose, act)
   addLogsCommand(compose, act)

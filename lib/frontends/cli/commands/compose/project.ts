@@ -1,17 +1,26 @@
 /** Finds the project that a `skein compose` command is about. */
 import type { Command } from 'commander'
+import { isSkeinError } from '../../../../base/errors.js'
 import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
-import type { ExitCode } from '../../exit-codes.js'
+import { type Act, addSharedOptions } from '../../command.js'
+import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { gathered } from '../../flags.js'
 import type { Session } from '../../session.js'
-import { type FileFlags, printConfig, readStackFiles } from '../stacks/stack-files.js'
+import {
+  clusterSupply,
+  type FileFlags,
+  findDeployed,
+  outlineFiles,
+  readingOption,
+  readStackFiles,
+  supplyOf,
+  wishesOf,
+} from '../stacks/stack-files.js'
 
 /** Compose's flags before the verb. */
-interface ProjectFlags {
+interface ProjectFlags extends Pick<FileFlags, 'profile' | 'envFile' | 'projectDirectory' | 'reading'> {
   readonly file?: readonly string[]
   readonly projectName?: string
-  readonly profile?: readonly string[]
-  readonly envFile?: readonly string[]
 }
 
 export function addProjectOptions(compose: Command): Command {
@@ -20,32 +29,73 @@ export function addProjectOptions(compose: Command): Command {
     .option('-p, --project-name <name>', 'name of the stack (env COMPOSE_PROJECT_NAME)')
     .option('--profile <name>', 'enable a profile; may be repeated (env COMPOSE_PROFILES)', gathered)
     .option('--env-file <file>', 'file of variables to use instead of .env; may be repeated', gathered)
+    .option('--project-directory <dir>', 'directory for relative paths and .env (default: that of the first file)')
+    .addOption(readingOption())
 }
 
-/** Reads the project's files and prints their notes. @param _named Services whose profiles are enabled. */
-export async function readProject(session: Session, _named: readonly string[] = []): Promise<Stack> {
-  return await readStackFiles(session, (session.options as ProjectFlags).projectName, fileFlagsOf(session))
+export function addConfigCommand(compose: Command, act: Act): void {
+  addSharedOptions(compose.command('config'))
+    .description('print the merged Compose file, or with -q only check it')
+    .option('--services', 'print only the names of the services')
+    .action(act(printProject))
 }
 
-/** The name of the project's stack. With `-p`, it needs no files. */
+/** Reads the project's files and prints their notes. @param named Services whose profiles are enabled. */
+export async function readProject(session: Session, named: readonly string[] = []): Promise<Stack> {
+  return await readStackFiles(session, (session.options as ProjectFlags).projectName, fileFlagsOf(session), named)
+}
+
+/** The name of the project's stack. With `-p` or COMPOSE_PROJECT_NAME, it needs no files. */
 export async function projectName(session: Session): Promise<string> {
-  return (session.options as ProjectFlags).projectName ?? (await readProject(session)).name
+  const { Project } = await import('../../../../features/stacks/compose/project.js')
+  const flags = fileFlagsOf(session)
+  const supply = supplyOf(session, (session.options as ProjectFlags).projectName, flags)
+  return await new Project(supply, 'services').name(wishesOf(flags), findDeployed(session))
 }
 
-export async function printProject(session: Session): Promise<ExitCode> {
-  return await printConfig(session, (session.options as ProjectFlags).projectName, fileFlagsOf(session))
-}
-
-function fileFlagsOf(session: Session): FileFlags {
-  const { file, profile, envFile } = session.options as ProjectFlags
-  return { ...(file && { composeFile: file }), ...(profile && { profile }), ...(envFile && { envFile }) }
-}
-
-/** The project without the data of its secrets, and without its notes. With `-p`, there need be no files. */
+/**
+ * The project without its notes, and without the files of its secrets and variables. As in Compose, `-p` without `-f` reads no
+ * files, and COMPOSE_PROJECT_NAME needs none.
+ */
 export async function outlineProject(
   session: Session,
   named: readonly string[],
 ): Promise<{ readonly stack: string; readonly files?: StackOutline }> {
-  const files = await readProject(session, named)
-  return { stack: files.name, files }
+  const { Project } = await import('../../../../features/stacks/compose/project.js')
+  const { projectName: name, file } = session.options as ProjectFlags
+  if (name !== undefined && file === undefined) return { stack: await projectName(session) }
+  const flags = fileFlagsOf(session)
+  const project = new Project({ ...supplyOf(session, name, flags), ...clusterSupply(session), enable: named }, 'services')
+  try {
+    const { outline } = await project.choose(wishesOf(flags), findDeployed(session))
+    return { stack: outline.name, files: outline }
+  } catch (error) {
+    if (!isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') || error.detail.option !== 'compose-file') throw error
+    return { stack: await projectName(session) }
+  }
+}
+
+/** `skein compose config`. Contacts no cluster. With `--quiet` it only validates. */
+export async function printProject(session: Session): Promise<ExitCode> {
+  const { activeServices, projectText, projectValue } = await import('../../../../features/stacks/compose/print-project.js')
+  const { output } = session
+  const { projectName: name, services } = session.options as ProjectFlags & { readonly services?: boolean }
+  const { parsed } = await outlineFiles(session, name, fileFlagsOf(session))
+  if (output.options.quiet) return exitCodes.done
+  if (services)
+    output.bytes(
+      Buffer.from(
+        activeServices(parsed)
+          .map((key) => `${key}\n`)
+          .join(''),
+      ),
+    )
+  else if (output.options.format === 'table') output.bytes(Buffer.from(projectText(parsed)))
+  else output.whole(projectValue(parsed))
+  return exitCodes.done
+}
+
+function fileFlagsOf(session: Session): FileFlags {
+  const { file, profile, envFile, projectDirectory, reading } = session.options as ProjectFlags
+  return { composeFile: file, profile, envFile, projectDirectory, reading, isCompose: true }
 }

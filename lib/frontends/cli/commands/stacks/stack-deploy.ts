@@ -8,7 +8,7 @@ import { reachedText } from '../../print/progress.js'
 import { addressLines, failureWith, outcomeValues } from '../../print/service-outcomes.js'
 import type { Session } from '../../session.js'
 import { askMode, confirm } from './stack-confirm.js'
-import { type FileFlags, readStackFiles } from './stack-files.js'
+import { type FileFlags, readInMode, readStackFiles } from './stack-files.js'
 import type { PlanFlags } from './stack-plan.js'
 import { doneLines, shownStackCall } from './stack-progress.js'
 
@@ -50,7 +50,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
       return await stacks.deploy({ loaded }, { ...options, mode })
     } catch (error) {
       if (mode === flags.mode || mode === 'swarm' || !isDeclined(error)) throw error
-      return await stacks.deploy({ loaded }, { ...options, mode })
+      return await stacks.deploy({ loaded: await readInMode(session, loaded, mode) }, { ...options, mode })
     }
   })
 }

@@ -1,23 +1,25 @@
 /** Finds and reads the files of a stack, for all commands that take them. */
 import { existsSync } from 'node:fs'
-import { delimiter, join, relative, resolve } from 'node:path'
+import { relative, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { SkeinError } from '../../../../base/errors.js'
-import type { LoadStackOptions } from '../../../../features/stacks/compose/load.js'
+import type { Wishes } from '../../../../features/stacks/compose/choose-reading.js'
+import type { FindDeployed } from '../../../../features/stacks/compose/deployed.js'
+import type { Supply } from '../../../../features/stacks/compose/load-from.js'
+import type { SourceMap } from '../../../../features/stacks/compose/source/source-tree.js'
 import type { Stack, StackOutline } from '../../../../model/stacks/loaded-stack.js'
+import { type StackMode, stackModes } from '../../../../model/stacks/stack-mode.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { gathered } from '../../flags.js'
 import { fileReader } from '../../read-file.js'
 import type { Session } from '../../session.js'
-import { readEnvFiles } from '../services/service-create.js'
 
-export interface FileFlags {
-  readonly composeFile?: readonly string[]
-  readonly envFile?: readonly string[]
-  readonly profile?: readonly string[]
+export interface FileFlags extends Wishes {
+  readonly composeFile?: readonly string[] | undefined
+  readonly envFile?: readonly string[] | undefined
+  readonly profile?: readonly string[] | undefined
+  readonly service?: readonly string[] | undefined
+  readonly projectDirectory?: string | undefined
 }
-
-const usualNames = ['compose', 'docker-compose', 'stack', 'docker-stack']
 
 export function addFileOptions(command: Command, file: 'required' | 'found'): Command {
   const words = `Compose file${file === 'found' ? ' (default compose.yaml)' : ''}, - for stdin; may be repeated: later files extend and override earlier ones`
@@ -25,25 +27,52 @@ export function addFileOptions(command: Command, file: 'required' | 'found'): Co
     .addOption(new Option('-c, --compose-file <file>', words).argParser(gathered).makeOptionMandatory(file === 'required'))
     .option('--env-file <file>', 'file of variables for the Compose file, overriding .env; may be repeated', gathered)
     .option('--profile <name>', 'enable a Compose profile; may be repeated', gathered)
+    .option('--project-directory <dir>', 'directory for relative paths and .env (default: that of the first file)')
+    .addOption(readingOption())
 }
 
-/** Reads a stack and prints its notes. @throws {SkeinError} ERR_SKEIN_INVALID_STACK */
-export async function readStackFiles(session: Session, name: string | undefined, flags: FileFlags): Promise<Stack> {
-  const { loadStack } = await import('../../../../features/stacks/compose/load.js')
-  const nodes = async () => (await (await session.cluster()).nodes.list(session.call)).items
-  const services = async () => (await (await session.cluster()).services.list({}, session.call)).items
-  const stack = await loadStack(filesOf(session, flags), { ...(await loadOptions(session, name, flags)), nodes, services })
+export function readingOption(): Option {
+  return new Option(
+    '--reading <rules>',
+    "find and merge the files by Compose's or Swarm's rules; saved for later deploys",
+  ).choices(stackModes)
+}
+
+/**
+ * Reads a stack and prints its notes.
+ * @param enable Services whose profiles are enabled.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK
+ */
+export async function readStackFiles(
+  session: Session,
+  name: string | undefined,
+  flags: FileFlags,
+  enable = flags.service,
+): Promise<Stack> {
+  const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
+  const supply = { ...supplyOf(session, name, flags), ...clusterSupply(session), enable }
+  const stack = await loadProject(supply, wishesOf(flags), findDeployed(session))
   sayNotes(session, stack)
+  return stack
+}
+
+/** The stack for a mode that was chosen after its files were read. Prints the notes that are new. */
+export async function readInMode(session: Session, loaded: Stack, mode: StackMode | undefined): Promise<Stack> {
+  const { settled } = await import('../../../../features/stacks/compose/load-project.js')
+  const stack = await settled(loaded, mode, findDeployed(session))
+  const said = new Set([...loaded.warnings, ...loaded.notHonoured].map(({ path, why }) => path + why))
+  const unsaid = (notes: Stack['warnings']) => notes.filter(({ path, why }) => !said.has(path + why))
+  sayNotes(session, { ...stack, warnings: unsaid(stack.warnings), notHonoured: unsaid(stack.notHonoured) })
   return stack
 }
 
 /** `skein stack config`: prints the merged file, or in JSON the specs. Contacts no cluster. */
 export async function printConfig(session: Session, name: string | undefined, flags: FileFlags): Promise<ExitCode> {
-  const { outlineStack } = await import('../../../../features/stacks/compose/load.js')
-  const { text, ...stack } = await outlineStack(filesOf(session, flags), await loadOptions(session, name, flags))
-  sayNotes(session, stack)
+  const { printStack } = await import('../../../../features/stacks/compose/print-stack.js')
+  const { outline: stack, parsed } = await outlineFiles(session, name, flags)
   const { output } = session
-  if (output.options.format === 'table' && !output.options.quiet) output.bytes(Buffer.from(text))
+  if (output.options.format === 'table' && !output.options.quiet)
+    output.bytes(Buffer.from(printStack(parsed.source as SourceMap, parsed.lines)))
   else
     output.value(
       stack,
@@ -53,34 +82,52 @@ export async function printConfig(session: Session, name: string | undefined, fl
   return exitCodes.done
 }
 
-export async function loadOptions(
-  session: Session,
-  stack: string | undefined,
-  { envFile, profile }: FileFlags,
-): Promise<LoadStackOptions> {
-  const { cwd, env: shell } = session.world
-  const env = { ...(await readEnvFiles(session, envFile)), ...shell, ...(profile && { COMPOSE_PROFILES: profile.join(',') }) }
-  return { stack, env, cwd, read: fileReader(session) }
+/** Reads a stack as if it were new, and prints its notes. */
+export async function outlineFiles(session: Session, name: string | undefined, flags: FileFlags) {
+  const { outlineProject } = await import('../../../../features/stacks/compose/load.js')
+  const chosen = await outlineProject(supplyOf(session, name, flags), wishesOf(flags))
+  sayNotes(session, chosen.outline)
+  return chosen
 }
 
-export function filesOf({ world: { cwd, env } }: Session, { composeFile }: FileFlags): readonly string[] {
-  const files =
-    composeFile?.flatMap((each) => filesIn(each, cwd)) ?? (env.COMPOSE_FILE ? env.COMPOSE_FILE.split(delimiter) : findFiles(cwd))
-  return files.map((each) => (each === '-' ? each : resolve(cwd, each)))
+export function supplyOf(session: Session, stack: string | undefined, flags: FileFlags): Supply {
+  const { composeFile, envFile, profile, projectDirectory, isCompose = false } = flags
+  const { cwd, env: shell } = session.world
+  return {
+    stack,
+    files: composeFile?.flatMap((each) => filesIn(each, cwd)).map((each) => (each === '-' ? each : resolve(cwd, each))),
+    env: { ...shell, ...(profile && { COMPOSE_PROFILES: profile.join(',') }) },
+    envFiles: envFile,
+    projectDir: projectDirectory,
+    cwd,
+    read: fileReader(session),
+    search: { exists: existsSync, isCompose },
+  }
+}
+
+/** Connects only when it is asked. */
+export function clusterSupply(session: Session): Pick<Supply, 'nodes' | 'services'> {
+  return {
+    nodes: async () => (await (await session.cluster()).nodes.list(session.call)).items,
+    services: async () => (await (await session.cluster()).services.list({}, session.call)).items,
+  }
+}
+
+export function wishesOf({ mode, reading, isCompose }: FileFlags): Wishes {
+  return { mode, reading, isCompose }
+}
+
+/** Connects only when it is asked. */
+export function findDeployed(session: Session): FindDeployed {
+  return async (stack, named) => {
+    const { deployedIn } = await import('../../../../features/stacks/compose/deployed.js')
+    return await deployedIn(await session.cluster(), session.call)(stack, named)
+  }
 }
 
 /** Docker takes several files in one flag too, `-c a.yml,b.yml`; a name that holds a comma itself stays whole. */
 function filesIn(flag: string, cwd: string): readonly string[] {
   return !flag.includes(',') || existsSync(resolve(cwd, flag)) ? [flag] : flag.split(',')
-}
-
-/** The first file with a usual name and, as in Compose, its override file. */
-function findFiles(cwd: string): readonly string[] {
-  const find = (name: string) => [`${name}.yaml`, `${name}.yml`].find((file) => existsSync(join(cwd, file)))
-  const name = usualNames.find(find)
-  if (name !== undefined) return [find(name), find(`${name}.override`)].filter((file) => file !== undefined)
-  const words = `${cwd} has no ${usualNames.map((each) => `${each}.yaml`).join(', ')} (or .yml); name a stack file with -c FILE`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'compose-file' })
 }
 
 /** Prints the notes, sorted by file and line. */
@@ -90,6 +137,6 @@ export function sayNotes({ output, world }: Session, { file: first, notHonoured,
   notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)
   for (const { file, line, path, why } of notes) {
     const shown = file === '-' ? 'stdin' : relative(world.cwd, file) || file
-    output.say(`${shown}:${line}  ${path}: ${why}`)
+    output.say(`${shown}:${line}  ${path === '' ? '' : `${path}: `}${why}`)
   }
 }

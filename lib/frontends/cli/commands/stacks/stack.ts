@@ -36,9 +36,9 @@ export function addStackCommands(program: Command, act: Act): void {
     .action(
       act((session, name: string | undefined, flags: DeployFlags) => deploy(session, name, { ...flags, isConfirming: true })),
     )
-  addFileOptions(add('config [stack]', 'print the merged Compose file, or the service specs with --format json'), 'found').action(
-    act(printConfig),
-  )
+  addFileOptions(add('config [stack]', 'print the merged Compose file, or the service specs with --format json'), 'found')
+    .addOption(modeOption())
+    .action(act(printConfig))
   addFileOptions(add('plan [stack]', 'show what a deploy would start, stop and move (dry run)'), 'found')
     .addOption(modeOption())
     .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)

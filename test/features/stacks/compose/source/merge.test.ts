@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { noFindings } from '../../../../../lib/features/stacks/compose/notes.js'
-import { mergeStacks, withoutResets } from '../../../../../lib/features/stacks/compose/source/merge.js'
+import { mergeStacks as mergeIn, withoutResets } from '../../../../../lib/features/stacks/compose/source/merge.js'
 import { parseSource } from '../../../../../lib/features/stacks/compose/source/source.js'
 import type { Source, SourceMap } from '../../../../../lib/features/stacks/compose/source/source-tree.js'
 
@@ -19,6 +19,7 @@ function plain(source: Source): unknown {
   return Object.fromEntries(source.entries.map(({ key, value }) => [key, plain(value)]))
 }
 
+const mergeStacks = (base: SourceMap, over: SourceMap) => mergeIn(base, over, 'swarm')
 const mergedService = (...services: readonly string[]): unknown => {
   const merged = services.map((each) => sourceOf(`services: {a: ${each}}`)).reduce(mergeStacks)
   return (plain(withoutResets(merged)) as { services: { a: unknown } }).services.a

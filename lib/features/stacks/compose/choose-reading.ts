@@ -1,0 +1,69 @@
+/** Chooses whose rules read a stack's files, and the stack's name. An upgrade must not change a deployed stack. Pure. */
+
+import { SkeinError } from '../../../base/errors.js'
+import type { StackMemory, StackMode } from '../../../model/stacks/stack-mode.js'
+
+export interface Wishes {
+  readonly mode?: StackMode | undefined
+  /** Overrides what the stack remembers. */
+  readonly reading?: StackMode | undefined
+  /** The command is `skein compose`. */
+  readonly isCompose?: boolean | undefined
+}
+
+/** What the files say in one reading. */
+export interface Candidate {
+  readonly name: string
+  readonly mode?: StackMode | undefined
+}
+
+export interface Deployed extends StackMemory {
+  /** The stack has only its history. */
+  readonly isDown: boolean
+}
+
+export interface Choice {
+  readonly name: string
+  readonly reading: StackMode
+  /** The mode of the deploy, unless its option or the running services decide. */
+  readonly mode: StackMode | undefined
+  /** What the stack remembers of Compose's reading. */
+  readonly project: string
+}
+
+/**
+ * @param deployed The stacks that have the names of the candidates.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if the files may mean either of two stacks
+ */
+export function chooseReading(
+  files: Readonly<Record<StackMode, Candidate>>,
+  deployed: ReadonlyMap<string, Deployed>,
+  wishes: Wishes,
+): Choice {
+  const { swarm, compose } = files
+  const [earlier, later] = [deployed.get(swarm.name), deployed.get(compose.name)]
+  const written = wishes.isCompose ? compose.mode : swarm.mode
+  const isInMode = (wishes.mode ?? written) === 'compose'
+  const isWished = wishes.reading === undefined ? wishes.isCompose || isInMode : wishes.reading === 'compose'
+  const follows = isWished || (wishes.reading === undefined && (earlier?.project ?? later?.project) !== undefined)
+  // A stack that Compose's rules have named is another project, unless they give it this name.
+  const keepsName =
+    earlier !== undefined && (earlier.project === undefined || earlier.project.toLowerCase() === compose.name.toLowerCase())
+  if (keepsName && swarm.name !== compose.name && later?.project !== undefined) {
+    const remedy = wishes.isCompose ? 'choose one with -p' : 'name the one that you mean'
+    const words = `these files may be the stack ${swarm.name} or, as Compose names it, ${compose.name}, and both exist; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'stack' })
+  }
+  const name = follows && !keepsName ? compose.name : swarm.name
+  const found = deployed.get(name)
+  const isComposeRead = found === undefined ? follows : found.project !== undefined || (isInMode && found.mode === 'swarm')
+  const reading = wishes.reading ?? (isComposeRead ? 'compose' : 'swarm')
+  const mode = written ?? files[reading].mode ?? (wishes.mode === undefined ? impliedMode(found, earlier, wishes) : undefined)
+  return { name, reading, mode, project: found?.project ?? compose.name }
+}
+
+function impliedMode(found: Deployed | undefined, namesake: Deployed | undefined, { isCompose }: Wishes): StackMode | undefined {
+  if (found?.isDown === false) return undefined
+  if (isCompose) return found?.mode ?? 'compose'
+  return (found ?? namesake)?.mode === 'compose' ? 'compose' : undefined
+}

@@ -1,0 +1,149 @@
+/** Finds what Compose's reading of some files would change in Swarm's. Messages show no value of a variable. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { relative } from '../../../base/paths.js'
+import type { Mount } from '../../../model/data/mount.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Note } from '../../../model/stacks/note.js'
+import { originFrom, type ParsedFiles } from './load-from.js'
+import type { Setting } from './places.js'
+import { keyPathOf } from './service/check-spec.js'
+
+export interface Difference {
+  readonly setting: Setting
+  /** The name of the variable, or the target of the mount. */
+  readonly key?: string
+  readonly swarm: unknown
+  readonly compose: unknown
+}
+
+type Fact = Pick<Difference, 'setting' | 'key'> & { readonly value: unknown }
+
+/** In all other lists the order means nothing. */
+const orderedLists = /(?:command|entrypoint|args)$/
+
+/** Both readings must have the same stack name. */
+export function differencesOf(swarm: ParsedFiles, compose: ParsedFiles): readonly Difference[] {
+  const [first, second] = [factsOfFiles(swarm), factsOfFiles(compose)]
+  const all = [...new Map([...first, ...second])].flatMap(([id, { value: _, ...fact }]) => {
+    const values = { swarm: first.get(id)?.value, compose: second.get(id)?.value }
+    return isDeepStrictEqual(values.swarm, values.compose) ? [] : { ...fact, ...values }
+  })
+  const lacking = new Set(all.filter(isWholeService).map(({ setting }) => setting.name))
+  return all.filter((each) => isWholeService(each) || !lacking.has(each.setting.name))
+}
+
+/** Says which reading the running services came from. A setting that they lack, or that matches neither, is no evidence. */
+export function evidenceIn(
+  running: readonly ServiceSpec[],
+  differences: readonly Difference[],
+): 'swarm' | 'compose' | 'partly-compose' {
+  const facts = byId(running.flatMap(factsOfService))
+  const found = differences.map((each) => {
+    const { value } = facts.get(idOf(each)) ?? {}
+    // A deploy pins the image.
+    const unpinned = typeof value === 'string' && each.setting.path === 'task.image' ? value.replace(/@sha256:.*/, '') : value
+    const is = (read: unknown): boolean => isDeepStrictEqual(read, value) || read === unpinned
+    return { isSet: value !== undefined, isSwarm: is(each.swarm), isCompose: each.setting.kind === 'service' && is(each.compose) }
+  })
+  const evident = found.filter(({ isSet }) => isSet)
+  if (evident.some(({ isSwarm }) => isSwarm) || !evident.some(({ isCompose }) => isCompose)) return 'swarm'
+  return found.every(({ isCompose }) => isCompose) ? 'compose' : 'partly-compose'
+}
+
+/** One warning for each difference, and one for all variables of a service. @param shown The reading whose lines are named. */
+export function notesOn(
+  differences: readonly Difference[],
+  { swarm, compose, shown }: Readonly<Record<'swarm' | 'compose' | 'shown', ParsedFiles>>,
+): readonly Note[] {
+  const origin = originFrom(shown)
+  const groups = new Map<string, Difference[]>()
+  for (const each of differences) {
+    const id = each.setting.path === 'task.env' ? each.setting.name : idOf(each)
+    if (groups.get(id)?.push(each) === undefined) groups.set(id, [each])
+  }
+  const notes = [...groups.values()].map((group) => {
+    const [first] = group as [Difference]
+    const { file, ...place } = origin.placeOf(first.setting)
+    const why = shown.named(first.setting.path === 'task.env' ? variableWords(group) : wordsOn(first))
+    return { ...place, why: `Compose ${why}`, ...(file !== shown.named(shown.files[0] ?? '') && { file }) }
+  })
+  if (notes.length === 0 || isDeepStrictEqual(swarm.files, compose.files)) return notes
+  const listed = ({ files }: ParsedFiles): string => files.map((file) => relative(origin.dir, file)).join(', ')
+  return [{ path: '', line: 1, why: `Compose reads ${listed(compose)} instead of ${listed(swarm)}` }, ...notes]
+}
+
+function variableWords(group: readonly Difference[]): string {
+  const named = (verb: string, test: (each: Difference) => boolean): readonly string[] => {
+    const names = group.filter(test).map(({ key }) => key)
+    return names.length === 0 ? [] : [`${verb} ${names.join(', ')}`]
+  }
+  return [
+    ...named('gives another value to', ({ swarm, compose }) => swarm !== undefined && compose !== undefined),
+    ...named('also sets', ({ swarm }) => swarm === undefined),
+    ...named('does not set', ({ compose }) => compose === undefined),
+  ].join(', and ')
+}
+
+function wordsOn({ setting: { kind, name, path }, key, swarm, compose }: Difference): string {
+  if (path === 'task.mounts') {
+    const [before, after] = [swarm, compose].map((mount) => mountWords(mount as Mount | undefined))
+    return before === after ? `mounts ${after} at ${key} with other options` : `mounts ${after} at ${key} instead of ${before}`
+  }
+  if (path === 'task.image') return `runs ${String(compose ?? 'no image')} instead of ${String(swarm ?? 'none')}`
+  if (path !== '') return `gives ${name} another value for ${kind === 'build' ? `build.${path}` : keyPathOf(path) || path}`
+  if (swarm === undefined) return `also has the ${kind} ${name}`
+  return compose === undefined ? `has no ${kind} ${name}` : `defines the ${kind} ${name} differently`
+}
+
+function mountWords(mount: Mount | undefined): string {
+  if (mount === undefined) return 'nothing'
+  return ('source' in mount && mount.source) || (mount.type === 'volume' ? 'an anonymous volume' : mount.type)
+}
+
+function isWholeService({ setting }: Pick<Difference, 'setting'>): boolean {
+  return setting.kind === 'service' && setting.path === ''
+}
+
+function factsOfFiles({ services, builds, secrets, configs, networks }: ParsedFiles): ReadonlyMap<string, Fact> {
+  const whole = (kind: Setting['kind'], name: string, value: unknown): Fact => ({ setting: { kind, name, path: '' }, value })
+  return byId([
+    ...services.flatMap(factsOfService),
+    ...builds.flatMap(({ service, hasImage: _, ...build }) => factsIn(build, { kind: 'build', name: service, path: '' })),
+    ...secrets.map(({ name, labels, from }) => whole('secret', name, { labels, from })),
+    ...configs.map(({ name, labels, from }) => whole('config', name, { labels, from })),
+    ...networks.map((network) => whole('network', network.name, network)),
+  ])
+}
+
+function factsOfService({
+  name,
+  task: { env = {}, mounts = [], container = {}, ...task },
+  ...spec
+}: ServiceSpec): readonly Fact[] {
+  const at = (path: string): Setting => ({ kind: 'service', name, path })
+  return [
+    { setting: at(''), value: true },
+    ...Object.entries(env).map(([key, value]) => ({ setting: at('task.env'), key, value })),
+    ...mounts.map((value) => ({ setting: at('task.mounts'), key: value.target, value })),
+    ...factsIn(task, at('task.')),
+    ...factsIn(container, at('task.container.')),
+    ...factsIn(spec, at('')),
+  ]
+}
+
+function factsIn(part: object, setting: Setting): readonly Fact[] {
+  return Object.entries(part).flatMap(([key, value]: [string, unknown]) => {
+    const isSet = Array.isArray(value) && !orderedLists.test(key)
+    const text = (item: unknown): string => JSON.stringify(item)
+    return { setting: { ...setting, path: setting.path + key }, value: isSet ? [...new Set(value.map(text))].sort() : value }
+  })
+}
+
+function byId(facts: readonly Fact[]): ReadonlyMap<string, Fact> {
+  return new Map(facts.map((fact) => [idOf(fact), fact]))
+}
+
+function idOf({ setting: { kind, name, path }, key }: Pick<Difference, 'setting' | 'key'>): string {
+  return [kind, name, path, key].join(' ')
+}

@@ -1,0 +1,56 @@
+/** Asks a cluster what it remembers of a stack. */
+
+import { isSkeinError } from '../../../base/errors.js'
+import { isOneOff } from '../../../model/spec/one-off.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { memoryOf, type StackMemory } from '../../../model/stacks/stack-mode.js'
+import type { Deployed } from './choose-reading.js'
+
+/**
+ * Resolves with undefined for a new stack.
+ * @param named The services of the files.
+ */
+export type FindDeployed = (
+  stack: string,
+  named: ReadonlySet<string>,
+) => Promise<(Deployed & { readonly specs: readonly ServiceSpec[] }) | undefined>
+
+interface Listed<Item> {
+  readonly items: readonly Item[]
+}
+
+interface Client<Call> {
+  readonly services: {
+    list(filter: { readonly labels: Record<string, string> }, call: Call): Promise<Listed<{ readonly spec: ServiceSpec }>>
+  }
+  readonly stacks: {
+    history(stack: string, call: Call): Promise<Listed<Partial<StackMemory> & { readonly services: readonly unknown[] }>>
+  }
+}
+
+/** @param removedOf Gives the specs of the services that were removed without their history. Without it, the history decides. */
+export function deployedIn<Call>(
+  cluster: Client<Call>,
+  call: Call,
+  removedOf?: (stack: string) => Promise<readonly ServiceSpec[]>,
+): FindDeployed {
+  return async (stack, named) => {
+    const { items } = await cluster.services.list({ labels: { [stackLabel]: stack } }, call)
+    const running = items.map(({ spec }) => spec).filter((spec) => spec.labels?.[stackLabel] === stack && !isOneOff(spec))
+    const specs = running.length > 0 ? running : ((await removedOf?.(stack)) ?? [])
+    // A service that the files no longer name may have missed a change, so it counts only if there is no other.
+    const current = specs.filter(({ name }) => named.has(name))
+    if (specs.length > 0) return { ...memoryOf(current.length > 0 ? current : specs), isDown: running.length === 0, specs }
+    const { items: releases } = await cluster.stacks.history(stack, call).catch(noHistory)
+    const last = releases.find(({ services }) => services.length > 0)
+    return last && { mode: last.mode ?? 'swarm', ...(last.project && { project: last.project }), isDown: true, specs }
+  }
+}
+
+function noHistory(error: unknown): Listed<never> {
+  const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
+  if (isOlder || isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
+    return { items: [] }
+  throw error
+}

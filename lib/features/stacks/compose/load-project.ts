@@ -1,0 +1,69 @@
+/** Makes a stack of a project, and reads a loaded stack again if its deploy calls for the other dialect. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { invalidOption } from '../../../model/options.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { modeLabels, type StackMode } from '../../../model/stacks/stack-mode.js'
+import type { Wishes } from './choose-reading.js'
+import type { FindDeployed } from './deployed.js'
+import { type Payloads, type Supply, stackOf } from './load-from.js'
+import { type Chosen, Project } from './project.js'
+
+interface Loaded {
+  readonly project: Project
+  readonly wishes: Wishes
+  readonly chosen: Chosen
+  /** A copy that shows whether the caller has changed the stack. Only kept if the readings differ. */
+  readonly pristine: Stack | undefined
+}
+
+/** A stack is plain data. The key is a part of it that changed copies still share. */
+const loadedStacks = new WeakMap<Stack['warnings'], Loaded>()
+
+/**
+ * @param find Without it the stack counts as new, until `settled` knows better.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
+ */
+export async function loadProject(supply: Supply, wishes: Wishes, find?: FindDeployed): Promise<Stack> {
+  return await load(new Project(supply, 'payloads'), wishes, find)
+}
+
+/**
+ * The stack as a deploy with this `mode` option must read it. A stack that the loader did not make is returned as it is.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
+ */
+export async function settled(stack: Stack, mode: StackMode | undefined, find: FindDeployed): Promise<Stack> {
+  const before = loadedStacks.get(stack.warnings)
+  if (before === undefined || stack.name !== before.chosen.name) return stack
+  const wishes = { ...before.wishes, mode: mode ?? before.wishes.mode }
+  if (!before.chosen.isTentative && wishes.mode === before.wishes.mode) return stack
+  const again = await load(before.project, wishes, find)
+  const { chosen } = loadedStacks.get(again.warnings) as Loaded
+  const isSame = !chosen.isDisputed || (chosen.reading === before.chosen.reading && chosen.name === stack.name)
+  if (isSame) {
+    const { mode: implied, ...rest } = stack
+    const mode = implied === before.chosen.mode ? chosen.mode : implied
+    return { ...rest, ...(mode && { mode }), services: marked(stack.services, chosen) }
+  }
+  if (isDeepStrictEqual(structuredClone(stack), before.pristine)) return again
+  const words = `loaded: ${stack.name} was changed after it was loaded, and this deploy reads its files differently`
+  throw invalidOption('loaded', `${words}; load it with { stack: '${chosen.name}', reading: '${chosen.reading}' }`, undefined)
+}
+
+async function load(project: Project, wishes: Wishes, find: FindDeployed | undefined): Promise<Stack> {
+  const chosen = await project.choose(wishes, find)
+  const outline = { ...chosen.outline, services: marked(chosen.outline.services, chosen) }
+  const stack = stackOf(chosen.parsed, outline, chosen.payloads as Payloads, project.supply.cwd)
+  const pristine = chosen.isDisputed ? structuredClone(stack) : undefined
+  loadedStacks.set(stack.warnings, { project, wishes, chosen, pristine })
+  return stack
+}
+
+/** The label makes the reading stick. Releases keep it too, so it survives a rollback and the removal of the services. */
+function marked(specs: readonly ServiceSpec[], { reading, project }: Chosen): readonly ServiceSpec[] {
+  return specs.map((spec) => {
+    const { [modeLabels.project]: _, ...labels } = spec.labels ?? {}
+    return { ...spec, labels: reading === 'compose' ? { ...labels, [modeLabels.project]: project } : labels }
+  })
+}

@@ -1,0 +1,238 @@
+/**
+ * The loader's front. The same files can mean one thing to Compose and another to Swarm, and which applies may depend on the
+ * deployed stack. So it reads them in both dialects, takes one, and warns of the differences. No file is read twice.
+ */
+
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { StackOutline } from '../../../model/stacks/loaded-stack.js'
+import type { Note } from '../../../model/stacks/note.js'
+import { type StackMode, stackModes } from '../../../model/stacks/stack-mode.js'
+import { type Choice, chooseReading, type Wishes } from './choose-reading.js'
+import { type Difference, differencesOf, evidenceIn, notesOn } from './compare-readings.js'
+import type { FindDeployed } from './deployed.js'
+import {
+  accepted,
+  checkStackName,
+  destinationOf,
+  type ParsedFiles,
+  type Payloads,
+  parseFiles,
+  readContent,
+  readPayloads,
+  type Supply,
+} from './load-from.js'
+import { earlySettingsOf } from './settings.js'
+import type { Content } from './source/contents.js'
+import { asStackName } from './source/stages.js'
+
+/** The files in one dialect. It has an `error` unless it has an `outline`. */
+interface Attempt {
+  readonly parsed?: ParsedFiles
+  readonly payloads?: Payloads
+  readonly outline?: StackOutline
+  readonly error?: SkeinError
+}
+
+export interface Chosen extends Choice {
+  readonly parsed: ParsedFiles
+  /** With the chosen mode, and the warnings about the other reading. */
+  readonly outline: StackOutline
+  /** Undefined unless the project reads them. */
+  readonly payloads: Payloads | undefined
+  /** The cluster's answer may have lacked the specs of removed services. */
+  readonly isTentative: boolean
+  /** The other reading gives another stack, or none. */
+  readonly isDisputed: boolean
+}
+
+/** What a caller needs: only which services there are, their whole specs, or also the data of secrets and configs. */
+type Needs = 'services' | 'specs' | 'payloads'
+
+export class Project {
+  readonly supply: Supply
+  readonly #needs: Needs
+  readonly #known = new Map<string, Content>()
+  readonly #attempts = new Map<string, Promise<Attempt>>()
+  readonly #differences = new Map<string, readonly Difference[]>()
+
+  constructor(supply: Supply, needs: Needs) {
+    const { read, nodes, services, destination = destinationOf(nodes, services) } = supply
+    this.supply = {
+      ...supply,
+      read: remembering(read),
+      nodes: nodes && remembering(nodes),
+      destination: destination && remembering(destination),
+    }
+    this.#needs = needs
+  }
+
+  /**
+   * @param find Without it, the stack counts as new.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
+   */
+  async choose(wishes: Wishes, find?: FindDeployed): Promise<Chosen> {
+    const attempts = [await this.#attempt('swarm'), await this.#attempt('compose')] as const
+    // A mistake in the files is reported without a wait for the cluster.
+    const { files, found, ...first } = await this.#choice(wishes, attempts.some(({ outline }) => outline) ? find : undefined)
+    const [swarm, compose] = [await this.#attempt('swarm', first.name), await this.#attempt('compose', first.name)]
+    const differences = this.#compare(swarm, compose)
+    const isGuessed = wishes.isCompose && wishes.reading === undefined && first.reading === 'swarm'
+    const reading = isGuessed ? readingOfRunning(first.name, found?.specs ?? [], differences) : first.reading
+    const { parsed, outline, payloads, error } = { swarm, compose }[reading]
+    if (parsed === undefined || outline === undefined) throw reading === 'swarm' && compose.outline ? withAdvice(error) : error
+    const isRenamed = first.name !== files.compose.name
+    const isKept = reading === 'swarm' || (found !== undefined && found.project === undefined)
+    const notes = [
+      ...(isKept && swarm.parsed && compose.parsed
+        ? notesOn(differences, { swarm: swarm.parsed, compose: compose.parsed, shown: parsed })
+        : []),
+      ...(reading === 'swarm' && compose.error ? [noteOf(`Compose's reading fails: ${firstProblemOf(compose.error)}`)] : []),
+    ]
+    const warnings = [
+      ...outline.warnings,
+      ...(isKept && isRenamed ? [noteOf(`Compose calls this project ${files.compose.name}; the stack is ${first.name}`)] : []),
+      ...notes,
+      ...(notes.length > 0 ? [noteOf(outcomeWords(first.name, reading))] : []),
+    ]
+    const { mode: _, ...rest } = outline
+    const isDisputed = differences.length > 0 || files.swarm.name !== files.compose.name || !swarm.outline || !compose.outline
+    return {
+      ...first,
+      reading,
+      parsed,
+      payloads,
+      isDisputed,
+      isTentative: find === undefined || (isDisputed && found?.specs.length === 0),
+      outline: { ...rest, ...(first.mode && { mode: first.mode }), warnings },
+    }
+  }
+
+  /**
+   * The stack's name. It needs no valid services, and asks the cluster only if the two readings disagree.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_STACK, ERR_SKEIN_INVALID_OPTION
+   */
+  async name(wishes: Wishes, find: FindDeployed): Promise<string> {
+    const { stack, read } = this.supply
+    checkStackName(stack)
+    if (stack !== undefined) return stack
+    const set = this.supply.env.COMPOSE_PROJECT_NAME
+    if (set) return asStackName(set) || 'stack'
+    const [swarm, compose] = [await this.#attempt('swarm'), await this.#attempt('compose')].map(namedOf)
+    if (compose !== undefined && (swarm ?? compose).name === compose.name) return compose.name
+    if (compose !== undefined) return (await this.#choice(wishes, find)).name
+    const { setting } = await earlySettingsOf(this.supply, 'compose', (path) => readContent(path, read))
+    const name = asStackName((await setting('COMPOSE_PROJECT_NAME')) ?? '')
+    if (name === '') throw (await this.#attempt('compose')).error
+    return name
+  }
+
+  async #choice(wishes: Wishes, find: FindDeployed | undefined) {
+    const [swarm, compose] = [await this.#attempt('swarm'), await this.#attempt('compose')].map(namedOf)
+    const unread = { name: this.supply.stack ?? 'stack' }
+    const files = { swarm: swarm ?? compose ?? unread, compose: compose ?? swarm ?? unread }
+    const named = new Set([swarm, compose].flatMap((each) => each?.services.map(({ name }) => name) ?? []))
+    const deployed = new Map<string, NonNullable<Awaited<ReturnType<FindDeployed>>>>()
+    for (const name of new Set([files.swarm.name, files.compose.name])) {
+      const found = await find?.(name, named)
+      if (found !== undefined) deployed.set(name, found)
+    }
+    const choice = chooseReading(files, deployed, checked(wishes))
+    return { ...choice, files, found: deployed.get(choice.name) }
+  }
+
+  /** @param name Replaces the name that the dialect would give. */
+  async #attempt(dialect: StackMode, name?: string): Promise<Attempt> {
+    if (name !== undefined) {
+      const usual = await this.#attempt(dialect)
+      if (usual.parsed?.source === undefined || usual.parsed.name === name) return usual
+    }
+    const key = `${dialect} ${name ?? ''}`
+    const attempt = this.#attempts.get(key) ?? this.#read(dialect, name ?? this.supply.stack)
+    this.#attempts.set(key, attempt)
+    return await attempt
+  }
+
+  async #read(dialect: StackMode, stack: string | undefined): Promise<Attempt> {
+    let parsed: ParsedFiles | undefined
+    try {
+      parsed = await parseFiles({ ...this.supply, stack }, dialect, this.#known)
+      if (this.#needs === 'services') parsed = withoutEnvFileProblems(parsed)
+      const payloads = this.#needs === 'payloads' && { payloads: await readPayloads(parsed, this.supply.read) }
+      return { parsed, ...payloads, outline: accepted(parsed) }
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_INVALID_STACK') && !isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) throw error
+      return { ...(parsed && { parsed }), error }
+    }
+  }
+
+  /** Compares once, because a caller may change the specs that it was given. */
+  #compare(swarm: Attempt, compose: Attempt): readonly Difference[] {
+    if (!(swarm.outline && swarm.parsed && compose.outline && compose.parsed)) return []
+    const differences = this.#differences.get(swarm.parsed.name) ?? differencesOf(swarm.parsed, compose.parsed)
+    this.#differences.set(swarm.parsed.name, differences)
+    return differences
+  }
+}
+
+function checked(wishes: Wishes): Wishes {
+  for (const option of ['mode', 'reading'] as const) {
+    const got = wishes[option]
+    if (got !== undefined && !stackModes.includes(got))
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected compose or swarm`, { option, got })
+  }
+  return wishes
+}
+
+function withoutEnvFileProblems(parsed: ParsedFiles): ParsedFiles {
+  const problems = parsed.findings.problems.filter(({ path }) => !/\.env_file(?:\[\d+\])?$/.test(path))
+  return { ...parsed, findings: { ...parsed.findings, problems } }
+}
+
+/** The parsed files, if they give the stack a name. */
+function namedOf({ parsed }: Attempt): ParsedFiles | undefined {
+  return parsed?.source === undefined || parsed.findings.problems.some(({ path }) => path === 'name') ? undefined : parsed
+}
+
+/**
+ * `skein compose` cannot know the flags of earlier deploys. If they made up for the differences, as `-c` does for COMPOSE_FILE in
+ * `.env`, then it is Swarm's reading that would change the stack.
+ */
+function readingOfRunning(stack: string, running: readonly ServiceSpec[], differences: readonly Difference[]): StackMode {
+  const evidence = evidenceIn(running, differences)
+  if (evidence !== 'partly-compose') return evidence
+  const words = `${stack} was deployed with other files or variables; check \`skein compose config\`, and add --reading compose once; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'reading' })
+}
+
+function outcomeWords(stack: string, reading: StackMode): string {
+  return reading === 'compose'
+    ? `from this deploy on, the files of ${stack} are read as Compose reads them`
+    : `the files of ${stack} keep their meaning; to read them as Compose does, deploy once with --reading compose`
+}
+
+function noteOf(why: string): Note {
+  return { path: '', line: 1, why }
+}
+
+function firstProblemOf(error: SkeinError): string {
+  const [first] = (isSkeinError(error, 'ERR_SKEIN_INVALID_STACK') && error.detail.problems) || []
+  return first === undefined ? error.message.replace('; nothing was created', '') : `${first.path}: ${first.why}`
+}
+
+function withAdvice(error: SkeinError | undefined): SkeinError | undefined {
+  const advice = 'Compose accepts these files; to read them as it does, add --reading compose'
+  return error && new SkeinError(error.code, `${error.message}\n${advice}`, error.detail, { cause: error.cause })
+}
+
+/** A pipe can be read only once, and both readings must see the same files and the same cluster. */
+function remembering<Args extends readonly (string | number)[], Result>(
+  ask: (...args: Args) => Promise<Result>,
+): (...args: Args) => Promise<Result> {
+  const answers = new Map<string, Promise<Result>>()
+  return (...args) => {
+    const answer = answers.get(args.join()) ?? ask(...args)
+    answers.set(args.join(), answer)
+    return answer
+  }
+}

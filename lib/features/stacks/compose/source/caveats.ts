@@ -1,0 +1,80 @@
+/**
+ * Where Compose's result is probably not what the author meant, skein keeps its own and warns. A value carries the warning through
+ * later merges, so that only values that are used give one.
+ */
+import { pathTo } from '../../../../model/validate.js'
+import type { Field } from '../fields.js'
+import { type Findings, warn } from '../notes.js'
+import { isNothing } from './source.js'
+import type { Source, SourceEntry } from './source-tree.js'
+
+/** The maps in which values can have a caveat. Elsewhere a number is read as a number. */
+const textMaps =
+  /^\.(?:environment|extra_hosts|sysctls|annotations|driver_opts|logging\.options|build\.args|(?:build\.|deploy\.)?labels)$/
+const parents = /^(?:|\.build|\.deploy|\.logging|\.depends_on)$/
+const dependencyDefaults: Readonly<Record<string, string>> = { condition: 'service_started', required: 'true' }
+
+/** For Compose, naming a dependency again in a list resets its options. */
+export function withDependencyCaveats(merged: Source, over: Source): Source {
+  if (over.kind !== 'list') return merged
+  const named = new Set(over.items.map(scalarText))
+  return mapEntries(merged, ({ key: service, value: options }) =>
+    mapEntries(options, ({ key, value }) => {
+      const reset = named.has(service) && Object.hasOwn(dependencyDefaults, key) ? dependencyDefaults[key] : undefined
+      if (reset === undefined || value.kind !== 'scalar' || value.text.toLowerCase() === reset) return value
+      return {
+        ...value,
+        caveat: `skein keeps this, and Compose resets it to ${reset}, because a later list names ${service} again`,
+      }
+    }),
+  )
+}
+
+/** For Compose, a later address of a host is added to the earlier ones. */
+export function withHostCaveats(merged: Source, base: Source): Source {
+  const earlier = new Map(base.kind === 'map' ? base.entries.map(({ key, value }) => [key, value]) : listedHosts(base))
+  const caveat = 'skein keeps only the later address of this host, and Compose also keeps the earlier one'
+  return mapEntries(merged, ({ key, value }) => {
+    const before = earlier.get(key)
+    const kept = itemsOf(value).map(scalarText)
+    const isLost = (address: Source) => address.kind === 'scalar' && (address.caveat === caveat || !kept.includes(address.text))
+    if (before === undefined || !itemsOf(before).some(isLost)) return value
+    const marked = (address: Source): Source => (address.kind === 'scalar' ? { ...address, caveat } : address)
+    return value.kind === 'list' ? { ...value, items: value.items.map(marked) } : marked(value)
+  })
+}
+
+/** Warns of the caveats in a service or another definition. */
+export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, findings: Findings, keys = ''): void {
+  if (source.kind !== 'map') return
+  for (const { key, line, value } of source.entries) {
+    const at = { path: pathTo(path, key), line, source: value }
+    if (parents.test(keys)) warnOfCaveats(at, findings, `${keys}.${key}`)
+    else if (textMaps.test(keys) || (keys.startsWith('.depends_on.') && value.kind === 'scalar')) {
+      const [caveat] = itemsOf(value).flatMap((item) => (item.kind === 'scalar' && item.caveat) || [])
+      if (caveat !== undefined) warn(at, caveat, findings)
+    }
+  }
+}
+
+function listedHosts(list: Source): readonly (readonly [string, Source])[] {
+  return itemsOf(list).flatMap((item) => {
+    const [host = '', text] = scalarText(item)?.split('=') ?? []
+    return text === undefined ? [] : [[host, { kind: 'scalar', line: item.line, value: text, text }] as const]
+  })
+}
+
+function mapEntries(source: Source, change: (entry: SourceEntry) => Source): Source {
+  return source.kind === 'map'
+    ? { ...source, entries: source.entries.map((entry) => ({ ...entry, value: change(entry) })) }
+    : source
+}
+
+function itemsOf(source: Source): readonly Source[] {
+  if (source.kind === 'list') return source.items
+  return isNothing(source) ? [] : [source]
+}
+
+function scalarText(source: Source): string | undefined {
+  return source.kind === 'scalar' ? source.text : undefined
+}

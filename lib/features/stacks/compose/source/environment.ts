@@ -1,0 +1,55 @@
+/** Gives a service its variables: those of `env_file`, under those of `environment`. */
+
+import { pathTo } from '../../../../model/validate.js'
+import type { Field } from '../fields.js'
+import type { Reading } from '../reading.js'
+import { readEnvFiles } from '../service/env-files.js'
+import { wholeBytesOf } from './budget.js'
+import type { LookUp } from './interpolate.js'
+import { asMap } from './merge.js'
+import { entryOf, isNothing } from './source.js'
+import type { SourceEntry, SourceMap } from './source-tree.js'
+
+type Service = Field & { readonly source: SourceMap }
+
+/** Replaces `env_file` by entries of `environment`. Keys without a value take the shell's value. */
+export function withEnvironment(field: Service, reading: Reading): SourceMap {
+  const rest = field.source.entries.filter(({ key }) => !['env_file', 'environment'].includes(key))
+  const [files, given] = [entryOf(field.source, 'env_file'), entryOf(field.source, 'environment')]
+  const pairs = given && asMap(given.value)
+  const own = new Map(pairs && withShellValues(pairs, field.path, reading).entries.map((entry) => [entry.key, entry]))
+  const outside: LookUp = (name) => {
+    const value = reading.dialect === 'compose' ? own.get(name)?.value : undefined
+    return reading.variables.lookUp(name) ?? (value?.kind === 'scalar' && !isNothing(value) ? value.text : undefined)
+  }
+  const fromFiles =
+    files === undefined || isNothing(files.value)
+      ? []
+      : readEnvFiles({ path: pathTo(field.path, 'env_file'), line: files.line, source: files.value }, outside, reading)
+  // Leave an invalid `environment` for `readService` to report.
+  if (given !== undefined && pairs === undefined && !isNothing(given.value)) return { ...field.source, entries: [...rest, given] }
+  const entries = new Map<string, SourceEntry>([...fromFiles.map((entry) => [entry.key, entry] as const), ...own])
+  if (given === undefined && entries.size === 0) return { ...field.source, entries: rest }
+  const { line } = given ?? files ?? field
+  const environment: SourceEntry = {
+    key: 'environment',
+    line,
+    value: { kind: 'map', line, entries: [...entries.values()] },
+    ...(given?.merge !== undefined && { merge: given.merge }),
+  }
+  return { ...field.source, entries: [...rest, environment] }
+}
+
+/** Looks up the keys without a value in the `environment` of the service at `path`. */
+export function withShellValues(environment: SourceMap, path: string, { variables, findings }: Reading): SourceMap {
+  const entries = environment.entries.map((entry): SourceEntry => {
+    if (!isNothing(entry.value)) return entry
+    const { key, line } = entry
+    const at = { path: pathTo(pathTo(path, 'environment'), key), line }
+    const text = variables.valueOf(key, at, findings)
+    const value = { kind: 'scalar', line, value: text ?? null, text: text ?? '' } as const
+    findings.budget.spend(wholeBytesOf(value), at)
+    return { ...entry, value }
+  })
+  return { ...environment, entries }
+}

@@ -1,0 +1,76 @@
+/** The stages that follow `settings.ts`, in Compose's order: project name, interpolation, merging, profiles, env files. Pure. */
+
+import { basename } from '../../../../base/paths.js'
+import { pathTo } from '../../../../model/validate.js'
+import { definitionsOf } from '../definitions.js'
+import { noFindings, warn } from '../notes.js'
+import { inactiveAmong } from '../profiles.js'
+import type { Reading } from '../reading.js'
+import { warnOfCaveats } from './caveats.js'
+import { withEnvironment } from './environment.js'
+import { entryOf, withServices } from './source.js'
+import type { Source, SourceMap } from './source-tree.js'
+import { mergeDocuments, parseTexts, type StackText } from './stack-source.js'
+
+export interface ProjectContext {
+  readonly stack: string | undefined
+  /** Absolute; relative paths start here. */
+  readonly dir: string
+  /** Services whose profiles are active, by their names in the file or in the cluster. */
+  readonly enable?: readonly string[] | undefined
+}
+
+/** `source` is undefined if the files cannot be parsed. `inactive` has the keys of the services that profiles leave out. */
+export function readProject(
+  texts: readonly StackText[],
+  { stack: given, dir, enable }: ProjectContext,
+  reading: Reading,
+): { readonly stack: string; readonly source: SourceMap | undefined; readonly inactive: ReadonlySet<string> } {
+  const { dialect, variables, findings } = reading
+  const documents = parseTexts(texts, dir, reading)
+  const project =
+    dialect === 'compose' ? (given ?? defaultName(writtenName(documents.sources, reading), dir, reading)) : undefined
+  if (project !== undefined) variables.setProject(project)
+  const merged = mergeDocuments(documents, dir, reading)
+  const stack = project ?? given ?? defaultName(merged && nameIn(merged), dir, reading)
+  const services = merged && entryOf(merged, 'services')?.value
+  const inactive = inactiveAmong(services?.kind === 'map' ? services.entries : [], { stack, enable }, reading)
+  if (merged === undefined) return { stack, source: undefined, inactive }
+  const source = withServices(merged, ({ key, line, value }) => {
+    if (inactive.has(key)) return value
+    const path = pathTo('services', key)
+    const isResolved = dialect === 'swarm' && entryOf(value, 'env_file') === undefined
+    const service = isResolved ? value : withEnvironment({ path, line, source: value }, reading)
+    warnOfCaveats({ path, source: service }, findings)
+    return service
+  })
+  for (const section of ['networks', 'volumes', 'secrets', 'configs'] as const)
+    for (const definition of definitionsOf(source, section, noFindings())) warnOfCaveats(definition, findings)
+  return { stack, source, inactive }
+}
+
+/** Removes what the name of a stack cannot have. */
+export function asStackName(text: string): string {
+  return text.replace(/^[\W_]+|[^-\w]/g, '')
+}
+
+/** COMPOSE_PROJECT_NAME, the file's `name`, or the name of the directory. */
+function defaultName(written: string | undefined, dir: string, { dialect, variables, findings }: Reading): string {
+  const at = { path: 'name', line: 1 }
+  const set = variables.valueOf('COMPOSE_PROJECT_NAME', at, findings)
+  const name = asStackName(set || (dialect === 'compose' ? written?.toLowerCase() : written) || basename(dir).toLowerCase())
+  if (dialect === 'compose' && set && set !== name.toLowerCase())
+    warn(at, `Compose rejects COMPOSE_PROJECT_NAME unless it has only a-z, 0-9, - and _; skein uses ${name}`, findings)
+  return name || 'stack'
+}
+
+/** Interpolating the whole file reports the problems of this text. */
+function writtenName(sources: readonly Source[], { variables }: Reading): string | undefined {
+  const text = sources.map(nameIn).findLast(Boolean)
+  return text && variables.fillIn(text, { path: 'name', line: 1 }, noFindings())
+}
+
+function nameIn(source: Source): string | undefined {
+  const name = entryOf(source, 'name')?.value
+  return name?.kind === 'scalar' ? name.text : undefined
+}
