@@ -65,6 +65,8 @@ const named = {
     'scripts/results',
     'toolchains/',
     'deploys/more-seeds',
+    'features/stacks/compose/readings/generated',
+    'virtual/readings-all',
     'system/compose-mode/',
     'system/dashboard-many-logs',
     'system/dashboard-queues',

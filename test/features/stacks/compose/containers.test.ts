@@ -189,7 +189,8 @@ services:
     services: [{ task: { mounts: [{ source: '/My App/base/html' }], container: { labels: { tier: 'front' } } } }],
   })
   files['/My App/compose.yaml'] = (await outlineStack('/My App/compose.yaml', options)).text
-  t.strictSame(await loadStack('/My App/compose.yaml', options), stack)
+  t.match(stack.warnings, [{ path: 'services.web.environment.B' }], 'only the unquoted number warns')
+  t.strictSame(await loadStack('/My App/compose.yaml', options), { ...stack, warnings: [] })
 })
 
 t.test('no value of a key makes the reader throw', async () => {

@@ -54,7 +54,7 @@ t.test('.env is read as in Compose, and the shell takes precedence', async (t) =
     ['KEY="never closed\nV=x', 'x', []],
     ['V="never closed', /services\.web\.environment\.V: the value of V in \.env, line 1: no closing double quote/, []],
     ['V=${X?say it}', /X is required.*say it/, []],
-    ['no line\nW=x', '', [/V is not set.*line 1 of \.env sets none: expected KEY=VALUE, got "no line"/]],
+    ['no line\nW=x', '', [/V is not set.*line 1 of \.env sets none: expected KEY=VALUE, got "no line"/, /skips this line/]],
   ]
   for (const [dotEnv, value, warnings] of cases) {
     const dir = t.testdir({ 'stack.yaml': stackOf('${V}'), '.env': dotEnv })

@@ -19,7 +19,7 @@ services:
     environment:
       <<: *common
       PORT: 8080
-      RATIO: 1.10
+      RATIO: "1.10"
       DEBUG: true
       NAME: \${NAME:-nobody}
       FROM_SHELL:
@@ -313,7 +313,7 @@ t.test('each mistake is refused with its line, its key path and what to do', (t)
     ['tab between keys', 'services:\n  web:\n\t  command: x', 3, '', /^YAML: tabs cannot indent/],
     ['no-break space', 'services:\n  web:\n    command:\u00A0x\n    tty: true', 3, '', /no-break space/],
     ['Markdown fence', 'services:\n  web: {command: x}\n```', 3, '', /Markdown fence/],
-    ['two documents', 'services: {a: {command: x}}\n---\nb: 1', 2, '', /one YAML document/],
+    ['a second document', 'services: {a: {command: x}}\n---\nb: 1', 3, 'b', /unknown key/],
     ['unknown tag', service('working_dir: !nope null'), 4, '', /tag/],
     ['duplicate key', service('command: y'), 4, 'services.web.command', /appears twice, first on line 3/],
     ['duplicate service', 'services:\n  a: {command: x}\n  a: {command: y}', 3, 'services.a', /appears twice/],

@@ -17,7 +17,7 @@ export interface FileFlags extends Wishes {
   readonly composeFile?: readonly string[] | undefined
   readonly envFile?: readonly string[] | undefined
   readonly profile?: readonly string[] | undefined
-  readonly service?: readonly string[] | undefined
+  readonly service?: readonly string[]
   readonly projectDirectory?: string | undefined
 }
 

@@ -82,7 +82,7 @@ t.test('one file behind many configs is not read without bound', async (t) => {
     return big
   }
   await t.rejects(loadStack('s.yml', { stack: 'shop', cwd: '/app', read }), /1 problem.*s\.yml:70 .*more than 64 MiB/s)
-  t.equal(reads, 68)
+  t.equal(reads, 1)
 })
 
 t.test('the including file overrides keys of an included service, whose paths stay its own', async (t) => {

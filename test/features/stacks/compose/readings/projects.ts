@@ -1,0 +1,226 @@
+/** Seeded projects with overrides, `extends`, `include` and env files. Few names are used, so that they collide often. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are the variables of Compose files
+import { pick, type Random, seededRandom, shuffle } from '../../../../../lib/base/random.js'
+import type { Project } from './support.js'
+
+const names = ['A', 'B', 'C', 'D']
+const envFiles = ['a.env', 'b.env', 'c.env']
+
+export function projectOf(seed: number): Project {
+  return new Author(seededRandom(seed)).project()
+}
+
+class Author {
+  readonly #random: Random
+  #values = 0
+
+  constructor(random: Random) {
+    this.#random = random
+  }
+
+  project(): Project {
+    const main = this.#one('compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml')
+    const override = `${this.#one('compose', 'docker-compose')}.override.${this.#one('yml', 'yaml')}`
+    const listed = [main, ...this.#some([override, 'ops/prod.yaml'], 0.7)]
+    const source = this.#one('found', 'found', 'flag', 'shell', 'dotenv')
+    const includes = this.#may(0.3)
+    const settings = [
+      ...(source === 'dotenv' ? [`COMPOSE_FILE=${listed.join(':')}`] : []),
+      ...this.#some(['COMPOSE_PROJECT_NAME=live', 'COMPOSE_PROFILES=extra'], 0.2),
+    ]
+    const files: Record<string, string> = {
+      [main]: this.#mainFile(includes),
+      [override]: this.#laterFile(includes),
+      'ops/prod.yaml': this.#laterFile(includes),
+      'lib/base.yaml': `services:\n${this.#service('root', ['image: base:1'])}${this.#service('base', ['extends: root'], true)}`,
+      'part/compose.yaml': `services:\n${this.#service('db', ['image: db:1'])}`,
+      '.env': `${this.#envText()}${settings.join('\n')}\n`,
+      key: 'k',
+      'other-key': 'o',
+    }
+    for (const file of ['one.env', 'two.env', 'part/.env', 'src/.env']) files[file] = this.#envText()
+    for (const dir of ['', 'lib/', 'part/']) for (const file of envFiles) files[dir + file] = this.#envText()
+    const cwd = source === 'found' && this.#may(0.2) ? 'src' : '.'
+    const top = cwd === 'src' ? '../' : ''
+    const flags = [
+      ...(source === 'flag' ? listed.map((file) => `-f ${file}`) : []),
+      ...this.#some(
+        ['-p staging', '--profile extra', `--env-file ${top}.env`, `--env-file ${top}one.env`, `--env-file ${top}two.env`],
+        0.15,
+      ),
+    ]
+    const env = Object.fromEntries([
+      ...this.#some(names, 0.15).map((name) => [name, this.#one('', this.#value())]),
+      ...(source === 'shell' ? [['COMPOSE_FILE', listed.join(':')]] : []),
+      ...this.#some(
+        [
+          ['COMPOSE_DISABLE_ENV_FILE', 'true'],
+          ['COMPOSE_ENV_FILES', `${top}one.env,${top}two.env`],
+          ['COMPOSE_PROJECT_NAME', 'exported'],
+        ],
+        0.07,
+      ),
+    ])
+    return { files, env, cwd, flags: flags.join(' ') }
+  }
+
+  #mainFile(includes: boolean): string {
+    const inherited = 'extends: {file: lib/base.yaml, service: base}'
+    return [
+      ...this.#some([`name: ${this.#one('Store', 'store', 'x${A:-y}')}\n`], 0.3),
+      ...(includes ? ['include: [part/compose.yaml]\n'] : []),
+      'services:\n',
+      this.#service('web', [this.#one('image: web:1', inherited)], true),
+      this.#service(
+        'worker',
+        [this.#one('image: worker:1', 'extends: web', 'extends: db', inherited), ...this.#some(['profiles: [extra]'], 0.3)],
+        true,
+      ),
+      includes && this.#may(0.5) ? '' : this.#service('db', ['image: db:2'], includes),
+      `volumes: {data: ${this.#volume()}, logs: ${this.#volume()}}\n`,
+      'networks: {front: {labels: {a: b}}, back: }\n',
+      'secrets: {key: {file: ./key}, other: {file: ./other-key, name: named}}\n',
+    ].join('')
+  }
+
+  #laterFile(includes: boolean): string {
+    const service = (name: string): string => {
+      const own = this.#some([`image: ${name}:${this.#value()}`, 'extends: {file: lib/base.yaml, service: root}'], 0.15)
+      return !includes && this.#may(0.05) ? `  ${name}:\n` : this.#service(name, own, true)
+    }
+    return [
+      ...this.#some(['name: later\n'], 0.1),
+      'services:\n',
+      ...['web', ...this.#some(['worker', 'db'], 0.5)].map(service),
+      ...this.#some(
+        [
+          `volumes: {data: ${this.#one('', '!override {}', this.#volume())}}\n`,
+          `networks: {front: {labels: [c=d]}, back: {name: ${this.#value()}}}\n`,
+          'secrets: {other: {file: ./key}}\n',
+        ],
+        0.3,
+      ),
+    ].join('')
+  }
+
+  #volume(): string {
+    return this.#one(
+      '',
+      '{}',
+      `{name: ${this.#value()}}`,
+      '{name: "${COMPOSE_PROJECT_NAME:-app}-data"}',
+      `{labels: {tier: ${this.#value()}}}`,
+    )
+  }
+
+  #service(name: string, own: readonly string[], hasTags = false): string {
+    const list = (items: readonly string[]) => `[${shuffle(this.#random, this.#some(items, 0.5)).join(', ')}]`
+    const keys: Readonly<Record<string, string>> = {
+      command: this.#one(`run ${this.#value()}`, `[run, "${this.#text()}"]`, '[]', 'null'),
+      entrypoint: this.#one('[init]', '[]', '""'),
+      labels: this.#pairs(hasTags),
+      volumes: list([
+        `${this.#one('data', 'logs', './data', '"/srv/${COMPOSE_PROJECT_NAME}"')}`.replace(/"?$/, (quote) => `:/data${quote}`),
+        this.#one('./conf:/conf:ro', '{type: bind, source: ./etc, target: /conf}', '/conf'),
+      ]),
+      ports: list([`"${this.#one('', '0.0.0.0:')}8080:80"`, '"127.0.0.1:8081:81"', '"53:53/udp"', '3000']),
+      devices: list([`/dev/${this.#value()}:/dev/radio`, '/dev/fuse']),
+      secrets: list([
+        this.#one('key', '{source: other, target: /run/secrets/key}'),
+        `{source: ${this.#one('key', 'other')}, target: /etc/second}`,
+      ]),
+      dns: this.#one('192.0.2.1', list(['192.0.2.1', '192.0.2.2', '192.0.2.3'])),
+      cap_add: list(['CHOWN', 'KILL', 'NET_ADMIN']),
+      tmpfs: this.#one('/run', '[/tmp, /run]'),
+      networks: this.#one('[front]', '[back, front]', `{front: {aliases: [${this.#value()}]}}`, '{back: }'),
+      build: this.#one(
+        './app',
+        `{target: ${this.#value()}}`,
+        `{context: ./src, args: ${this.#pairs(hasTags)}}`,
+        `{args: ${this.#pairs(hasTags)}}`,
+      ),
+      healthcheck: this.#one(`{test: ${this.#value()}}`, '{test: [CMD, check], retries: 2}', '{test: probe, interval: 5s}'),
+      logging: this.#one('{driver: local}', '{driver: json-file, options: {max-size: 1m}}', '{options: {tag: app}}'),
+      sysctls: this.#one('[net.core.somaxconn=10]', '{net.core.somaxconn: 20}', '{net.ipv4.ip_forward: 1}'),
+      ulimits: this.#one('{nofile: 1000}', '{nofile: {soft: 10, hard: 20}}', '{nproc: 50}'),
+      hostname: `"h${this.#one('1', '-${COMPOSE_PROJECT_NAME}')}"`,
+      extra_hosts: this.#one('["api=192.0.2.1"]', '{api: 192.0.2.2}', '{mail: 192.0.2.3}'),
+      ...(name === 'web' && { depends_on: this.#one('[db]', '{db: {condition: service_healthy}}') }),
+    }
+    const envFile = this.#one(
+      this.#one(...envFiles),
+      list(envFiles),
+      '[{path: none.env, required: false}, b.env]',
+      '[{path: c.env, format: raw}]',
+    )
+    const chosen = [
+      ...this.#some(Object.entries(keys), 0.17),
+      ...this.#some(
+        [
+          ['environment', this.#pairs(hasTags)],
+          ['env_file', envFile],
+        ],
+        0.6,
+      ),
+    ]
+    const lines = chosen.map(([key, value]) => {
+      const tag = hasTags && this.#may(0.15) ? this.#one('!reset', '!override') : undefined
+      return tag === '!reset' || (tag && value === 'null') ? `${key}: !reset null` : `${key}: ${tag ?? ''} ${value}`
+    })
+    return `  ${name}:\n${[...own, 'init: true', ...lines].map((line) => `    ${line}\n`).join('')}`
+  }
+
+  #pairs(hasTags: boolean): string {
+    const keys = this.#some(names, 0.5)
+    if (this.#may(0.5)) return `[${keys.map((key) => (this.#may(0.25) ? key : `"${key}=${this.#text()}"`)).join(', ')}]`
+    const value = (): string => {
+      if (hasTags && this.#may(0.1)) return '!reset null'
+      return this.#may(0.03) ? this.#one('022', '1.10', 'True') : this.#one('', '7', `"${this.#text()}"`, `"${this.#text()}"`)
+    }
+    return `{${keys.map((key) => `${key}: ${value()}`).join(', ')}}`
+  }
+
+  #envText(): string {
+    const line = (name: string): string => {
+      const text = this.#text()
+      if (this.#may(0.01)) return `${name}= # note`
+      return this.#one(`${name}=${text}`, `export ${name}="${text}" # note`, `${name}='${text}'`, `${name}=${text} x`, name)
+    }
+    return shuffle(this.#random, this.#some(names, 0.6))
+      .map((name) => `${line(name)}\n`)
+      .join('')
+  }
+
+  #text(): string {
+    const [name, value] = [this.#one(...names), this.#value()]
+    return this.#one(
+      value,
+      value,
+      '',
+      `\${${name}}/${value}`,
+      `\${${name}:-${value}}`,
+      `\${${name}-${value}}`,
+      `\${${name}:+${value}}`,
+      `$$${value}`,
+      '${COMPOSE_PROJECT_NAME:-none}',
+    )
+  }
+
+  /** Each value is new, so it shows where it came from. */
+  #value(): string {
+    this.#values += 1
+    return `v${this.#values}`
+  }
+
+  #one<Item>(...items: readonly Item[]): Item {
+    return pick(this.#random, items) as Item
+  }
+
+  #some<Item>(items: readonly Item[], chance: number): Item[] {
+    return items.filter(() => this.#may(chance))
+  }
+
+  #may(chance: number): boolean {
+    return this.#random() < chance
+  }
+}
