@@ -250,7 +250,7 @@ async function readWhole(
   for (;;) {
     const contents = new Contents(known)
     const variables = dotEnvs.reduce(
-      (outer, path) => outer.over({ paths: [path], contents }),
+      (outer, path, index) => outer.over({ paths: [path], contents, exportsSettings: dialect === 'compose' && index === 0 }),
       new Variables(shell, undefined, enclosure === undefined ? 'warn' : 'refuse'),
     )
     const parsed = readStack(texts, {

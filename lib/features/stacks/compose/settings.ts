@@ -6,7 +6,7 @@ import { dirname, resolve } from '../../../base/paths.js'
 import type { Note } from '../../../model/stacks/note.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
 import { type Content, Contents, type ReadFile } from './source/contents.js'
-import { readLaterEnvText, valuesOf } from './source/env-file.js'
+import { readLaterEnvText, settingsAmong, valuesOf } from './source/env-file.js'
 import { readEnvOption, warningsOf } from './source/env-option.js'
 import { type Environment, Refusal, valueIn } from './source/interpolate.js'
 import { Variables } from './source/variables.js'
@@ -72,7 +72,8 @@ export async function earlySettingsOf(request: Request, dialect: StackMode, load
   const { cwd, env: shell, projectDir, files: [first] = [] } = request
   const listed = dialect === 'compose' && shell.COMPOSE_ENV_FILES ? shell.COMPOSE_ENV_FILES.split(',') : []
   const envFiles = request.envFiles ?? listed
-  const { vars, warnings } = await readEnvOptions(envFiles, request, dialect)
+  const exported = dialect === 'compose' ? settingsAmong((await readEnvOptions(envFiles, request, dialect)).vars) : {}
+  const { vars, warnings } = await readEnvOptions(envFiles, { ...request, env: { ...exported, ...shell } }, dialect)
   const env = envFiles.length === 0 ? shell : { ...vars, ...shell }
   const hasDotEnv = dialect === 'swarm' || (envFiles.length === 0 && !isDotEnvDisabled(shell))
   const dir = projectDir === undefined && first !== undefined ? dirOf(first, cwd) : resolve(cwd, projectDir ?? '.')

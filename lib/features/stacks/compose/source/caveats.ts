@@ -6,7 +6,7 @@ import { pathTo } from '../../../../model/validate.js'
 import type { Field } from '../fields.js'
 import { type Findings, warn } from '../notes.js'
 import { isNothing } from './source.js'
-import type { Source, SourceEntry } from './source-tree.js'
+import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
 /** The maps in which values can have a caveat. Elsewhere a number is read as a number. */
 const textMaps =
@@ -44,6 +44,26 @@ export function withHostCaveats(merged: Source, base: Source): Source {
   })
 }
 
+/** Compose skips a pair that its list has already, even if another value has replaced that pair since. */
+export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: SourceMap): SourceMap {
+  const textOf = ({ key, value }: SourceEntry): string => (isNothing(value) ? key : `${key}=${scalarText(value)}`)
+  const tagged = new Set(over.entries.flatMap(({ key, merge }) => (merge === undefined ? [] : key)))
+  const earlier = (base.listed ?? base.entries).filter(({ key }) => !tagged.has(key))
+  const known = new Set(earlier.map(textOf))
+  const listed = [
+    ...earlier,
+    ...(over.listed ?? over.entries).filter((entry) => entry.merge !== 'reset' && !known.has(textOf(entry))),
+  ]
+  const last = new Map(listed.map((entry) => [entry.key, textOf(entry)]))
+  const caveat = 'skein uses this value, and Compose an inherited one, because this one repeats a value that was overridden'
+  const entries = merged.entries.map((entry) =>
+    entry.value.kind !== 'scalar' || last.get(entry.key) === textOf(entry)
+      ? entry
+      : { ...entry, value: { ...entry.value, caveat } },
+  )
+  return { ...merged, entries, listed }
+}
+
 /** Warns of the caveats in a service or another definition. */
 export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, findings: Findings, keys = ''): void {
   if (source.kind !== 'map') return
@@ -51,7 +71,9 @@ export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, 
     const at = { path: pathTo(path, key), line, source: value }
     if (parents.test(keys)) warnOfCaveats(at, findings, `${keys}.${key}`)
     else if (textMaps.test(keys) || (keys.startsWith('.depends_on.') && value.kind === 'scalar')) {
-      const [caveat] = itemsOf(value).flatMap((item) => (item.kind === 'scalar' && item.caveat) || [])
+      const [caveat] = (value.kind === 'list' ? value.items : [value]).flatMap(
+        (item) => (item.kind === 'scalar' && item.caveat) || [],
+      )
       if (caveat !== undefined) warn(at, caveat, findings)
     }
   }

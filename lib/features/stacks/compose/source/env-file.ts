@@ -154,6 +154,11 @@ export function valuesOf({ variables }: EnvText): EnvFile['vars'] {
   return Object.fromEntries(found.map(({ name, value }) => [name, value as string]))
 }
 
+/** Compose first exports these variables of its files, and then reads the files again. */
+export function settingsAmong(vars: Environment): Environment {
+  return Object.fromEntries(Object.entries(vars).filter(([name]) => name.startsWith('COMPOSE_')))
+}
+
 export function problemsOf({ variables, unreadable }: EnvText): readonly EnvNote[] {
   const ofVariables = [...variables.values()].flatMap(({ name, line, problem }) =>
     problem === undefined ? [] : [{ line, why: `${name}: ${problem}` }],

@@ -7,7 +7,7 @@ import { readEnvFiles } from '../service/env-files.js'
 import { wholeBytesOf } from './budget.js'
 import type { LookUp } from './interpolate.js'
 import { asMap } from './merge.js'
-import { entryOf, isNothing } from './source.js'
+import { entryOf, isNothing, withValue } from './source.js'
 import type { SourceEntry, SourceMap } from './source-tree.js'
 
 type Service = Field & { readonly source: SourceMap }
@@ -17,7 +17,9 @@ export function withEnvironment(field: Service, reading: Reading): SourceMap {
   const rest = field.source.entries.filter(({ key }) => !['env_file', 'environment'].includes(key))
   const [files, given] = [entryOf(field.source, 'env_file'), entryOf(field.source, 'environment')]
   const pairs = given && asMap(given.value)
-  const own = new Map(pairs && withShellValues(pairs, field.path, reading).entries.map((entry) => [entry.key, entry]))
+  const own = new Map(
+    pairs && withShellValues(pairs, pathTo(field.path, 'environment'), reading).entries.map((entry) => [entry.key, entry]),
+  )
   const outside: LookUp = (name) => {
     const value = reading.dialect === 'compose' ? own.get(name)?.value : undefined
     return reading.variables.lookUp(name) ?? (value?.kind === 'scalar' && !isNothing(value) ? value.text : undefined)
@@ -40,16 +42,29 @@ export function withEnvironment(field: Service, reading: Reading): SourceMap {
   return { ...field.source, entries: [...rest, environment] }
 }
 
-/** Looks up the keys without a value in the `environment` of the service at `path`. */
-export function withShellValues(environment: SourceMap, path: string, { variables, findings }: Reading): SourceMap {
-  const entries = environment.entries.map((entry): SourceEntry => {
-    if (!isNothing(entry.value)) return entry
+/** Looks up the build arguments without a value. An invalid list is left for `readBuild` to report. */
+export function withBuildArguments({ path, source }: Service, reading: Reading): SourceMap {
+  const at = pathTo(pathTo(path, 'build'), 'args')
+  return withValue(source, 'build', (build) =>
+    build.kind !== 'map'
+      ? build
+      : withValue(build, 'args', (given) => {
+          const pairs = asMap(given)
+          return pairs === undefined ? given : withShellValues(pairs, at, reading)
+        }),
+  )
+}
+
+/** Looks up the keys without a value. */
+export function withShellValues(pairs: SourceMap, path: string, { variables, findings }: Reading): SourceMap {
+  const entries = pairs.entries.map((entry): SourceEntry => {
+    if (entry.value.kind !== 'scalar' || !isNothing(entry.value)) return entry
     const { key, line } = entry
-    const at = { path: pathTo(pathTo(path, 'environment'), key), line }
+    const at = { path: pathTo(path, key), line }
     const text = variables.valueOf(key, at, findings)
-    const value = { kind: 'scalar', line, value: text ?? null, text: text ?? '' } as const
+    const value = { ...entry.value, line, value: text ?? null, text: text ?? '' }
     findings.budget.spend(wholeBytesOf(value), at)
     return { ...entry, value }
   })
-  return { ...environment, entries }
+  return { ...pairs, entries }
 }

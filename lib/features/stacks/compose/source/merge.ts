@@ -1,7 +1,7 @@
 /** Merges stack files as Compose does, or as `docker stack deploy` does: a later file extends and overrides earlier ones. */
 import { posix } from 'node:path'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
-import { withDependencyCaveats, withHostCaveats } from './caveats.js'
+import { withDependencyCaveats, withHostCaveats, withRepeatCaveats } from './caveats.js'
 import { entryOf, isNothing } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
@@ -37,8 +37,9 @@ export function mergeStacks(base: SourceMap, over: SourceMap, dialect: StackMode
     if (isNothing(second)) return first
     if (first.kind !== 'map' || second.kind !== 'map') return second
     if (key !== 'services' && !definitions.has(key)) return second
-    const isWhole = key !== 'services' && dialect === 'swarm'
-    return mergeMaps(first, second, (_, earlier, later) => (isWhole ? later : mergeServices(earlier, later, dialect)))
+    return mergeMaps(first, second, (_, earlier, later) =>
+      dialect === 'swarm' && (key !== 'services' || isNothing(later)) ? later : mergeServices(earlier, later, dialect),
+    )
   })
 }
 
@@ -50,14 +51,15 @@ export function mergeServices(base: Source, over: Source, dialect: StackMode): S
 }
 
 /** Removes the entries tagged `!reset`. Call it after the last merge. */
-export function withoutResets(root: SourceMap): SourceMap {
+export function withoutResets(root: SourceMap, { endsFile = false } = {}): SourceMap {
   const done = new Map<SourceMap, SourceMap>() // an anchor is one object, however often it is used
   const visit = (source: SourceMap): SourceMap => {
     const before = done.get(source)
     if (before !== undefined) return before
     const kept = source.entries.filter(({ merge }) => merge !== 'reset')
     const entries = kept.map(({ key, line, value }) => ({ key, line, value: value.kind === 'map' ? visit(value) : value }))
-    const after = { ...source, entries }
+    const listed = endsFile && source.listed && [...new Map(source.listed.map((entry) => [entry.key, entry])).values()]
+    const after = { ...source, entries, ...(listed && { listed }) }
     done.set(source, after)
     return after
   }
@@ -127,8 +129,12 @@ function mergeAsCompose(key: string, base: Source, over: Source): Source {
   if (first !== undefined && second !== undefined) {
     if (key === 'networks' || key === 'depends_on') return mergeMaps(first, second, (_, a, b) => mergeAsCompose('', a, b))
     // A tag finds no key in a list.
-    const later = base.kind === 'list' || first.isListed ? withoutResets(second) : second
-    return { ...mergeMaps(first, later, (_, _earlier, last) => last), isListed: true }
+    const later = base.kind === 'list' || first.listed ? withoutResets(second) : second
+    return withRepeatCaveats(
+      mergeMaps(first, later, (_, _earlier, last) => last),
+      first,
+      later,
+    )
   }
   if (isEmpty(over)) return base
   if (wholes.has(key) || key === 'config') return over

@@ -7,8 +7,8 @@ export interface SourceMap {
   readonly kind: 'map'
   readonly line: number
   readonly entries: readonly SourceEntry[]
-  /** Compose holds these pairs as a list of `KEY=VALUE`, because it has merged them. */
-  readonly isListed?: true
+  /** Once Compose has merged pairs, it holds them as this list. It removes the replaced ones only at the end of a file. */
+  readonly listed?: readonly SourceEntry[]
 }
 
 export interface SourceEntry {

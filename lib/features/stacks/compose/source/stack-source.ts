@@ -48,6 +48,7 @@ export function mergeDocuments(
 ): SourceMap | undefined {
   const { findings, variables, dialect } = reading
   const services = new ServiceFiles(reading)
+  const defined = new Map<string, Source>()
   let merged: SourceMap | undefined
   for (const parsed of sources) {
     const source = interpolateSource(parsed, variables, findings)
@@ -61,11 +62,27 @@ export function mergeDocuments(
     const later = merged && entryOf(complete, 'services')
     if (later !== undefined) findings.budget.spend(wholeBytesOf(later.value), { path: 'services', line: later.line })
     merged =
-      merged === undefined ? complete : mergeStacks(dialect === 'compose' ? withoutResets(merged) : merged, complete, dialect)
+      merged === undefined
+        ? complete
+        : mergeStacks(dialect === 'compose' ? withoutResets(merged, { endsFile: true }) : merged, complete, dialect)
+    for (const { key, value } of servicesIn(merged)) if (!isNothing(value)) defined.set(key, value)
   }
   if (isBroken) return undefined
   if (merged === undefined) return refuse({ path: 'services', line: 1 }, 'the file is empty; it needs `services`', findings)
-  return dialect === 'compose' ? withBuildContexts(withoutResets(merged)) : withoutResets(merged)
+  return dialect === 'compose' ? withBuildContexts(withoutResets(merged)) : withoutResets(withEmptyServices(merged, defined))
+}
+
+/** For Swarm, an empty service hides its earlier settings from later files. If none follows, it changes nothing. */
+function withEmptyServices(root: SourceMap, defined: ReadonlyMap<string, Source>): SourceMap {
+  const entries = servicesIn(root).map((entry) =>
+    isNothing(entry.value) ? { ...entry, value: defined.get(entry.key) ?? entry.value } : entry,
+  )
+  return withValue(root, 'services', (services) => (services.kind === 'map' ? { ...services, entries } : services))
+}
+
+function servicesIn(root: SourceMap): readonly SourceEntry[] {
+  const services = entryOf(root, 'services')?.value
+  return services?.kind === 'map' ? services.entries : []
 }
 
 /** For Compose, a build without a context has the project's directory, even if it is inherited from a file elsewhere. */
@@ -166,8 +183,9 @@ function withOwnValues(root: SourceMap, reading: Reading): SourceMap {
   return withServices(root, ({ key, value }) =>
     withValue(value, 'environment', (given) => {
       const pairs = asMap(given)
-      if (pairs === undefined || (given.kind === 'map' && !given.isListed)) return given
-      return { ...withShellValues(pairs, pathTo('services', key), reading), isListed: true }
+      if (pairs === undefined || (given.kind === 'map' && given.listed === undefined)) return given
+      const resolved = withShellValues(pairs, pathTo(pathTo('services', key), 'environment'), reading)
+      return { ...resolved, listed: resolved.entries }
     }),
   )
 }

@@ -7,7 +7,7 @@ import { noFindings, warn } from '../notes.js'
 import { inactiveAmong } from '../profiles.js'
 import type { Reading } from '../reading.js'
 import { warnOfCaveats } from './caveats.js'
-import { withEnvironment } from './environment.js'
+import { withBuildArguments, withEnvironment } from './environment.js'
 import { entryOf, withServices } from './source.js'
 import type { Source, SourceMap } from './source-tree.js'
 import { mergeDocuments, parseTexts, type StackText } from './stack-source.js'
@@ -40,7 +40,8 @@ export function readProject(
     if (inactive.has(key)) return value
     const path = pathTo('services', key)
     const isResolved = dialect === 'swarm' && entryOf(value, 'env_file') === undefined
-    const service = isResolved ? value : withEnvironment({ path, line, source: value }, reading)
+    const built = dialect === 'compose' ? withBuildArguments({ path, line, source: value }, reading) : value
+    const service = isResolved ? built : withEnvironment({ path, line, source: built }, reading)
     warnOfCaveats({ path, source: service }, findings)
     return service
   })

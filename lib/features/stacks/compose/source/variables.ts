@@ -1,13 +1,15 @@
 import type { Note } from '../../../../model/stacks/note.js'
 import type { Findings } from '../notes.js'
 import type { Contents } from './contents.js'
-import { type EnvText, type EnvVariable, readEnvText } from './env-file.js'
+import { type EnvText, type EnvVariable, readEnvText, settingsAmong, valuesOf } from './env-file.js'
 import { type Environment, interpolate, type LookUp, Refusal, valueIn } from './interpolate.js'
 
 interface DotEnv {
   /** A later file wins, and may use the variables of earlier ones. */
   readonly paths: readonly string[]
   readonly contents: Contents
+  /** Its COMPOSE_ variables apply from its first line. */
+  readonly exportsSettings?: boolean
 }
 
 interface EnvFileText extends EnvText {
@@ -116,6 +118,11 @@ export class Variables {
 
   #given(name: string): string | undefined {
     if (name === 'COMPOSE_PROJECT_NAME' && this.#project !== undefined) return this.#project
+    return this.#outer(name)
+  }
+
+  /** Compose reads `.env` before it names the project, so the file's values see only this. */
+  #outer(name: string): string | undefined {
     return this.#outside instanceof Variables ? this.#outside.#lookUp(name) : valueIn(this.#outside, name)
   }
 
@@ -138,14 +145,16 @@ export class Variables {
 
   /** Undefined while a file is not loaded yet. */
   #read(name: string): readonly EnvFileText[] | undefined {
-    const { paths = [], contents } = this.#dotEnv ?? {}
+    const { paths = [], contents, exportsSettings } = this.#dotEnv ?? {}
     const loaded = paths.map((path) => ({ path, content: contents?.get(path) }))
     const files: EnvFileText[] = []
     for (const { path, content } of loaded) {
       if (content === undefined) return undefined
       if ('text' in content) {
         const earlier: LookUp = (each) => this.#find(each, files)?.found?.value
-        files.push({ ...readEnvText(content, (each) => this.#given(each), earlier), path })
+        const read = (settings: Environment) =>
+          readEnvText(content, (each) => this.#outer(each) ?? valueIn(settings, each), earlier)
+        files.push({ ...read(exportsSettings ? settingsAmong(valuesOf(read({}))) : {}), path })
       } else if (!content.isAbsent) throw new Refusal(`${name} is not set here, and .env ${content.why}`)
     }
     for (const file of files) this.#noteIgnoredLines(file)

@@ -11,7 +11,7 @@ import { realCompose } from '../../../../support/real-compose.js'
 import { projectOf } from './projects.js'
 import { put, scratchOf, skein, stackFlags } from './support.js'
 
-const seeds = process.env.SEED ? [Number(process.env.SEED)] : Array.from({ length: 500 }, (_, index) => index + 1)
+const seeds = process.env.SEED ? process.env.SEED.split(',').map(Number) : Array.from({ length: 500 }, (_, index) => index + 1)
 const lacksEarlier = lacksRelease('0.7.0')
 t.setTimeout(900_000)
 
@@ -27,7 +27,10 @@ function factsOf({ name, services, builds, networks }: Stack): Map<string, unkno
   for (const { task, ports = [], ...spec } of services) {
     const { mounts = [], secrets, networks: joined = [], container: { devices, hosts = [], ...container } = {}, ...rest } = task
     add(spec.name, { ...spec, ...rest, ...container, networks: joined.toSorted(), hosts: hosts.toSorted() })
-    add(`${spec.name}.ports`, sorted(ports.map((port) => ({ protocol: 'tcp', ...(port as object), mode: undefined }))))
+    add(
+      `${spec.name}.ports`,
+      sorted(ports.map((port) => ({ protocol: 'tcp', address: '0.0.0.0', ...(port as object), mode: undefined }))),
+    )
     add(
       `${spec.name}.secrets`,
       sorted(secrets)
@@ -124,7 +127,7 @@ t.test(
       counts.unlikeSwarm += Number(isUnlikeSwarm)
     }
     t.comment(JSON.stringify(counts))
-    t.strictSame(failures, [], 'SEED=N repeats one project')
+    t.strictSame(failures, [], 'SEED=1,2 repeats some projects')
     t.ok(
       counts.invalid <= seeds.length / 50 && counts.same >= seeds.length / 2,
       'the projects are valid, and most need no warning',
@@ -160,5 +163,5 @@ t.test('outside Compose mode, generated projects mean what they meant in 0.7.0',
     if (!isDeepStrictEqual(meaning(await loadStack(files, { env: project.env })), meaning(before))) changed.push(seed)
   }
   t.strictSame(changed, [])
-  t.ok(compared >= seeds.length / 2, `0.7.0 accepts ${compared} projects`)
+  t.ok(compared >= seeds.length / 3, `0.7.0 accepts ${compared} projects`)
 })

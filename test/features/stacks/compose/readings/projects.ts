@@ -40,6 +40,7 @@ class Author {
     }
     for (const file of ['one.env', 'two.env', 'part/.env', 'src/.env']) files[file] = this.#envText()
     for (const dir of ['', 'lib/', 'part/']) for (const file of envFiles) files[dir + file] = this.#envText()
+    for (const dir of ['', 'lib/', 'part/']) files[`${dir}raw.env`] = `${this.#one(...names)}="${this.#text()}" # kept\n`
     const cwd = source === 'found' && this.#may(0.2) ? 'src' : '.'
     const top = cwd === 'src' ? '../' : ''
     const flags = [
@@ -151,7 +152,7 @@ class Author {
       this.#one(...envFiles),
       list(envFiles),
       '[{path: none.env, required: false}, b.env]',
-      '[{path: c.env, format: raw}]',
+      '[{path: raw.env, format: raw}]',
     )
     const chosen = [
       ...this.#some(Object.entries(keys), 0.17),
@@ -164,7 +165,8 @@ class Author {
       ),
     ]
     const lines = chosen.map(([key, value]) => {
-      const tag = hasTags && this.#may(0.15) ? this.#one('!reset', '!override') : undefined
+      // Inside `!override`, Compose takes `!reset null` for a text.
+      const tag = hasTags && !value?.includes('!reset') && this.#may(0.15) ? this.#one('!reset', '!override') : undefined
       return tag === '!reset' || (tag && value === 'null') ? `${key}: !reset null` : `${key}: ${tag ?? ''} ${value}`
     })
     return `  ${name}:\n${[...own, 'init: true', ...lines].map((line) => `    ${line}\n`).join('')}`
@@ -175,15 +177,16 @@ class Author {
     if (this.#may(0.5)) return `[${keys.map((key) => (this.#may(0.25) ? key : `"${key}=${this.#text()}"`)).join(', ')}]`
     const value = (): string => {
       if (hasTags && this.#may(0.1)) return '!reset null'
-      return this.#may(0.03) ? this.#one('022', '1.10', 'True') : this.#one('', '7', `"${this.#text()}"`, `"${this.#text()}"`)
+      return this.#one('', '7', `"${this.#text()}"`, `"${this.#text()}"`)
     }
-    return `{${keys.map((key) => `${key}: ${value()}`).join(', ')}}`
+    const unquoted = this.#some([`RAW: ${this.#one('022', '1.10', 'True')}`], 0.03)
+    return `{${[...keys.map((key) => `${key}: ${value()}`), ...unquoted].join(', ')}}`
   }
 
   #envText(): string {
     const line = (name: string): string => {
       const text = this.#text()
-      if (this.#may(0.01)) return `${name}= # note`
+      if (this.#may(0.01)) return 'NOTE= # note'
       return this.#one(`${name}=${text}`, `export ${name}="${text}" # note`, `${name}='${text}'`, `${name}=${text} x`, name)
     }
     return shuffle(this.#random, this.#some(names, 0.6))
