@@ -103,6 +103,7 @@ const impure = [
   'architecture',
   'chaos/',
   'frontends/cli/',
+  'features/stacks/compose/readings/',
   'frontends/servers/parcel',
   'cluster/',
   'docs',
@@ -180,6 +181,7 @@ const smoke = ['architecture', 'message-matching', 'cluster/security/audit', 'cl
 /** The files of each of these folders share a process. */
 const batched = [
   'frontends/cli/',
+  'features/stacks/compose/readings/',
   'runtime/drivers/docker/',
   'overlay/datagram/',
   'overlay/gossip/',

@@ -208,7 +208,7 @@ function readingOfRunning(stack: string, running: readonly ServiceSpec[], differ
 function outcomeWords(stack: string, reading: StackMode): string {
   return reading === 'compose'
     ? `from this deploy on, the files of ${stack} are read as Compose reads them`
-    : `the files of ${stack} keep their meaning; to read them as Compose does, deploy once with --reading compose`
+    : `Compose reads the files of ${stack} differently, and skein keeps their meaning; to follow Compose, deploy once with --reading compose`
 }
 
 function noteOf(why: string): Note {

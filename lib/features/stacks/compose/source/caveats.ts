@@ -6,12 +6,13 @@ import { pathTo } from '../../../../model/validate.js'
 import type { Field } from '../fields.js'
 import { type Findings, warn } from '../notes.js'
 import { isNothing } from './source.js'
-import type { Source, SourceEntry, SourceMap } from './source-tree.js'
+import type { Source, SourceEntry, SourceList, SourceMap } from './source-tree.js'
 
 /** The maps in which values can have a caveat. Elsewhere a number is read as a number. */
 const textMaps =
   /^\.(?:environment|extra_hosts|sysctls|annotations|driver_opts|logging\.options|build\.args|(?:build\.|deploy\.)?labels)$/
 const parents = /^(?:|\.build|\.deploy|\.logging|\.depends_on)$/
+const repeatCaveat = 'skein uses this value, and Compose an inherited one, because this one repeats a value that was overridden'
 const dependencyDefaults: Readonly<Record<string, string>> = { condition: 'service_started', required: 'true' }
 
 /** For Compose, naming a dependency again in a list resets its options. */
@@ -55,13 +56,21 @@ export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: Sour
     ...(over.listed ?? over.entries).filter((entry) => entry.merge !== 'reset' && !known.has(textOf(entry))),
   ]
   const last = new Map(listed.map((entry) => [entry.key, textOf(entry)]))
-  const caveat = 'skein uses this value, and Compose an inherited one, because this one repeats a value that was overridden'
   const entries = merged.entries.map((entry) =>
     entry.value.kind !== 'scalar' || last.get(entry.key) === textOf(entry)
       ? entry
-      : { ...entry, value: { ...entry.value, caveat } },
+      : { ...entry, value: { ...entry.value, caveat: repeatCaveat } },
   )
   return { ...merged, entries, listed }
+}
+
+/** The same holds for mounts and devices. */
+export function withRepeatedItems(merged: SourceList, base: SourceList): SourceList {
+  const [earlier, kept] = [new Set(base.replaced?.map(scalarText)), new Set(merged.items.map(scalarText))]
+  const items = merged.items.map((item) =>
+    item.kind === 'scalar' && earlier.has(item.text) ? { ...item, caveat: repeatCaveat } : item,
+  )
+  return { ...merged, items, replaced: [...(base.replaced ?? []), ...base.items.filter((item) => !kept.has(scalarText(item)))] }
 }
 
 /** Warns of the caveats in a service or another definition. */
@@ -69,7 +78,9 @@ export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, 
   if (source.kind !== 'map') return
   for (const { key, line, value } of source.entries) {
     const at = { path: pathTo(path, key), line, source: value }
-    if (parents.test(keys)) warnOfCaveats(at, findings, `${keys}.${key}`)
+    if (value.kind === 'list' && value.items.some((item) => item.kind === 'scalar' && item.caveat === repeatCaveat))
+      warn(at, repeatCaveat, findings)
+    else if (parents.test(keys)) warnOfCaveats(at, findings, `${keys}.${key}`)
     else if (textMaps.test(keys) || (keys.startsWith('.depends_on.') && value.kind === 'scalar')) {
       const [caveat] = (value.kind === 'list' ? value.items : [value]).flatMap(
         (item) => (item.kind === 'scalar' && item.caveat) || [],

@@ -1,7 +1,7 @@
 /** Merges stack files as Compose does, or as `docker stack deploy` does: a later file extends and overrides earlier ones. */
 import { posix } from 'node:path'
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
-import { withDependencyCaveats, withHostCaveats, withRepeatCaveats } from './caveats.js'
+import { withDependencyCaveats, withHostCaveats, withRepeatCaveats, withRepeatedItems } from './caveats.js'
 import { entryOf, isNothing } from './source.js'
 import type { Source, SourceEntry, SourceMap } from './source-tree.js'
 
@@ -53,11 +53,17 @@ export function mergeServices(base: Source, over: Source, dialect: StackMode): S
 /** Removes the entries tagged `!reset`. Call it after the last merge. */
 export function withoutResets(root: SourceMap, { endsFile = false } = {}): SourceMap {
   const done = new Map<SourceMap, SourceMap>() // an anchor is one object, however often it is used
+  const settled = (value: Source): Source =>
+    endsFile && value.kind === 'list' && value.replaced ? { ...value, replaced: [] } : value
   const visit = (source: SourceMap): SourceMap => {
     const before = done.get(source)
     if (before !== undefined) return before
     const kept = source.entries.filter(({ merge }) => merge !== 'reset')
-    const entries = kept.map(({ key, line, value }) => ({ key, line, value: value.kind === 'map' ? visit(value) : value }))
+    const entries = kept.map(({ key, line, value }) => ({
+      key,
+      line,
+      value: value.kind === 'map' ? visit(value) : settled(value),
+    }))
     const listed = endsFile && source.listed && [...new Map(source.listed.map((entry) => [entry.key, entry])).values()]
     const after = { ...source, entries, ...(listed && { listed }) }
     done.set(source, after)
@@ -143,7 +149,7 @@ function mergeAsCompose(key: string, base: Source, over: Source): Source {
   if (base.kind !== 'list' || over.kind !== 'list') return over
   // A later item takes the place of the one that it replaces.
   const items = new Map([...base.items, ...over.items].map((item) => [identityOf(key, item) ?? item, item]))
-  return { ...base, items: [...items.values()] }
+  return withRepeatedItems({ ...base, items: [...items.values()] }, base)
 }
 
 /** What makes two items of a list the same for Compose. The readers of ports and env files know more about theirs. */

@@ -24,6 +24,8 @@ export interface SourceList {
   readonly kind: 'list'
   readonly line: number
   readonly items: readonly Source[]
+  /** The items that `extends` has replaced in this file. */
+  readonly replaced?: readonly Source[]
 }
 
 export interface SourceScalar {

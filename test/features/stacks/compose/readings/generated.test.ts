@@ -57,12 +57,15 @@ function differing(wanted: Stack, got: Stack): readonly string[] {
 
 /** The deliberate differences: each kind of warning excuses only its own kind of difference. */
 function isWarnedOf(difference: string, { name, warnings }: Stack): boolean {
-  const [, service, key, rest] = new RegExp(`^${name}_(\\w+)\\.(?:build\\.)?(\\w+)\\.(\\w+)`).exec(difference) ?? []
+  const [, service, key, rest] = new RegExp(`^${name}_(\\w+)\\.(?:build\\.)?(\\w+)\\./?(\\w+)`).exec(difference) ?? []
   const inFile = {
     env: `environment.${rest}`,
     labels: `labels.${rest}`,
     args: `build.args.${rest}`,
     hosts: 'extra_hosts',
+    mounts: 'volumes',
+    devices: 'devices',
+    secrets: 'secrets',
     dependsOn: 'depends_on',
   }
   const path = `services.${service}.${inFile[key as keyof typeof inFile]}`
