@@ -2,6 +2,7 @@
  * compose: turns a stack file into service specs, or into one error that lists all its problems.
  *
  * May import: base, model. Must never know: clusters, peers, how a spec is carried out.
+ * `project.ts` reads the files by Compose's rules and by Swarm's, and chooses. The stages are in `settings.ts` and `source/stages.ts`.
  * Pure except `load.ts` and `load-env-file.ts`, which hand the disk to the loader and read `--env-file`.
  * Source: the Compose specification for the keys; Docker's `stack deploy` for names and labels.
  * @module
