@@ -29,8 +29,11 @@ t.test('the loader follows Compose wherever the mode comes from, and a later dep
     t.match(await client.stacks.plan({ loaded: await loadStack(file, { cwd }) }), { hasChanges: false })
     await client.stacks.remove('shop')
   }
-  const changed = { ...(await loadStack(file, { cwd })), services: [] }
-  await t.rejects(client.stacks.deploy({ loaded: changed }, { mode: 'compose' }), { message: /was changed after it was loaded/ })
+  const changed = { ...(await loadStack(file, { cwd })), leftOut: ['shop_other'] }
+  await client.stacks.deploy({ loaded: changed }, { mode: 'compose' })
+  t.equal(await stateOf(client), 'shop_web compose local', 'a stack that a program has changed is deployed as it is')
+  await run('deploy -y --reading compose')
+  await t.rejects(client.stacks.deploy({ loaded: changed }), { message: /was changed after it was loaded/ })
 })
 
 for (const mode of ['compose', 'swarm'])

@@ -47,6 +47,8 @@ export async function settled(stack: Stack, mode: StackMode | undefined, find: F
     return { ...rest, ...(mode && { mode }), services: marked(stack.services, chosen) }
   }
   if (isDeepStrictEqual(structuredClone(stack), before.pristine)) return again
+  // Reading it again would lose the caller's changes. Its warnings name the differences.
+  if (before.chosen.reading === 'swarm' && !chosen.isRemembered) return stack
   const words = `loaded: ${stack.name} was changed after it was loaded, and this deploy reads its files differently`
   throw invalidOption('loaded', `${words}; load it with { stack: '${chosen.name}', reading: '${chosen.reading}' }`, undefined)
 }

@@ -42,6 +42,8 @@ export interface Chosen extends Choice {
   readonly payloads: Payloads | undefined
   /** The cluster's answer may have lacked the specs of removed services. */
   readonly isTentative: boolean
+  /** The deployed stack has Compose's reading already. */
+  readonly isRemembered: boolean
   /** The other reading gives another stack, or none. */
   readonly isDisputed: boolean
 }
@@ -103,6 +105,7 @@ export class Project {
       parsed,
       payloads,
       isDisputed,
+      isRemembered: found?.project !== undefined,
       isTentative: find === undefined || (isDisputed && found?.specs.length === 0),
       outline: { ...rest, ...(first.mode && { mode: first.mode }), warnings },
     }
