@@ -53,10 +53,10 @@ t.test('run works before the first deploy, and passes bytes and exit codes exact
     await out(`B=shell skein compose run -e A=flag -e B -u nobody -w /tmp app sh -c 'echo $A $B $(id -un) $PWD'`),
     'flag shell nobody /tmp\n',
   )
-  t.equal(await out('skein compose --profile tools run tool'), 'entry service\n')
-  t.equal(await out('skein compose --profile tools run tool -n given'), 'entry -n given\n')
-  t.equal(await out('skein compose --profile tools run --entrypoint "echo other" tool'), 'other\n')
-  t.equal(await out('skein compose --profile tools run --entrypoint "" tool echo bare'), 'bare\n')
+  t.equal(await out('skein compose run tool'), 'entry service\n')
+  t.equal(await out('skein compose run tool -n given'), 'entry -n given\n')
+  t.equal(await out('skein compose run --entrypoint "echo other" tool'), 'other\n')
+  t.equal(await out('skein compose run --entrypoint "" tool echo bare'), 'bare\n')
 
   await out('skein compose run -v ./made:/x -v spare:/y app cp /data/seen /x/; skein compose run -v spare:/y app touch /y/a')
   t.equal(await out('cat made/seen'), 'secret')

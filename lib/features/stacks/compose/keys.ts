@@ -28,7 +28,7 @@ export const knownServiceKeys = known({
   'models provider': noPlugins,
   'post_start pre_stop': 'hooks are not run; use `x-skein-pre-deploy` or the entrypoint',
   pre_start: 'the steps are not run; for a step that must succeed before a new version starts, use `x-skein-pre-deploy`',
-  'pull_policy pull_refresh_after': 'each deploy resolves the tag, and nodes pull an image that they lack',
+  'pull_policy pull_refresh_after': 'skein deploy and skein compose pull resolve the tag, and nodes pull an image that they lack',
   use_api_socket: "mount the engine's socket under `volumes`",
   volume_driver: 'give the volume a `driver` at the top level',
   volumes_from: 'tasks may run on different nodes; name the volumes in both services',

@@ -35,6 +35,16 @@ export const alternatives: Readonly<Record<string, string>> = {
   'down --rmi': 'leave it out; nodes delete the images that no service or release needs',
   'pull --ignore-pull-failures, pull --include-deps, pull --policy, build --with-dependencies': 'name the services',
   'build --build-arg': 'set `build.args` in the file, where variables work',
+  'run -d, run --detach, exec -d, exec --detach': 'add `&` in the shell, or use `skein compose up -d SERVICE`',
+  'run -p, run --publish, run -P, run --service-ports, run --use-aliases': 'use `skein compose up SERVICE`',
+  'run --name, run -l, run --label, run --cap-add, run --cap-drop, run --env-from-file, exec --privileged': 'set it in the file',
+  'run --build, run --pull': 'use `skein compose build` or `skein compose pull` first',
+  'run --remove-orphans': 'use `skein compose up -d --remove-orphans`',
+  'run --quiet-pull, run --quiet-build, up --quiet-build, cp -a, cp --archive, ps --no-trunc': 'leave it out',
+  'cp --all': 'copy for each replica, with `--index`',
+  'logs --until, logs --index': 'use `skein service logs SERVICE` or `skein task logs TASK`',
+  'config -o, config --output': 'redirect the output in the shell',
+  'config --volumes, config --images, config --profiles, config --networks': 'use `skein compose config --format json`',
   'ps --filter, ps --status, ls --filter': 'use `--format json`, and filter the output with a tool such as jq',
 }
 
