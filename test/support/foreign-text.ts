@@ -56,7 +56,7 @@ export const foreignText = {
     'base/storage/disk-full.ts': 1,
     'base/storage/level-storage.ts': 2,
     'features/stacks/compose/source/source.ts': 1,
-    'frontends/cli/hints.ts': 2,
+    'frontends/cli/hints.ts': 3,
     'frontends/cli/program.ts': 1,
     'frontends/cli/run.ts': 1,
     'frontends/docker-api/http/body.ts': 1,
