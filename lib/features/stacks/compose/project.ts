@@ -219,8 +219,9 @@ function noteOf(why: string): Note {
 }
 
 function firstProblemOf(error: SkeinError): string {
-  const [first] = (isSkeinError(error, 'ERR_SKEIN_INVALID_STACK') && error.detail.problems) || []
-  return first === undefined ? error.message.replace('; nothing was created', '') : `${first.path}: ${first.why}`
+  if (!isSkeinError(error, 'ERR_SKEIN_INVALID_STACK')) return error.message
+  const { file, problems: [first] = [] } = error.detail
+  return first === undefined ? `${file} cannot be read` : `${first.path}: ${first.why}`
 }
 
 function withAdvice(error: SkeinError | undefined): SkeinError | undefined {

@@ -68,7 +68,7 @@ export function withRepeatCaveats(merged: SourceMap, base: SourceMap, over: Sour
 export function withRepeatedItems(merged: SourceList, base: SourceList): SourceList {
   const [earlier, kept] = [new Set(base.replaced?.map(scalarText)), new Set(merged.items.map(scalarText))]
   const items = merged.items.map((item) =>
-    item.kind === 'scalar' && earlier.has(item.text) ? { ...item, caveat: repeatCaveat } : item,
+    item.kind === 'scalar' && earlier.has(item.text) ? { ...item, isRepeated: true } : item,
   )
   return { ...merged, items, replaced: [...(base.replaced ?? []), ...base.items.filter((item) => !kept.has(scalarText(item)))] }
 }
@@ -78,7 +78,7 @@ export function warnOfCaveats({ path, source }: Pick<Field, 'path' | 'source'>, 
   if (source.kind !== 'map') return
   for (const { key, line, value } of source.entries) {
     const at = { path: pathTo(path, key), line, source: value }
-    if (value.kind === 'list' && value.items.some((item) => item.kind === 'scalar' && item.caveat === repeatCaveat))
+    if (value.kind === 'list' && value.items.some((item) => item.kind === 'scalar' && item.isRepeated))
       warn(at, repeatCaveat, findings)
     else if (parents.test(keys)) warnOfCaveats(at, findings, `${keys}.${key}`)
     else if (textMaps.test(keys) || (keys.startsWith('.depends_on.') && value.kind === 'scalar')) {

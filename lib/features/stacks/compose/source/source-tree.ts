@@ -36,4 +36,6 @@ export interface SourceScalar {
   readonly text: string
   /** A warning that skein deliberately gets another value than Compose. It applies if the value is used. */
   readonly caveat?: string
+  /** This item of a list repeats one that `extends` had replaced, so Compose skips it. */
+  readonly isRepeated?: boolean
 }
