@@ -59,7 +59,7 @@ const loadedMax: Readonly<Record<string, number>> = {
   './raft': 440,
   './raft/core': 90,
   './drivers': 480,
-  './compose': 680,
+  './compose': 770,
   './docker-api': 750,
   './kubernetes': 300,
   './queue': 1_170,

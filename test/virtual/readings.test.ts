@@ -33,7 +33,10 @@ t.test('the loader follows Compose wherever the mode comes from, and a later dep
   await client.stacks.deploy({ loaded: changed }, { mode: 'compose' })
   t.equal(await stateOf(client), 'shop_web compose local', 'a stack that a program has changed is deployed as it is')
   await run('deploy -y --reading compose')
-  await t.rejects(client.stacks.deploy({ loaded: changed }), { message: /was changed after it was loaded/ })
+  const edited = changed.services.map((spec) => ({ ...spec, labels: { ...spec.labels, team: 'a' } }))
+  await client.stacks.deploy({ loaded: { ...changed, services: edited } })
+  t.equal(await stateOf(client), 'shop_web compose db', "a program's changes are applied to the stack's reading")
+  t.match((await client.services.get('shop_web')).spec.labels, { team: 'a' })
 })
 
 for (const mode of ['compose', 'swarm'])

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { invalidOption } from '../../../model/options.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { withChangesOnTop } from '../../../model/stacks/held-spec.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { modeLabels, type StackMode } from '../../../model/stacks/stack-mode.js'
 import type { Wishes } from './choose-reading.js'
@@ -49,8 +50,25 @@ export async function settled(stack: Stack, mode: StackMode | undefined, find: F
   if (isDeepStrictEqual(structuredClone(stack), before.pristine)) return again
   // Reading it again would lose the caller's changes. Its warnings name the differences.
   if (before.chosen.reading === 'swarm' && !chosen.isRemembered) return stack
-  const words = `loaded: ${stack.name} was changed after it was loaded, and this deploy reads its files differently`
+  if (again.name === stack.name) return withEdits(again, before.pristine as Stack, stack)
+  const words = `loaded: ${stack.name} was changed after it was loaded, and is deployed as ${again.name}`
   throw invalidOption('loaded', `${words}; load it with { stack: '${chosen.name}', reading: '${chosen.reading}' }`, undefined)
+}
+
+/** Applies to one reading of the files what a program has changed in the other. */
+function withEdits(other: Stack, pristine: Stack, edited: Stack): Stack {
+  const specIn = ({ services }: Stack, name: string) => services.find((spec) => spec.name === name)
+  const services = [
+    ...edited.services.flatMap((spec) => {
+      const [was, read] = [specIn(pristine, spec.name), specIn(other, spec.name)]
+      return was === undefined ? spec : read === undefined ? [] : withChangesOnTop(read, was, spec).spec
+    }),
+    ...other.services.filter(({ name }) => (specIn(pristine, name) ?? specIn(edited, name)) === undefined),
+  ]
+  const changed = Object.entries(edited).filter(
+    ([key, value]) => !isDeepStrictEqual(structuredClone(value), pristine[key as keyof Stack]),
+  )
+  return { ...other, ...Object.fromEntries(changed), services }
 }
 
 async function load(project: Project, wishes: Wishes, find: FindDeployed | undefined): Promise<Stack> {
