@@ -22,8 +22,6 @@ const deciding = [
   'lib/frontends/adapters/socket-io/index.ts',
   // Keeps the adapters' shared code out of the chunk that imports the optional socket.io-adapter.
   'lib/frontends/adapters/express-rate-limit.ts',
-  // Keeps what the command line shares with the lazy calls of stacks out of the chunk that imports commander.
-  'lib/model/stacks/members.ts',
 ]
 /** Programs export nothing, so they are bundled as they are. */
 const programs = [

@@ -6,6 +6,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { getStack, listStacks } from './deploy/read.js'
 import { moveStack } from './move.js'
 import { releasesOver } from './releases.js'
+import { removeStacks } from './remove/remove.js'
 
 let deploys: Promise<typeof import('./deploy/index.js')> | undefined
 
@@ -37,7 +38,7 @@ export function stacksClient(world: ClientWorld): Pick<Cluster, 'stacks'> {
         iterableRun(import('./one-off/run.js').then(({ runFromFiles }) => runFromFiles(world, source, service, command, o))),
       list: (o) => listStacks(world.cluster, o),
       get: (name, o) => getStack(world.cluster, name, o),
-      remove: async (name, o) => await (await import('./remove/remove.js')).removeStacks(world, name, o),
+      remove: (name, o) => removeStacks(world, name, o),
     },
   }
 }

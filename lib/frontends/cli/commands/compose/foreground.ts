@@ -12,23 +12,23 @@ import { unnamedContext } from './remote.js'
 
 const pollMs = 1_000
 
-/** @param deploy Reports the services that it covers, before it writes them. */
+/** @param selected As in Compose, the named services without their dependencies. */
 export async function inForeground(
   session: Session,
   stack: string,
-  deploy: (onSelected: (services: readonly string[]) => void) => Promise<ExitCode>,
+  selected: readonly string[],
+  deploy: () => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const { world, output } = session
   const stops = unnamedContext(session) === undefined
   const since = new Date(world.clock.wallMs())
-  let selected: readonly string[] = []
   let endRepair: (() => void) | undefined
   // A closed pipe or terminal leaves the services running, as in Compose.
   const forget = world.onSignal((signal) => {
-    if (stops && selected.length > 0 && (signal === 'SIGINT' || signal === 'SIGTERM')) endRepair ??= session.beginRepair()
+    if (stops && (signal === 'SIGINT' || signal === 'SIGTERM')) endRepair ??= session.beginRepair()
   })
   try {
-    const code = await deploy((services) => (selected = services))
+    const code = await deploy()
     if (code !== exitCodes.done || selected.length === 0) return code
     output.say(stops ? 'following the logs; Ctrl-C stops the services' : 'following the logs; Ctrl-C leaves the services running')
     const following = followStackLogs(session, stack, selected, { since })

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander'
 import type { Stack } from '../../../../model/stacks/loaded-stack.js'
-import type { StackDiff } from '../../../../protocol/contract/stacks.js'
+import { membersNamed } from '../../../../model/stacks/members.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
@@ -44,28 +44,18 @@ async function up(session: Session, named: readonly string[], flags: UpFlags): P
   const loaded = await readProject(session, named)
   await confirmRemote(session, `deploy ${loaded.name}`, flags)
   if (flags.detach || flags.wait) return await deploy(session, loaded, named, flags)
-  return await inForeground(session, loaded.name, (onSelected) => deploy(session, loaded, named, flags, onSelected))
+  const all = loaded.services.map(({ name }) => name)
+  const selected = named.length === 0 ? all : membersNamed(loaded.name, named, all)
+  return await inForeground(session, loaded.name, selected, () => deploy(session, loaded, named, flags))
 }
 
-async function deploy(
-  session: Session,
-  loaded: Stack,
-  named: readonly string[],
-  flags: UpFlags,
-  onSelected?: (services: readonly string[]) => void,
-): Promise<ExitCode> {
-  const confirm = ({ create, update, unchanged }: StackDiff): boolean => {
-    onSelected?.([...create, ...update.map(({ spec }) => spec), ...unchanged].map(({ name }) => name))
-    return true
-  }
+async function deploy(session: Session, loaded: Stack, named: readonly string[], flags: UpFlags): Promise<ExitCode> {
   const { stacks } = await session.cluster()
   return await showDeploy(session, (call) =>
     stacks.deploy(
       { loaded },
       {
         ...call,
-        confirm,
-        acceptsAny: true,
         services: named.length > 0 ? named : undefined,
         dependencies: flags.deps,
         start: true,
