@@ -97,6 +97,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
   'They are steps of a deploy in the shapes with data.': ['volumes.admit', 'volumes.reserve'],
   'They give up the data on one node for that on another, which the judge of data cannot follow.': [
     'volumes.moveBack',
+    'volumes.acceptEmpty',
     'volumes.bind',
   ],
 }

@@ -120,3 +120,24 @@ t.test('down keeps the history and the mode, and a later deploy wins over it', a
   t.match(await stacks.plan(filesOf('db1', 'web1')), { mode: 'swarm' })
   await t.rejects(stacks.remove('shop'), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
+
+t.test('a rollback passes over a release that lacked services', async (t) => {
+  const { stacks, commands } = await setUp(t)
+  await stacks.deploy(filesOf('db1', 'web1'))
+  await stacks.remove('shop', { keepHistory: true })
+  await stacks.deploy(filesOf('db2', 'web2'), { services: ['db'] })
+  await stacks.deploy(filesOf('db2', 'web2'))
+  t.match(await stacks.rollback('shop'), { rollbackTo: 1 })
+  t.equal(await commands(), 'db1,web1')
+})
+
+t.test("prepared images count towards a namespace's quota", async (t) => {
+  const { peer } = await setUp(t)
+  await peer.namespaces.create({ name: 'team', quota: { releaseBytes: 1_000 } })
+  const services = (count: number) =>
+    Array.from({ length: count }, (_, at) => [`s${at}`, { image: `app@sha256:${'0'.repeat(64)}` }])
+  const pull = (count: number) =>
+    peer.namespace('team').stacks.pull({ name: 'shop', text: JSON.stringify({ services: Object.fromEntries(services(count)) }) })
+  t.equal((await pull(2)).length, 2)
+  await t.rejects(pull(50), { code: 'ERR_SKEIN_OVER_QUOTA' })
+})

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { levelOf } from '../../model/level.js'
 import { isScaledOrRelabelled, type Service, type ServiceSpec } from '../../model/spec/service.js'
-import { modeOfService } from '../../model/stacks/stack-mode.js'
+import { isServer, modeOfService } from '../../model/stacks/stack-mode.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
@@ -42,12 +42,9 @@ export function newDeploy(view: View, service: string, spec?: ServiceSpec): read
   return [...newTry(view, service), ...(phase === 'paused' && !isPausedByRequest ? [resume] : [])]
 }
 
-/** Most servers exit with 0 on `docker stop`. Compose mode calls that complete, but a deploy must not leave them down. */
 function isStoppedServer(view: View, { id, spec }: Service): boolean {
   if (modeOfService(spec) !== 'compose' || spec.mode?.job !== undefined) return false
-  const { ports = [], routes = [], task } = spec
-  const isServer = ports.length > 0 || routes.length > 0 || task.health?.command !== undefined
-  return isServer && [...view.taskCounts(id).eventful].some((slot) => slotEnd(view, id, slot)?.kind === 'finished')
+  return isServer(spec) && [...view.taskCounts(id).eventful].some((slot) => slotEnd(view, id, slot)?.kind === 'finished')
 }
 
 function hasUsed(view: View, record: Service): boolean {

@@ -36,7 +36,7 @@ import { changedMeanwhile } from '../../protocol/store/nouns/release/ops.js'
 import { unfinishedRelease } from '../../protocol/store/nouns/release/queries.js'
 import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
 import type { View } from '../../protocol/store/view.js'
-import { lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
+import { haveSucceeded, lastVerdictOn, verdictOn, verdictOnFound } from './release-verdict.js'
 
 /** How often a deploy that waits for another looks again. Most deploys write for less than a second. */
 const claimPollMs = 50
@@ -77,7 +77,10 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
   }
   const begin = async (
     op: Omit<Extract<Op, { op: 'release.begin' }>, 'replaced'>,
-    selection: readonly string[] | undefined,
+    {
+      selection,
+      lacksServices,
+    }: { readonly selection: readonly string[] | undefined; readonly lacksServices: boolean | undefined },
     context: CallContext,
   ): Promise<void> => {
     await awaitTurn(op, context)
@@ -87,8 +90,9 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
     if (selection === undefined) return void (await submit([{ ...op, replaced }], context))
     refusePartialDuring(op.stack, unfinishedRelease(view(), op)?.number)
     const rest = servicesOfStack(view(), op).filter(({ spec }) => !selection.includes(spec.name))
-    const hasFailedRest = verdictOnFound(view(), rest, nowMs).outcome === 'failed'
-    await submit([{ ...op, replaced, partial: { selection, hasFailedRest } }], context)
+    // A rollback to this release would remove the missing services.
+    const isSound = !lacksServices && haveSucceeded(view(), rest, nowMs)
+    await submit([{ ...op, replaced, partial: { selection, isSound } }], context)
   }
   return {
     'stacks.history': async ({ stack }, context) => {
@@ -118,7 +122,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
       else refuseOutdated(view(), deploy, since)
       return null
     },
-    'releases.begin': async ({ stack, services, removed, selection, ...params }, context) => {
+    'releases.begin': async ({ stack, services, removed, selection, lacksServices, ...params }, context) => {
       const [id, of] = [idFrom(context.requestId), stackIn(stack, context)]
       try {
         await once(context, () =>
@@ -131,7 +135,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
               id,
               by: callerName(view(), context),
             },
-            selection,
+            { selection, lacksServices },
             context,
           ),
         )

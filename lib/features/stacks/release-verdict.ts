@@ -38,6 +38,10 @@ export function verdictOnFound(view: View, services: readonly Judged[], nowMs: n
   return { outcome: hasFailed ? 'failed' : 'succeeded', reason: '' }
 }
 
+export function haveSucceeded(view: View, services: readonly Judged[], nowMs: number): boolean {
+  return services.every((each) => stateOf(view, each, nowMs, 'closing') === 'succeeded')
+}
+
 /** `closing` counts a healthy service as good before its trial is over, as the rollback of a service does. */
 type Moment = 'open' | 'closing' | 'after-failure'
 type Judged = Pick<ReleasedService, 'id' | 'specVersion'>

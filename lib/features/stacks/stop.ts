@@ -12,6 +12,7 @@ import { isOneOff } from '../../model/spec/one-off.js'
 import { membersNamed } from '../../model/stacks/members.js'
 import { dependenciesOf } from '../../model/stacks/migration-order.js'
 import { removalWaves } from '../../model/stacks/release-planner.js'
+import { isServer } from '../../model/stacks/stack-mode.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
@@ -54,9 +55,21 @@ export async function startStack(world: ClientWorld, stack: string, o: Options):
   const needed = new Set(chosen)
   for (const { spec } of needed) for (const other of all) if (dependenciesOf(spec).includes(other.name)) needed.add(other)
   flow.throwIfOver()
-  const written: Service[] = []
-  for (const service of inStartOrder([...needed])) written.push(await flow.cluster.services.start(service.id, callFor(service)))
-  const changed = written.flatMap(({ id, name }) => (all.some((each) => each.id === id && each.stopped) ? name : []))
+  const [written, changed] = [[] as Service[], [] as string[]]
+  for (const service of inStartOrder([...needed])) {
+    const started = await flow.cluster.services.start(service.id, callFor(service))
+    const isOneShot = started.job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, service.name))
+    const end = await endOfTasks(flow, started)
+    const isNamed = chosen.includes(service) && (o?.services?.length ?? 0) > 0
+    const runsAgain = !isOneShot && (end === 'failed' || (end === 'completed' && (isNamed || isServer(service.spec))))
+    if (end !== undefined && !runsAgain)
+      flow.warn(
+        'rollout',
+        `${service.name} has ${end}, and does not run again; to run it, use skein service restart ${service.name}`,
+      )
+    if (runsAgain || (service.stopped && end === undefined)) changed.push(service.name)
+    written.push(runsAgain ? await flow.cluster.services.restart(service.id, callFor({ id: `${service.id} again` })) : started)
+  }
   // The outcome of a job that was never stopped is no concern of this call.
   const kindOf = ({ name, job }: Service) => (job === undefined || changed.includes(name) ? 'scale' : undefined)
   return { stack, changed, services: wait ? await awaitServices(flow, written, kindOf) : written }
@@ -94,8 +107,17 @@ function begin(world: ClientWorld, method: string, stack: string, o: Options) {
       const names = refs.length === 0 ? known : membersNamed(stack, refs, known)
       return { all, chosen: all.filter(({ name }) => names.includes(name)) }
     },
-    callFor: ({ id }: Service): Call => ({ ...flow.call, requestId: requestOf(method, o, id) }),
+    callFor: ({ id }: Pick<Service, 'id'>): Call => ({ ...flow.call, requestId: requestOf(method, o, id) }),
   }
+}
+
+/** Undefined unless every task has exited by itself, and none will be restarted. */
+async function endOfTasks(flow: Workflow, { id, running, spec }: Service): Promise<'completed' | 'failed' | undefined> {
+  if (running > 0 || spec.mode?.schedule !== undefined) return undefined
+  const { items } = await flow.cluster.tasks.list({ service: id }, flow.call)
+  const last = [...new Map(items.toSorted((a, b) => a.generation - b.generation).map((task) => [task.slot, task])).values()]
+  if (last.length === 0 || !last.every(({ finished, exhausted }) => finished || exhausted)) return undefined
+  return last.some(({ exhausted }) => exhausted) ? 'failed' : 'completed'
 }
 
 function inStartOrder(services: readonly Service[]): readonly Service[] {

@@ -4,13 +4,15 @@ import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { isPath } from '../../model/data/volume.js'
+import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
 import type { HostSurvey, surveyVerbs } from '../../protocol/contract/stack-survey.js'
 import { membersOf, stackNodeOf, stacksMayMove } from '../../protocol/store/nouns/stack/queries.js'
 import { mayHaveImageData } from '../../protocol/store/nouns/volume/image-data.js'
-import { lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
+import { homeOf, lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
+import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 
 export function surveyHandlers({ store, engines }: ControlWorld): Handlers<keyof typeof surveyVerbs> {
@@ -51,6 +53,12 @@ function lastRunsOf(view: View, namespace: string, stack: string) {
     .map((service) => ({
       service: service.spec.name,
       hasImageData: mayHaveImageData(view, service, service.rollout?.specVersion ?? 1),
-      nodes: new Set(slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)),
+      nodes: new Set(nodesOf(view, service)),
     }))
+}
+
+/** The data of a stopped service may have moved since its last run. */
+function nodesOf(view: View, service: Service): readonly (string | undefined)[] {
+  const homes = service.stopped ? slotVolumesOf(view, service).map(({ name }) => homeOf(view, name)?.node) : []
+  return homes.length > 0 ? homes : slotsInUse(view, service).map((slot) => lastRunOf(view, service.id, slot)?.node)
 }

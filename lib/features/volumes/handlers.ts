@@ -34,15 +34,17 @@ import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import { refuseOverQuota } from '../../protocol/store/nouns/namespace/quotas.js'
 import { unboundVolumesIn } from '../../protocol/store/nouns/namespace/volume-count.js'
 import { overtakingOfRemoval } from '../../protocol/store/nouns/release/fence-ops.js'
-import { refuseBusy } from '../../protocol/store/nouns/transfer/ends.js'
+import { busy, refuseBusy } from '../../protocol/store/nouns/transfer/ends.js'
+import { activeTransferOf } from '../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, hasMarks, homeOf, namespaceOfData } from '../../protocol/store/nouns/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { within } from '../../protocol/store/within.js'
+import { changedData } from './changed-data.js'
 import { holdsDatabase } from './database-files.js'
+import { refuseOfflineNodes, withdrawBinding } from './deletion.js'
 import { isDescribed, knownCopies } from './disks/copies.js'
 import { fatesOf } from './fates.js'
-import { refuseOfflineNodes } from './offline-nodes.js'
 import { slotOf } from './slots/facts.js'
 import { refuseHiddenDatabase } from './slots/hidden-database.js'
 import { slotBindingNamed } from './slots/names.js'
@@ -85,14 +87,14 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         }
         refuseBusy(view(), [name])
         const isReached = !(await isLost(world, volume))
-        // The fence would refuse the write below, but by then the data would be gone.
+        // The fence would refuse the last write, but by then the data would be gone.
         const overtaking = context.deploy && overtakingOfRemoval(view(), { ...context.deploy, ...inNamespace(context.namespace) })
         if (overtaking) throw overtaking
         // What a move has kept may be all that is left of a lost volume.
         const sources = [...view().spares()].filter(
           ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
         )
-        if (isReached) await deleteData(world, volume, context)
+        if (isReached) await deleteData(world, submit, volume, context)
         else if (!force) {
           throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), {
             what: 'node is down',
@@ -101,9 +103,18 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         }
         await submit([...sources.map(({ id }): Op => ({ op: 'spare.release', id })), { op: 'volume.forget', name }], context)
       }),
+    'volumes.acceptEmpty': async ({ specs }, context) => {
+      const names = await changedData(world, specs, context.namespace)
+      const binds = await Promise.all(
+        names.map((name) => bindingFor(world, name, homeOf(view(), name)?.node ?? '', { empty: true })),
+      )
+      if (binds.length > 0) await submit(binds, context)
+      return { items: names.map((name) => dataWords(unscopedData(name))) }
+    },
     'volumes.checkRemoval': async ({ names, isEverywhere }, context) => {
       const bindings = names.map((given) => bindingNamed(view(), context, given))
-      refuseBusy(view(), bindings)
+      const transfer = activeTransferOf(view(), bindings)
+      if (transfer !== undefined) throw busy(transfer)
       await refuseOfflineNodes(world, bindings, isEverywhere)
       return null
     },
@@ -257,8 +268,9 @@ async function bindingFor(
 /** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */
 async function deleteData(
   { store, engines }: VolumeWorld,
+  submit: Writer['submit'],
   { name, node, services, copies }: Volume,
-  { deadlineMs }: CallContext,
+  context: CallContext,
 ): Promise<void> {
   if (services.length > 0) {
     const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
@@ -270,7 +282,13 @@ async function deleteData(
   const isShared = (other: string): boolean => other !== name && sourceOf(other) === source && homeOf(view, other)?.node === node
   if (isPath(source) || (isPath(name) && [...view.volumes()].some((other) => isShared(other.name)))) return
   const nodes = node === undefined ? copies.map((copy) => copy.node) : [node]
-  await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name: source }, deadlineMs)))
+  const restore = await withdrawBinding(view, submit, name, context)
+  await Promise.all(nodes.map((each) => engines.ask(each, 'removeVolume', { name: source }, context.deadlineMs))).catch(
+    async (error: unknown) => {
+      await restore()
+      throw error
+    },
+  )
 }
 
 async function findVolume(world: VolumeWorld, name: string): Promise<Volume> {

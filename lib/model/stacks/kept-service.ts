@@ -18,6 +18,8 @@ export interface KeptService extends InNamespace {
   readonly stack: string
   readonly name: string
   readonly version: number
+  /** Counts towards the quota `releaseBytes`. */
+  readonly sizeBytes: number
   /** The spec of a service that `compose down` or `compose rm` has removed. Dropped when the service is created again. */
   readonly removed?: ServiceSpec | undefined
   /** The image that `stacks.pull` or `stacks.build` has found. */

@@ -69,7 +69,7 @@ export interface Release extends InNamespace {
   readonly code?: string
   /**
    * Overrides the outcome. True: a rollback has restored its services, and only the rerun of a migration has not succeeded.
-   * False: a service outside the `selection` had failed.
+   * False: a service outside the `selection` was missing, or had not succeeded.
    */
   readonly isRestorable?: boolean
   /** The client's warnings, up to `warningBytesMax`, and the number of those that did not fit. */

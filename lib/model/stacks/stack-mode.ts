@@ -1,5 +1,7 @@
 /** The mode of a stack. Its services carry it in labels, so a rollback or a restored backup brings it back with them. */
 
+import type { ServiceSpec } from '../spec/service.js'
+
 export const stackModes = ['compose', 'swarm'] as const
 
 /** Whose defaults a stack file gets: those of Docker Compose on one node, or those of Swarm. See docs/guides/compose-mode.md. */
@@ -43,4 +45,9 @@ export function memoryOf(specs: readonly { readonly labels?: Readonly<Record<str
 
 export function modeOfService({ labels }: { readonly labels?: Readonly<Record<string, string>> }): StackMode {
   return labels?.[modeLabels.mode] === 'compose' ? 'compose' : 'swarm'
+}
+
+/** Most servers exit with 0 on `docker stop`. Compose mode calls that complete, but a deploy or a start must not leave them down. */
+export function isServer({ ports = [], routes = [], task }: ServiceSpec): boolean {
+  return ports.length > 0 || routes.length > 0 || task.health?.command !== undefined
 }

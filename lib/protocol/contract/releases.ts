@@ -131,6 +131,8 @@ export const releaseVerbs = {
       request: v.optional(shortText),
       /** From level 8: see `Release.selection`. */
       selection: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(63))), v.maxLength(scaledMax))),
+      /** The files have a service outside the selection that is not deployed. */
+      lacksServices: v.optional(v.boolean()),
       /** For the quotas of a namespace: the specs that the deploy will write, and the services that it will prune. */
       services: v.optional(v.array(spec)),
       removed: v.optional(v.array(shortText)),

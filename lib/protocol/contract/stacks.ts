@@ -238,6 +238,8 @@ export interface DeployOptions extends PlanOptions {
   readonly ifVersion?: number | undefined
   /** Called before the first build or write. Unless it returns true, the deploy rejects with ERR_SKEIN_ABORTED. */
   readonly confirm?: ((diff: StackDiff) => boolean | Promise<boolean>) | undefined
+  /** A stopped or removed service starts with a warning, instead of waiting, if its data was deleted meanwhile. Default false. */
+  readonly allowEmpty?: boolean | undefined
   /** With true, the answer of `confirm` also holds if the stack changes meanwhile, as with `skein deploy --yes`. Default false. */
   readonly acceptsAny?: boolean | undefined
 }

@@ -49,3 +49,20 @@ t.test('what stays is named', async (t) => {
     ],
   )
 })
+
+t.test('a pre-deploy job keeps no volume, an external declaration does, and a silent node is suspected', async (t) => {
+  const mount = (source: string, labels?: object) => ({ type: 'volume', source, labels })
+  const specs = [
+    { name: 'shop_old', task: { mounts: [mount('shop_data', own)] } },
+    { name: 'shop_db', task: { mounts: [mount('shop_data'), mount('shop_files', own), mount('slot-{{.Task.Slot}}', own)] } },
+  ] as never
+  const silent = (name: string) => ({ name, services: [], copies: [] }) as never
+  const listed = [
+    volume('shop_data', own),
+    volume('shop_files', own, ['shop_db-pre-deploy']),
+    silent('slot-2'),
+    silent('blog_data'),
+  ]
+  const { doomed, unseen } = doomedVolumes(listed, [{ stack: 'shop', specs, jobs: ['shop_db-pre-deploy'], isWhole: true }])
+  t.strictSame([doomed.map(({ name }) => name), unseen], [['shop_files'], ['slot-2']])
+})

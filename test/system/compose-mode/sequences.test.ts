@@ -101,7 +101,8 @@ t.test('a dump of PostgreSQL is restored into new volumes', { timeout, skip: wit
   const environment = { POSTGRES_PASSWORD: 'secret', PGPASSWORD: 'secret', PGUSER: 'postgres' }
   const db = { image: `${registry}/postgres`, environment, healthcheck, volumes: ['pg:/var/lib/postgresql/data'] }
   const web = { ...files.services.web, depends_on: { db: { condition: 'service_healthy' } } }
-  project.write({ 'compose.yaml': { services: { db, web }, volumes: { data: {}, pg: {} } } })
+  const client = { image: db.image, depends_on: web.depends_on, profiles: ['tools'] }
+  project.write({ 'compose.yaml': { services: { db, web, client }, volumes: { data: {}, pg: {} } } })
   const count = ["compose exec -T db psql -Atc 'select count(*), sum(n) from orders'", '50000|1250025000\n'] as const
   await project.steps([
     'compose up -d',
@@ -115,8 +116,33 @@ t.test('a dump of PostgreSQL is restored into new volumes', { timeout, skip: wit
     'compose down --volumes',
     'compose up -d --wait db',
     'gunzip <dump.gz | compose run --rm -T db psql -h db -v ON_ERROR_STOP=1',
+    'compose stop',
+    ["compose run --rm -T -e PGPASSWORD=secret client psql -h db -U postgres -Atc 'select count(*) from orders'", '50000\n'],
     'compose up -d',
     count,
+  ])
+})
+
+t.test('data is reset by hand, and containers that have exited are started', { timeout }, async (t) => {
+  const { project, changes, files } = await shopOf(t, 'reset')
+  const db = { ...files.services.db, volumes: ['./db:/data', 'data:/named'], restart: 'no' }
+  project.write({ 'compose.yaml': { ...files, services: { db, web: files.services.web } } })
+  const starts = (count: number) => ['sleep 2; wc -l <db/db.log', `${count}\n`] as const
+  await project.steps([
+    'compose up -d',
+    'compose down && mv db old && mkdir db && compose up -d',
+    starts(1),
+    'compose stop && rm -r db && compose up -d',
+    starts(1),
+    'compose down -v && rm -r db && compose up -d',
+    'compose exec db kill 1 || true',
+    'compose start db',
+    starts(2),
+    'compose stop',
+    changes.db,
+    'compose pull',
+    'compose run --rm web true',
+    ['compose exec -T db cat /edition', 'db5'],
   ])
 })
 

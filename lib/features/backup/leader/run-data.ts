@@ -96,6 +96,7 @@ export class RunData {
         }
         yield { type: 'archived', binding, omissions, ...(copy?.spare.pausedMs && { pausedMs: copy.spare.pausedMs }) }
       }
+      if (!isSaved(store.view(), name)) throw again('the data was deleted while it was read')
       if (isIdle && this.#changersOf(names).some((id) => !before.has(id))) throw again('the data has changed while it was read')
       yield { type: 'end' }
     } catch (error) {

@@ -24,6 +24,7 @@ import { isOutdated, takePlace } from '../run/place.js'
 import { serviceChangesOf } from './admit.js'
 import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
+import { acceptEmptyData } from './empty-data.js'
 import { intentOf } from './intent.js'
 import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
@@ -39,7 +40,14 @@ const kinds = ['secret', 'config'] as const
 const beginAttemptsMax = 50
 
 export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [...planOptions, 'wait', 'ifVersion', 'confirm', 'acceptsAny'])
+  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [
+    ...planOptions,
+    'wait',
+    'ifVersion',
+    'confirm',
+    'acceptsAny',
+    'allowEmpty',
+  ])
   const options = checkDeployOptions(flow, o)
   const place = takePlace(flow)
   // A mistake in the files is reported first, and without a wait for the cluster.
@@ -89,6 +97,7 @@ export async function deployLoaded(
   if (isConfirmed && prunesMore) refuseChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
   await prepareImages(flow, given.name, { forget: [...first.unprepared] })
+  if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
   // A release that only starts services would become the target of the next rollback.
   if (prepared.starts.length > 0 && !diffOf(prepared).hasChanges && target?.isNewest !== false) {
     for (const { id } of prepared.starts) await flow.cluster.services.start(id, flow.call)
@@ -172,7 +181,7 @@ async function beginRelease(
     ...attempt,
     scaled,
     ...(request !== undefined && { request }),
-    ...(prepared.isPartial && { selection: stack.services.map(({ name }) => name) }),
+    ...(prepared.isPartial && { selection: stack.services.map(({ name }) => name), lacksServices: prepared.lacksServices }),
     ...(prepared.namespace !== undefined && serviceChangesOf(prepared)),
     ...(target && { rollbackTo: target.number }),
   })

@@ -31,14 +31,14 @@ export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined)
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkDeployOptions(flow: Workflow, o: DeployOptions | undefined) {
-  const { wait = true, ifVersion, confirm, acceptsAny = false } = o ?? {}
+  const { wait = true, ifVersion, confirm, acceptsAny = false, allowEmpty = false } = o ?? {}
   const planned = checkPlanOptions(flow, o)
-  refuseNonFlags(flow.name, { wait, acceptsAny })
+  refuseNonFlags(flow.name, { wait, acceptsAny, allowEmpty })
   if (ifVersion !== undefined && !Number.isInteger(ifVersion))
     throw invalidOption('ifVersion', `${flow.name}: ifVersion: expected the version of a plan`, ifVersion)
   if (confirm !== undefined && typeof confirm !== 'function')
     throw invalidOption('confirm', `${flow.name}: confirm: expected a function`, undefined)
-  return { ...planned, wait, ifVersion, confirm, acceptsAny }
+  return { ...planned, wait, ifVersion, confirm, acceptsAny, allowEmpty }
 }
 
 function refuseOthers(call: string, option: string, value: string | undefined, choices: readonly string[]): void {

@@ -56,10 +56,14 @@ export interface PreparedDeploy extends AppliedMode {
   readonly hasStoppedService: boolean
   /** Only some of the files' services are in `stack`. */
   readonly isPartial: boolean
+  /** One of the others is not deployed. */
+  readonly lacksServices: boolean
   /** The services whose tasks are replaced although their spec does not ask for that. */
   readonly recreated: readonly string[]
   /** The services whose pulled or built image is outdated by this deploy. */
   readonly unprepared: readonly string[]
+  /** The specs of the services that are stopped, or that the stack remembers as removed. */
+  readonly idle: readonly ServiceSpec[]
   /** The stopped services that the deploy starts. */
   readonly starts: readonly Service[]
 }
@@ -146,7 +150,11 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     namespace,
     sharedVolumes,
     hasStoppedService,
+    idle: stack.services.filter(({ name }) =>
+      [...memory.removed, ...current.filter((each) => each.stopped)].some((each) => each.name === name),
+    ),
     isPartial,
+    lacksServices: others.some(({ name }) => !running.has(name)),
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
     unprepared: outdatedImages(given, memory, pull),
     starts: stopped.starts,

@@ -10,6 +10,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { JobRun } from '../../../protocol/contract/jobs.js'
 import type { StackEvent, StackRunOptions, StackSource } from '../../../protocol/contract/stacks.js'
+import { acceptEmptyData } from '../deploy/empty-data.js'
 import { type PreparedDeploy, prepareDeploy } from '../deploy/prepare.js'
 import { readHosts } from '../deploy/read-site.js'
 import { select } from '../deploy/selection.js'
@@ -52,8 +53,8 @@ export async function runFromFiles(
   const builds = first.prepared.stack.builds.length > 0
   if (builds) await flow.cluster.stacks.build({ loaded: whole }, { ...stepOf(flow), services: named })
   const others = needed.services.flatMap(({ name }) => (named.includes(name) ? [] : name))
-  const hasDeployed = await startDependencies(flow, whole, others, mode)
-  const { prepared, job } = builds || hasDeployed ? await prepare() : first
+  const hasStarted = await startDependencies(flow, whole, others, mode)
+  const { prepared, job } = builds || hasStarted ? await prepare() : first
   await writeDefinitions(flow, prepared)
   await rememberImage(flow, whole.name, prepared.stack.services[0] as ServiceSpec)
   return await flow.cluster.jobs.run(job, { ...flow.call, input, terminal, onOutput })
@@ -69,7 +70,7 @@ async function jobOf(flow: Workflow, whole: Stack, { stack }: PreparedDeploy, co
   return job
 }
 
-/** Leaves running services as they are. Resolves with true if it has deployed a missing one. */
+/** Leaves running services as they are. Resolves with true if it has deployed a missing or stopped one. */
 async function startDependencies(
   flow: Workflow<StackEvent>,
   whole: Stack,
@@ -77,11 +78,10 @@ async function startDependencies(
   mode: StackRunOptions['mode'],
 ): Promise<boolean> {
   const { services, stacks } = flow.cluster
-  const present = (await services.list({}, flow.call)).items.filter(({ name }) => names.includes(name))
-  for (const { id, stopped } of present) if (stopped !== undefined) await services.start(id, flow.call)
-  const missing = names.filter((name) => !present.some((each) => each.name === name))
-  if (missing.length === 0) return false
-  const selection = { services: missing, dependencies: false, anonymousVolumes: 'keep' } as const
+  const { items } = await services.list({}, flow.call)
+  const absent = names.filter((name) => !items.some((each) => each.name === name && !each.stopped))
+  if (absent.length === 0) return false
+  const selection = { services: absent, dependencies: false, start: true, allowEmpty: true, anonymousVolumes: 'keep' } as const
   await stacks.deploy({ loaded: whole }, { ...stepOf(flow), ...selection, ...knownImages, mode })
   return true
 }
@@ -90,6 +90,7 @@ async function writeDefinitions(flow: Workflow<StackEvent>, prepared: PreparedDe
   const { cluster } = flow
   const { services } = prepared.stack
   await sendFiles(flow, prepared.files.uploads)
+  await acceptEmptyData(flow, prepared.idle, flow.call)
   if (services.some(({ task }) => task.mounts?.length)) await cluster.volumes.reserve(services, flow.call)
   for (const network of prepared.networks)
     await cluster.networks.create(network, flow.call).catch((error: unknown) => {

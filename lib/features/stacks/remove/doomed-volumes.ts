@@ -1,5 +1,7 @@
 /** Decides which volumes go with a stack. A name that merely begins like the stack's counts for nothing. Pure. */
 
+import { isCopyPath } from '../../../model/data/files.js'
+import { isSlotVolumeShown } from '../../../model/data/slot-volume.js'
 import { isPath } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { declaredVolumesOf } from '../../../model/stacks/members.js'
@@ -10,6 +12,8 @@ export interface Removal {
   readonly stack: string
   /** The services that go, and those that an earlier removal has left on record. */
   readonly specs: readonly ServiceSpec[]
+  /** The names of their pre-deploy jobs, which go with them. */
+  readonly jobs?: readonly string[]
   /** The caller has named no services. */
   readonly isWhole: boolean
   /** The volumes that the caller's files declare. Without them, the specs and the engines' labels decide. */
@@ -18,22 +22,30 @@ export interface Removal {
 
 export interface VolumeChoice {
   readonly doomed: readonly { readonly name: string; readonly stack: string }[]
+  /** The bindings of host directories. The files stay, but backups and the next deploy no longer expect them. */
+  readonly unbound: VolumeChoice['doomed']
+  /** The volumes that only a label could show to be the stack's, and whose engine has not listed them. */
+  readonly unseen: readonly string[]
   /** A line for each volume or directory that a user might expect to go. */
   readonly kept: readonly string[]
 }
 
 export function doomedVolumes(volumes: readonly Volume[], removals: readonly Removal[]): VolumeChoice {
-  const leaving = new Set(removals.flatMap(({ specs }) => specs.map(({ name }) => name)))
-  const [doomed, kept] = [new Map<string, string>(), new Set<string>()]
+  const leaving = new Set(removals.flatMap(({ specs, jobs = [] }) => [...specs.map(({ name }) => name), ...jobs]))
+  const [doomed, kept, unseen] = [new Map<string, string>(), new Set<string>(), new Set<string>()]
   for (const { stack, specs, isWhole, declared } of removals) {
-    const own = declaredVolumesOf(stack, specs)
     const mounts = specs.flatMap(({ task }) => task.mounts ?? [])
-    const external = mounts
-      .flatMap((mount) => (mount.type === 'volume' && mount.source) || [])
-      .filter((name) => !own.includes(name))
+    // One declaration as external is enough, because that of a removed service may be outdated.
+    const external = mounts.flatMap(
+      (each) => (each.type === 'volume' && each.labels?.[stackLabel] !== stack && each.source) || [],
+    )
+    const own = declaredVolumesOf(stack, specs).filter((name) => !external.includes(name))
     for (const { name, services, copies } of volumes.filter((each) => !isPath(each.name) && each.binding === undefined)) {
       const isLabelled = copies.some(({ labels }) => labels[stackLabel] === stack)
       const isAmong = (sources: readonly string[]) => sources.some((each) => each === name || (isLabelled && fills(each, name)))
+      const mayBeOwn =
+        (declared ?? own).some((each) => fills(each, name)) || (isWhole && !declared && name.startsWith(`${stack}_`))
+      if (copies.length === 0 && mayBeOwn && !external.includes(name)) unseen.add(name)
       const staying = services.filter((service) => !leaving.has(service))
       if (declared ? isAmong(declared) : isAmong(own) || (isWhole && isLabelled && !external.includes(name))) {
         if (staying.length === 0) doomed.set(name, stack)
@@ -43,11 +55,27 @@ export function doomedVolumes(volumes: readonly Volume[], removals: readonly Rem
     }
     for (const name of external) if (!declared?.includes(name)) kept.add(`volume ${name} stays, because it is external`)
     for (const mount of mounts) {
-      if (mount.type === 'bind' && !mount.readOnly) kept.add(`${mount.source} stays on its node`)
+      if (mount.type === 'bind' && !mount.readOnly) kept.add(`${mount.source} stays on its node, and is no longer backed up`)
       if (mount.type === 'files' && !mount.readOnly) kept.add(`the copy of ${mount.source} stays on its node`)
     }
   }
-  return { doomed: Array.from(doomed, ([name, stack]) => ({ name, stack })), kept: [...kept] }
+  return {
+    doomed: Array.from(doomed, ([name, stack]) => ({ name, stack })),
+    unbound: removals.flatMap((removal) => directoriesOf(volumes, removal, leaving)),
+    unseen: [...unseen],
+    kept: [...kept],
+  }
+}
+
+function directoriesOf(
+  volumes: readonly Volume[],
+  { stack, specs }: Removal,
+  leaving: ReadonlySet<string>,
+): VolumeChoice['unbound'] {
+  const isOwn = (name: string): boolean => specs.some((spec) => name.replace(/\.\d+$/, '').endsWith(`@${spec.name}`))
+  return volumes
+    .filter(({ name }) => isPath(name) && !isCopyPath(name) && !isSlotVolumeShown(name) && isOwn(name))
+    .flatMap(({ name, services }) => (services.every((each) => leaving.has(each)) ? { name, stack } : []))
 }
 
 /** True if the name is what a source such as `data-{{.Task.Slot}}` becomes for some task. */

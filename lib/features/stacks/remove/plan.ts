@@ -2,9 +2,10 @@
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { refuseNonFlags, type Workflow } from '../../../control/client/workflow.js'
-import { isOneOff } from '../../../model/spec/one-off.js'
+import { isOneOff, preDeployNameOf } from '../../../model/spec/one-off.js'
 import { membersNamed } from '../../../model/stacks/members.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { isTerminal } from '../../../model/tasks/task.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -40,7 +41,14 @@ export async function planRemoval(
     ),
   )
   const removals = all.filter((_, at) => isDue[at])
-  const volumes = ofAll && { ...ofAll, doomed: ofAll.doomed.filter(({ stack }) => removals.some((each) => each.stack === stack)) }
+  const isRemoved = ({ stack }: { readonly stack: string }): boolean => removals.some((each) => each.stack === stack)
+  const volumes = ofAll && { ...ofAll, doomed: ofAll.doomed.filter(isRemoved), unbound: ofAll.unbound.filter(isRemoved) }
+  const confirmsEnd = o.services !== undefined || o.keepHistory === true || o.keepSettings === true
+  if (confirmsEnd)
+    await refuseOfflineTasks(
+      flow,
+      removals.flatMap(({ services }) => services),
+    )
   const doomed = {
     services: removals.flatMap(({ services }) => services),
     volumes: volumes?.doomed.map(({ name }) => name) ?? [],
@@ -48,7 +56,19 @@ export async function planRemoval(
   if (o.confirm !== undefined && (await flow.within(o.confirm(doomed))) !== true)
     throw new SkeinError('ERR_SKEIN_ABORTED', 'the removal was not confirmed; nothing was changed', { what: 'confirm' })
   // A volume is deleted only after its tasks have exited.
-  return { removals, volumes, wait: (o.wait ?? true) || doomed.volumes.length > 0 }
+  return { removals, volumes, confirmsEnd, wait: (o.wait ?? true) || doomed.volumes.length > 0 }
+}
+
+/** The next step of an app's instructions may copy the files of a task that still runs. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
+async function refuseOfflineTasks({ cluster, call }: Workflow, services: readonly string[]): Promise<void> {
+  for (const service of services) {
+    const { items } = await cluster.tasks.list({ service }, call).catch((error: unknown) => ({ items: noneIfGone(error) }))
+    const task = items.find(({ away, observed }) => away && !isTerminal(observed))
+    if (task === undefined) continue
+    const remedy = `bring ${task.nodeName} back, or use skein stack rm, which does not wait for it`
+    const words = `${task.name} may still run on ${task.nodeName}, which is offline; ${remedy}; nothing was removed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+  }
 }
 
 function checkOptions(
@@ -82,6 +102,7 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
     stack,
     specs: known.filter(({ name }) => named.includes(name)),
     services: items.flatMap(({ name }) => (named.includes(name) ? name : [])),
+    jobs: items.flatMap((service) => (named.includes(service.name) && service.spec.preDeploy ? preDeployNameOf(service) : [])),
     isWhole: isWhole && o.services === undefined,
     declared: isNames(o.volumes) ? o.volumes : undefined,
     keepsHistory: o.keepHistory === true || !isWhole,

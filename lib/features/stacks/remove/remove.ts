@@ -1,6 +1,6 @@
 /** `stacks.remove`, and the removal of services in the order of their dependencies. */
 
-import { isSkeinError, messageOf } from '../../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import { Workflow } from '../../../control/client/workflow.js'
@@ -35,7 +35,7 @@ export async function removeStacks(
   ])
   const { cluster } = flow
   const callFor = (name: string): Call => ({ ...flow.call, requestId: requestOf(flow.name, o, name) })
-  const { removals, volumes, wait } = await planRemoval(flow, [...new Set([named].flat())], callFor, o ?? {})
+  const { removals, volumes, confirmsEnd, wait } = await planRemoval(flow, [...new Set([named].flat())], callFor, o ?? {})
   flow.throwIfOver()
   // The fence comes first. That stops a deploy that is still at work. A history that goes frees the images with the services.
   const releases = releasesOver(flow.calls)
@@ -61,10 +61,18 @@ export async function removeStacks(
   // Remove services first, because a config in use cannot be removed.
   const services = stacks.flatMap((stack) => stack.services)
   const ofData = await dataLinesOfRemoval(flow, services)
+  const jobs =
+    volumes === undefined
+      ? []
+      : await existing(
+          flow,
+          removals.flatMap((each) => each.jobs ?? []),
+        )
   const claim = async ({ spec }: Service) => writeOf(spec.labels)
   const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
     failed(undefined, error),
   )
+  if (confirmsEnd) refuseUnconfirmed(ended)
   for (const kind of ['secret', 'config', 'network'] as const)
     for (const { id, name, labels } of stacks.flatMap((stack) => [...stack[`${kind}s`]])) {
       try {
@@ -77,10 +85,13 @@ export async function removeStacks(
         else if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) failed(name, error)
       }
     }
+  await waitUntilEnded(flow, jobs).catch((error: unknown) => failed(undefined, error))
   for (const { name, stack } of volumes?.doomed ?? []) {
     await removeVolume(flow, name, writeOf({ [stackLabel]: stack })).catch((error: unknown) => failed(`volume ${name}`, error))
     volumesRemoved.push(name)
   }
+  for (const { name, stack } of volumes?.unbound ?? [])
+    await removeVolume(flow, name, writeOf({ [stackLabel]: stack })).catch((error: unknown) => failed(name, error))
   for (const line of [...ofData, ...(volumes?.kept ?? [])]) flow.note('removal', line)
   for (const stack of stacks) await warnOfCopies(flow, stack)
   const removed = {
@@ -90,6 +101,19 @@ export async function removeStacks(
     networksRemoved: done.network,
   }
   return { ...removed, ...(volumes && { volumesRemoved }), ended }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a node went offline during the removal */
+function refuseUnconfirmed(ended: readonly GoalOutcome[]): void {
+  const away = ended.flatMap((outcome) => outcome.away)
+  if (away.length === 0) return
+  const words = `the services are removed, but ${away.join(', ')} may still run and write: the node is offline, and stops it when it returns`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+}
+
+async function existing(flow: Workflow, names: readonly string[]): Promise<readonly Service[]> {
+  const lists = await Promise.all(names.map((name) => flow.cluster.services.list({ name }, flow.call)))
+  return lists.flatMap(({ items }) => items)
 }
 
 /** Says what removing these services does to their data. */

@@ -12,9 +12,14 @@ export async function chooseVolumes(flow: Workflow, removals: readonly Removal[]
   const { items } = await flow.cluster.volumes.list(flow.call)
   const choice = doomedVolumes(items, removals)
   const isEverywhere = removals.some(({ specs }) => specs.some(hasVolumeOnEachNode))
-  await flow.calls.call('volumes.checkRemoval', { names: choice.doomed.map(({ name }) => name), isEverywhere }, flow.call, {
-    name: flow.name,
-  })
+  await flow.calls.call(
+    'volumes.checkRemoval',
+    { names: [...new Set([...[...choice.doomed, ...choice.unbound].map(({ name }) => name), ...choice.unseen])], isEverywhere },
+    flow.call,
+    {
+      name: flow.name,
+    },
+  )
   return choice
 }
 

@@ -49,7 +49,7 @@ function judgeUsed({ binding: { name, mark }, here: { nodeName, finding } }: Dat
   if (finding.state === 'unknown' || (finding.state === 'missing' && mark === unseenMark)) return go
   if (finding.state === 'missing')
     return wait(
-      `the ${dataWords(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\``,
+      `the ${dataWords(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\`; if nothing needs it any more, run \`skein volume rm ${shellName(name)}\``,
     )
   if (mark === finding.mark) return go
   // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.

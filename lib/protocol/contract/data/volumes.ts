@@ -153,6 +153,16 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
+  /** Lets these services start although their bound data is missing or was replaced. Returns words for each such volume. */
+  'volumes.acceptEmpty': verb({
+    params: v.strictObject({ specs: v.array(spec) }),
+    result: returns<{ readonly items: readonly string[] }>(),
+    effect: 'write',
+    target: { of: ({ specs }) => specs.map((spec) => spec?.name).sort() },
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 8,
+  }),
   /** Refused if one of the volumes could not be deleted once its services are gone. `isEverywhere`: any node may have one. */
   'volumes.checkRemoval': verb({
     params: v.strictObject({ names: v.array(name), isEverywhere: v.boolean() }),

@@ -23,7 +23,11 @@ export async function removeStacks(session: Session, named: readonly string[], o
   ]
   const more = { ...(secretsRemoved.length > 0 && { secretsRemoved }), ...(o.volumes && { volumesRemoved }) }
   const names = [...removed, ...secretsRemoved, ...configsRemoved, ...networksRemoved, ...volumesRemoved]
-  session.output.value({ removed, configsRemoved, networksRemoved, ...more }, lines, names)
+  session.output.value(
+    { removed, configsRemoved, networksRemoved, ...more },
+    lines.length > 0 ? lines : 'there was nothing to remove',
+    names,
+  )
   return exitCodes.done
 }
 

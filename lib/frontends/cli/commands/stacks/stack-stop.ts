@@ -11,7 +11,7 @@ import type { WaitOptions } from '../services/service-wait.js'
 /** Each verb with its help, and with what is printed for a service that it has changed, and for one that it has not. */
 export const stopVerbs = {
   stop: { help: 'stop services, and keep their specs, data and routes', changed: 'stopped', same: 'was stopped already' },
-  start: { help: 'start stopped services and their dependencies', changed: 'started', same: 'was not stopped' },
+  start: { help: 'start stopped services and their dependencies', changed: 'started', same: 'is unchanged' },
   restart: { help: 'restart services, and start stopped ones; a job runs only if it is named', changed: 'restarted', same: '' },
 } as const
 export type StopVerb = keyof typeof stopVerbs

@@ -1,5 +1,6 @@
 /** Remembers the removed services of a stack, and the images that were pulled or built for its next deploy. Pure. */
 
+import { encode } from '../../../../base/wire/codec.js'
 import { anything, array, object, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import type { Service } from '../../../../model/spec/service.js'
 import {
@@ -11,10 +12,12 @@ import {
 } from '../../../../model/stacks/kept-service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { modeLabels } from '../../../../model/stacks/stack-mode.js'
-import { inNamespace } from '../../../../model/tenants/namespace.js'
+import { defaultNamespace, inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { checkNamespace } from '../namespace/queries.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
+import { releaseBytesIn } from '../release/queries.js'
 import { keptKey } from './rows.js'
 
 type Ref = Pick<KeptService, 'stack' | 'namespace' | 'name'>
@@ -31,12 +34,15 @@ export const keptServiceOps = {
     },
     (draft, { stack, namespace, images }) => {
       checkNamespace(draft.tables, namespace)
+      const used = releaseBytesIn(draft.tables, namespace ?? defaultNamespace)
       for (const { name, pin: prepared } of images) {
         const ref = { stack, ...inNamespace(namespace), name }
         const removed = draft.tables.keptService(ref)?.removed
         const preparedOver = imageText((draft.tables.serviceByName(name, namespace)?.spec ?? removed)?.task ?? {})
         write(draft, { ...ref, removed, ...(prepared && { prepared, ...(preparedOver && { preparedOver }) }) })
       }
+      const more = releaseBytesIn(draft.tables, namespace ?? defaultNamespace) - used
+      refuseOverQuota(draft.tables, namespace, 'releaseBytes', { subject: `the images of stack ${stack}`, used, more })
     },
   ),
 }
@@ -67,9 +73,10 @@ function refOf({ spec, namespace }: Service): Ref {
   return { stack: spec.labels?.[stackLabel] ?? '', ...inNamespace(namespace), name: spec.name }
 }
 
-function write(draft: Draft, kept: Omit<KeptService, 'version'>): void {
+function write(draft: Draft, kept: Omit<KeptService, 'version' | 'sizeBytes'>): void {
   const was = draft.tables.keptService(kept)
-  const record = (kept.removed ?? kept.prepared) && { ...kept, version: draft.version }
+  const sizeBytes = encode([kept.stack, kept.name, kept.removed ?? null, kept.prepared ?? null]).length
+  const record = (kept.removed ?? kept.prepared) && { ...kept, version: draft.version, sizeBytes }
   if (was === undefined && record === undefined) return
   if (was === undefined) {
     const newestFirst = [...draft.tables.keptServicesIn(kept.namespace)].sort((a, b) => b.version - a.version)

@@ -20,7 +20,7 @@ export const keptServices = noun({
     keptService: kindOfRow({
       code: 44,
       key: string,
-      form: openFields<KeptService>({ stack: text, name: text, version: count, removed: maybe(userSpec) }),
+      form: openFields<KeptService>({ stack: text, name: text, version: count, sizeBytes: count, removed: maybe(userSpec) }),
       backup: {
         save: unchanged,
         restore: (kept, restoring) =>

@@ -64,8 +64,8 @@ export const releaseOps = {
         scaled: array(string),
         rollbackTo: optional(natural),
         request: optional(string),
-        /** See `Release.selection`. `hasFailedRest`: one of the other services has failed. */
-        partial: optional(object({ selection: array(string), hasFailedRest: boolean })),
+        /** See `Release.selection`. `isSound`: the other services exist, and have succeeded. */
+        partial: optional(object({ selection: array(string), isSound: boolean })),
         /** The leader's verdict on what the new release replaces. */
         replaced: verdict,
         overlap: optional(object({ before: record(number), leaving: array(object({ id: string, keeps: record(number) })) })),
@@ -97,7 +97,7 @@ export const releaseOps = {
         ...(rollbackTo !== undefined && { rollbackTo }),
         ...(overlap && { overlap }),
         ...(request !== undefined && { request }),
-        ...(partial && { selection: partial.selection, ...(partial.hasFailedRest && { isRestorable: false }) }),
+        ...(partial && { selection: partial.selection, ...(!partial.isSound && { isRestorable: false }) }),
       }
       const all = [...closed, next]
       const isKept = (each: Release, at: number): boolean => at >= all.length - releasesKept || isIndispensable(each, all)

@@ -47,7 +47,8 @@ export function releaseBytesIn(view: View, namespace: string): number {
     entries += 8 + services.length + uses.length + changes.length + scaled.length + (overlap?.leaving.length ?? 0)
     for (const { digest, sizeBytes } of specsHeldBy(release)) specs.set(digest, sizeBytes)
   }
-  return [...specs.values()].reduce((sum, each) => sum + each, entries * entryBytes)
+  const kept = Array.from(view.keptServicesIn(namespace), ({ sizeBytes }) => sizeBytes)
+  return [...specs.values(), ...kept].reduce((sum, each) => sum + each, entries * entryBytes)
 }
 
 /** A service as the planner of releases needs it. */

@@ -1,11 +1,16 @@
-/** Checks that several volumes can be deleted, before the first of them is. */
+/** The steps that precede the deletion of a volume's data. */
 
 import { SkeinError } from '../../base/errors.js'
+import type { CallContext } from '../../control/manager/api/handlers.js'
+import { idFrom } from '../../control/manager/api/object-id.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
+import { unfenced, type Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
-import { homeOf } from '../../protocol/store/nouns/volume/queries.js'
+import { hasMarks, homeOf } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
+import type { BindOp } from './transfers/rebind.js'
 
 /**
  * A node that has just failed still counts as ready, so its engine is asked.
@@ -34,4 +39,27 @@ export async function refuseOfflineNodes(
   if (lines.length === 0) return
   const words = `${lines.join('; ')}; bring the node back, or remove the stack without its volumes; nothing was removed`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+}
+
+/**
+ * Records that the volume has no data, so that no backup or snapshot takes what is left of it for its content.
+ * @returns A function that takes this back, for a deletion that has failed.
+ */
+export async function withdrawBinding(
+  view: View,
+  submit: Writer['submit'],
+  name: string,
+  context: CallContext,
+): Promise<() => Promise<unknown>> {
+  const { node, hasData, mark, awaits, automatic } = view.volume(name) ?? {}
+  if (node === undefined || !hasData || automatic || awaits === 'restore' || !hasMarks(view)) return async () => undefined
+  // The caller's request id belongs to the last write, because a retry must not stop short of that.
+  const bind = (step: string, data: Pick<BindOp, 'hasData' | 'mark' | 'awaits'>, call = context) =>
+    submit([{ op: 'volume.bind', name, node, ...data }], {
+      ...call,
+      requestId: idFrom(`${context.requestId} ${step} ${view.version}`),
+    })
+  const { signal: _, ...unabortable } = context
+  await bind('withdraw', { hasData: false })
+  return () => bind('restore', { hasData, ...(mark && { mark }), ...(awaits && { awaits }) }, unfenced(unabortable))
 }

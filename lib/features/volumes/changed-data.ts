@@ -1,0 +1,41 @@
+/** Finds the data that a user has deleted or emptied while its service was stopped or removed. */
+
+import type { ControlWorld } from '../../control/manager/api/world.js'
+import { lookUpMs } from '../../control/manager/engines/engines.js'
+import { dataOf, sourceOf } from '../../model/data/volume.js'
+import { newServiceSpec } from '../../model/spec/new-spec.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import { isTerminal } from '../../model/tasks/task.js'
+import { activeTransferOf } from '../../protocol/store/nouns/transfer/queries.js'
+import { boundVolumesOfTask, homeOf } from '../../protocol/store/nouns/volume/queries.js'
+import { plannedIn } from './transfers/adopt.js'
+import { judgeData } from './transfers/verdict.js'
+
+/** The names of the bindings for whose data the first tasks of these specs would wait. A silent node's data counts as unchanged. */
+export async function changedData(
+  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  specs: readonly ServiceSpec[],
+  namespace: string,
+): Promise<readonly string[]> {
+  const view = store.view()
+  const names = specs.flatMap((spec) => {
+    const was = view.serviceByName(spec.name, namespace)
+    const { service, spec: resolved } = plannedIn(view, namespace, was?.id ?? '', newServiceSpec(spec, was?.spec))
+    return dataOf(resolved, service, 1).map(({ name }) => name)
+  })
+  const isChanged = async (name: string): Promise<boolean> => {
+    const [binding, home] = [view.volume(name), homeOf(view, name)]
+    if (!binding?.hasData || binding.awaits || home === undefined || activeTransferOf(view, [name])) return false
+    const tasks = [...view.tasksOfNode(home.node)]
+    if (tasks.some((task) => !isTerminal(task.observed) && boundVolumesOfTask(view, task).includes(name))) return false
+    const asked = engines.nodes().filter(({ id }) => id === home.node)
+    const [finding] = (await engines.askAll(asked, 'inspectData', { sources: [sourceOf(name)] }, 2 * lookUpMs))[0]?.answer ?? []
+    return (
+      finding !== undefined &&
+      judgeData({ binding, isWritten: false, here: { ...home, finding }, others: [], mayMove: false }).type === 'wait'
+    )
+  }
+  const unique = [...new Set(names)]
+  const answers = await Promise.all(unique.map(isChanged))
+  return unique.filter((_, at) => answers[at])
+}
