@@ -43,7 +43,7 @@ t.test('the commands that stop and start', async (t) => {
   await expect('service stop shop_web shop_db', 0, /✔ shop_web stopped\n✔ shop_db stopped/)
   await expect('service start shop_web', 0, /shop_web converged: 2\/2/)
   await expect('compose start web tools', 1, /shop_tools: not deployed/)
-  await expect('compose start', 0, /= shop_db was not stopped/)
+  await expect('compose start', 0, /= shop_db is unchanged/)
   await expect('stack stop shop db', 0, /✔ shop_db stopped/)
   await expect('stack rollback shop --start', 0, /release 3 of shop succeeded/)
   await expect('compose restart', 0, /^✔ shop_db restarted\n✔ shop_web restarted\n/)

@@ -3,8 +3,8 @@
 import type { ClientWorld } from '../../control/client/calls.js'
 import { iterableRun } from '../../control/client/jobs.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { getStack, listStacks } from './deploy/read.js'
 import { moveStack } from './move.js'
+import { getStack, listStacks } from './read.js'
 import { releasesOver } from './releases.js'
 import { removeStacks } from './remove/remove.js'
 

@@ -18,7 +18,7 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { StackServicesOptions, StackServicesResult } from '../../protocol/contract/stacks.js'
 import type { GoalOutcome, ServiceWaitEvent } from '../../protocol/contract/waiting.js'
-import { getStack } from './deploy/read.js'
+import { getStack } from './read.js'
 import { requestOf } from './releases.js'
 
 type Options = StackServicesOptions | undefined

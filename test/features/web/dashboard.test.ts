@@ -96,18 +96,19 @@ t.test('a service shows its present state, and offers only what the cluster woul
   const scaled = { spec: { autoscale: { min: 0, max: 4 } }, scaling: { changedAt: new Date(0), reason: 'a request' } }
   const undone = { phase: 'rolled-back', rollback: { isAutomatic: true } }
   const cases: [Parameters<typeof rowOf>[0], string, wallMs?: number][] = [
-    [{}, 'ok running: scale restart'],
-    [{ desired: 0, running: 0 }, 'off stopped: scale'],
-    [{ spec: { mode: 'global' } }, 'ok running: restart'],
-    [{ spec: { mode: { job: {} } }, job: { state: 'scheduled', completed: 0 } }, 'off scheduled: run'],
-    [scaled, 'ok running: restart'],
-    [{ ...scaled, asleep: true, desired: 0, running: 0, rollout: undone }, 'off asleep:'],
-    [{ ...scaled, running: 0 }, 'busy waking: restart'],
-    [{ ...scaled, running: 0 }, 'bad not running: restart', 60_000],
-    [{ rollout: { phase: 'updating', canary: { state: 'waiting' } } }, 'busy canary: promote abort scale restart'],
-    [{ rollout: { phase: 'paused' } }, 'warn paused: resume scale restart'],
-    [{ rollout: undone }, 'warn rolled back: scale restart'],
-    [{ rollout: undone, running: 0 }, 'bad not running: scale restart'],
+    [{}, 'ok running: scale restart stop'],
+    [{ desired: 0, running: 0 }, 'off no replicas: scale stop'],
+    [{ spec: { mode: 'global' } }, 'ok running: restart stop'],
+    [{ spec: { mode: { job: {} } }, job: { state: 'scheduled', completed: 0 } }, 'off scheduled: run stop'],
+    [scaled, 'ok running: restart stop'],
+    [{ ...scaled, asleep: true, desired: 0, running: 0, rollout: undone }, 'off asleep: stop'],
+    [{ ...scaled, running: 0 }, 'busy waking: restart stop'],
+    [{ ...scaled, running: 0 }, 'bad not running: restart stop', 60_000],
+    [{ rollout: { phase: 'updating', canary: { state: 'waiting' } } }, 'busy canary: promote abort scale restart stop'],
+    [{ rollout: { phase: 'paused' } }, 'warn paused: resume scale restart stop'],
+    [{ rollout: undone }, 'warn rolled back: scale restart stop'],
+    [{ rollout: undone, running: 0 }, 'bad not running: scale restart stop'],
+    [{ desired: 0, running: 0, stopped: { by: '', at: new Date(0) } }, 'off stopped: start'],
   ]
   for (const [state, expected, wallMs] of cases) {
     const row = rowOf(state, wallMs)

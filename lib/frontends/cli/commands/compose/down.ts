@@ -1,8 +1,6 @@
 /** `skein compose down` and `skein compose rm`. */
 import type { Command } from 'commander'
 import { isSkeinError } from '../../../../base/errors.js'
-import { namesAwaited } from '../../../../model/spec/order.js'
-import type { ServiceSpec } from '../../../../model/spec/service.js'
 import { declaredVolumesOf } from '../../../../model/stacks/members.js'
 import type { RemoveStackOptions } from '../../../../protocol/contract/stacks.js'
 import { type Act, addSharedOptions } from '../../command.js'
@@ -42,13 +40,7 @@ export function addRemovalCommands(compose: Command, act: Act): void {
 
 async function down(session: Session, refs: readonly string[], flags: DownFlags): Promise<ExitCode> {
   const { stack, files, services, named, orphans } = await readDeployed(session, refs)
-  const leaving = [
-    ...withDependents(
-      named,
-      services.map(({ spec }) => spec),
-    ),
-    ...(flags.removeOrphans ? orphans : []),
-  ]
+  const leaving = [...named, ...(flags.removeOrphans ? orphans : [])]
   if (!flags.removeOrphans && orphans.length > 0)
     session.output.say(`${orphans.join(', ')}: not in the Compose files; --remove-orphans removes such services`)
   const isWhole = refs.length === 0 && services.every(({ name }) => leaving.includes(name))
@@ -92,10 +84,4 @@ function nothing({ output }: Session, why: string): ExitCode {
   output.say(why)
   if (output.options.format !== 'table') output.value({ removed: [], configsRemoved: [], networksRemoved: [] }, [], [])
   return exitCodes.done
-}
-
-function withDependents(names: readonly string[], specs: readonly ServiceSpec[]): readonly string[] {
-  const all = new Set(names)
-  for (const name of all) for (const spec of specs) if (namesAwaited(spec).includes(name)) all.add(spec.name)
-  return [...all]
 }

@@ -1,14 +1,14 @@
 /** `stacks.list` and `stacks.get`. A stack is whatever carries its label. */
 
-import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import { stackLabel } from '../../../model/stacks/stack-label.js'
-import { type InNamespace, inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
-import type { Call } from '../../../protocol/contract/call.js'
-import { headOf, invalidOption, withoutRequestId } from '../../../protocol/contract/call-options.js'
-import type { Cluster } from '../../../protocol/contract/cluster.js'
-import type { List } from '../../../protocol/contract/objects.js'
-import type { Service } from '../../../protocol/contract/service-state.js'
-import type { StackDetails, StackSummary } from '../../../protocol/contract/stacks.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
+import { type InNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
+import type { Call } from '../../protocol/contract/call.js'
+import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { List } from '../../protocol/contract/objects.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import type { StackDetails, StackSummary } from '../../protocol/contract/stacks.js'
 
 export async function listStacks(cluster: Cluster, o: Call | undefined): Promise<List<StackSummary>> {
   headOf('stacks.list', o)
