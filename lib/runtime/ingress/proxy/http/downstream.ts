@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Duplex, Readable, Writable } from 'node:stream'
 import { reset } from '../splice.js'
+import { afterReads } from './after-reads.js'
 import { hasBody, headText, pairsOf, type RequestHead } from './messages.js'
 
 /** Headers and trailers are names and values in turn. */
@@ -29,11 +30,26 @@ export interface Downstream {
   limitSilence(ms: number): void
 }
 
+/** Node reads this much from a socket at once. */
+const smallBodyBytes = 64 * 1024
+
+/** The state of a short body of known length, which mostly arrives with its head. Undefined for any other request. */
+export function smallBodyOf({ head, body }: Downstream): 'arrived' | 'coming' | undefined {
+  if (body === undefined) return undefined
+  const length = Number(head.headers['content-length'])
+  if (!(length <= smallBodyBytes) || head.headers.expect !== undefined) return undefined
+  return body.readableLength === length ? 'arrived' : 'coming'
+}
+
 export class Http1Downstream implements Downstream {
   readonly head: IncomingMessage
   readonly body: Readable | undefined
   readonly carrier: Duplex
   readonly sink: ServerResponse
+  /** The first chunk waits for the other responses of its turn. Later chunks do not, so they meet backpressure. */
+  #held: Buffer | undefined
+  #hasWritten = false
+  #isEnded = false
 
   constructor(request: IncomingMessage, response: ServerResponse) {
     this.head = request
@@ -63,23 +79,42 @@ export class Http1Downstream implements Downstream {
   }
 
   write(chunk: Buffer): boolean {
-    return this.sink.write(chunk)
+    if (this.#hasWritten) {
+      this.#release()
+      return this.sink.write(chunk)
+    }
+    this.#hasWritten = true
+    this.#held = chunk
+    afterReads(() => this.#release())
+    return true
   }
 
   end(trailers: readonly string[]): void {
     try {
       if (trailers.length > 0) this.sink.addTrailers(pairsOf(trailers))
-      this.sink.end()
+      this.#isEnded = true
+      if (this.#held === undefined) this.sink.end()
     } catch {
       this.breakOff() // HTTP/2 allows trailers that Node refuses to write
     }
   }
 
   breakOff(): void {
+    this.carrier.cork() // Node would otherwise delay the write beyond the reset
+    this.#release()
+    this.carrier.uncork()
     reset(this.carrier)
   }
 
   limitSilence(ms: number): void {
     this.sink.setTimeout(ms)
+  }
+
+  #release(): void {
+    const held = this.#held
+    if (held === undefined) return
+    this.#held = undefined
+    if (this.#isEnded) this.sink.end(held)
+    else this.sink.write(held)
   }
 }
