@@ -20,10 +20,17 @@ t.setTimeout(600_000)
 
 /** `/raw?HEX` answers with those bytes and closes. Other paths answer with the request's headers, body and trailers. */
 const server = `
+const counts = { dropped: 0, pushed: 0 }
 const serve = (request, response) => {
   const [path, hex] = request.url.split('?')
   if (path === '/raw') return request.socket.end(Buffer.from(hex, 'hex'), () => request.socket.destroy())
   if (path === '/reset') return request.socket.write('HTTP/1.0 200 OK\\r\\n\\r\\nhalf', () => setTimeout(() => request.socket.resetAndDestroy(), 50))
+  if (path === '/counts') return response.end(JSON.stringify(counts))
+  if (path === '/drop') return counts.dropped++, request.socket.destroy()
+  if (path === '/unasked') response.writeContinue()
+  if (path === '/event') return response.write('first')
+  const push = () => (counts.pushed++, response.write(Buffer.alloc(1 << 20)))
+  if (path === '/endless') return response.on('drain', push), push()
   if (path === '/many') return response.setHeader('X-N', Array.from({ length: 3000 }, String)).end()
   if (request.headers.expect && path !== '/deaf') response.writeContinue()
   request.toArray().then((body) => response.end(Buffer.from([...request.rawHeaders, ...body, ...request.rawTrailers].join('|'), 'latin1')), () => {})
@@ -55,6 +62,8 @@ const monitor = (peer: Peer, path: string) => fetch(`http://${peer.monitoring?.a
 const closing = (answer: string) => answer.replace(/^HTTP\/1.1 [2-5].*\r\n/m, '$&Connection: close\r\n')
 const raw = (answer: string) => `/raw?${Buffer.from(closing(answer), 'latin1').toString('hex')}`
 const head = (path: string, more = '') => `POST ${path} HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n${more}\r\n`
+const post = (path: string, body: string) => head(path, `Content-Length: ${body.length}\r\n`) + body
+const counts = async () => JSON.parse((await get(near, `http://web.test:${httpPort}/counts`)).body)
 const name = Buffer.from('attachment; filename="報告 März"').toString('latin1')
 
 /** Sends `first`, and `then` once something has arrived. Resolves with all that arrives, in Latin-1, and rejects after a reset. */
@@ -112,6 +121,37 @@ for (const node of [near, far]) {
     t.match(await talk(node, head(raw('HTTP/1.1 401 No\r\nContent-Length: 0\r\n\r\n'), expecting(2))), /^HTTP\/1.1 401/)
     for (const path of ['/', '/deaf'])
       t.match(await talk(node, head(path, expecting(2)), 'ok'), /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 200.*\|ok/s, path)
+  })
+
+  t.test(`${node} sends a small body once and whole, whenever it arrives`, async (t) => {
+    for (const size of [1, 1_000, 65_536, 65_537]) {
+      const echoed = await talk(node, post('/unasked', '~'.repeat(size)))
+      t.match(echoed, /^HTTP\/1.1 200/, 'despite a status 100 that nobody asked for')
+      t.equal(echoed.match(/~/g)?.length, size)
+    }
+    t.match(await talk(node, post('/', 'with GET').replace('POST', 'GET')), '|with GET')
+    const { dropped } = await counts()
+    for (const request of [post('/drop', 'ok'), post('/drop', ''), head('/drop')]) {
+      await talk(node, post('/', 'leaves a kept connection'))
+      t.match(await talk(node, request), /^HTTP\/1.1 502/)
+    }
+    t.equal((await counts()).dropped, dropped + 3)
+  })
+
+  t.test(`${node} holds back no first event, and stops reading for a client that does`, async (t) => {
+    const ask = (path: string) => {
+      const socket = connect({ host: node, port: httpPort })
+      t.teardown(() => void socket.destroy())
+      socket.write(head(path).replace('POST', 'GET'))
+      return socket
+    }
+    let received = ''
+    ask('/event').on('data', (chunk) => (received += chunk))
+    await eventually('the event has arrived', () => received.includes('first'))
+    const before = (await counts()).pushed
+    ask('/endless').pause()
+    for (let count = 0; count < 300; count++) if ((await status(node)) !== 200) t.fail('another client is served')
+    t.ok((await counts()).pushed - before < 40, 'the megabytes that socket buffers hold')
   })
 
   t.test(`${node} delivers an answer that comes before the upload ends`, async (t) => {

@@ -7,7 +7,9 @@ import type { Destination } from '../../destination.js'
 import type { Passage, ProxyContext } from '../context.js'
 import type { Connected } from '../dialer.js'
 import { splice } from '../splice.js'
+import { afterReads } from './after-reads.js'
 import { BodyCopy, type CopyBudget } from './body-copy.js'
+import { smallBodyOf } from './downstream.js'
 import type { IdlePool } from './idle-pool.js'
 import {
   endToEndHeaders,
@@ -119,6 +121,7 @@ export class Exchange implements Receiver {
       .on('timeout', () => (this.#retry ?? this).#fail(504, 'no byte passed for too long'))
       .on('close', () => (this.#retry ?? this).#end())
     if (Number(head.headers['content-length']) > bodyBytesMax) this.#fail(413, `the body exceeds ${bodyBytesMax} bytes`)
+    else if (smallBodyOf(downstream) === 'coming') afterReads(() => void this.#attempt('pooled'))
     else void this.#attempt('pooled')
   }
 
@@ -202,7 +205,7 @@ export class Exchange implements Receiver {
     // The task may have closed the kept connection just now. Only a request without effects can be sent again.
     const isRepeatable = !isAnswered && isSafe(downstream.head) && downstream.body === undefined
     if (kind === 'refused') this.#onRefusal()
-    else if (isRepeatable && (kind === 'unsupported' || (kind === 'closed' && this.#isReused))) {
+    else if (isRepeatable && kind === 'closed' && this.#isReused) {
       this.#connected?.stream.destroy()
       void this.#attempt('new')
     } else this.#fail(502, messageOf(error) + hint)
@@ -267,7 +270,8 @@ export class Exchange implements Receiver {
     const { service, port } = this.#forwarded.to
     const request = this.#request
     const { head, body, carrier } = request.downstream
-    const plain = connection === 'pooled' && body === undefined && isSafe(head) ? 'undici' : 'node'
+    const isWhole = body === undefined || smallBodyOf(request.downstream) === 'arrived'
+    const plain = connection === 'pooled' && isWhole ? 'undici' : 'node'
     const sender = (): keyof typeof senders => (wantsUpgrade(head) ? 'node' : this.#upstream?.h2c ? 'h2c' : plain)
     const chosenPort = () => this.#upstream?.port ?? port
     this.#isReused = false
@@ -305,7 +309,7 @@ export class Exchange implements Receiver {
     }
     if (this.#sending === undefined) return this.#onRefusal()
     if (expectsContinue(head) && !this.#hasSent) this.#continueTimer = setTimeout(() => this.#continue(), continueMs)
-    if (body === undefined) this.#awaitResponse()
+    if (body === undefined || sender() === 'undici') this.#awaitResponse()
     else this.#sendBody(body, this.#sending)
     this.#hasSent = true
   }

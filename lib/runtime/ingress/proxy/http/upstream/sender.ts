@@ -2,11 +2,8 @@
 import type { Duplex, Writable } from 'node:stream'
 import type { RequestContext } from '../request-context.js'
 
-/**
- * `refused`: the task has certainly not handled the request. `closed`: the connection ended before a response. `unsupported`:
- * `node:http` can read this response.
- */
-export type Failure = 'refused' | 'closed' | 'broken' | 'unsupported'
+/** `refused`: the task has certainly not handled the request. `closed`: the connection ended before a response. */
+export type Failure = 'refused' | 'closed' | 'broken'
 
 /** Headers and trailers are names and values in turn. */
 export interface Receiver {

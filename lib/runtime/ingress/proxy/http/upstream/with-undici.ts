@@ -1,4 +1,4 @@
-/** Sends a request without a body over HTTP/1.1. undici takes less processor time for it than `node:http`. */
+/** Sends a request over HTTP/1.1 whose body, if any, has arrived. undici takes less processor time for it than `node:http`. */
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
@@ -6,15 +6,20 @@ import Client from 'undici/lib/dispatcher/client.js'
 import { ignore } from '../../splice.js'
 import { httpLimits } from '../limits.js'
 import { headerOf } from '../messages.js'
+import { ContinueFilter } from './continue-filter.js'
 import type { Receiver, Sender, Sending } from './sender.js'
 
-const clients = new WeakMap<Duplex, Client>()
+const clients = new WeakMap<Duplex, { readonly client: Client; readonly filter: ContinueFilter }>()
 
-export const sendWithUndici: Sender = (connection, { method, path, headers }, receiver) => {
+export const sendWithUndici: Sender = (connection, { method, path, headers, downstream }, receiver) => {
   const handler = new Handler(connection, receiver)
+  const { client, filter } = clients.get(connection) ?? clientOn(connection)
+  const body = (downstream.body?.read() ?? null) as Buffer | null
+  downstream.body?.resume()
+  filter.expect(() => receiver.onInterim(100, 'Continue', []))
   // Without `reset`, undici would close the connection after a HEAD.
-  const options = { method, path, headers, reset: false, servername: 'task' }
-  ;(clients.get(connection) ?? clientOn(connection)).dispatch(options, handler)
+  const options = { method, path, headers, body, reset: false, servername: 'task' }
+  client.dispatch(options, handler)
   return handler
 }
 
@@ -22,10 +27,10 @@ export const sendWithUndici: Sender = (connection, { method, path, headers }, re
 export function loadParser(): void {
   const connection: Duplex = new Duplex({ read: ignore, write: () => connection.destroy() })
   const handler = { onConnect: ignore, onHeaders: () => true, onData: () => true, onComplete: ignore, onError: ignore }
-  clientOn(connection).dispatch({ method: 'GET', path: '/' }, handler)
+  clientOn(connection).client.dispatch({ method: 'GET', path: '/' }, handler)
 }
 
-function clientOn(connection: Duplex): Client {
+function clientOn(connection: Duplex) {
   let isUsed = false
   const client = new Client('http://task', {
     // undici overlooks a connection that it gets at once.
@@ -41,8 +46,10 @@ function clientOn(connection: Duplex): Client {
     bodyTimeout: 0,
     keepAliveTimeoutThreshold: 500,
   })
-  clients.set(connection, client)
-  return client
+  const [filter, push] = [new ContinueFilter(), connection.push.bind(connection)]
+  connection.push = (chunk: Buffer | null) => push(chunk && filter.pass(chunk))
+  clients.set(connection, { client, filter })
+  return { client, filter }
 }
 
 class Handler implements Dispatcher.DispatchHandler, Sending {
@@ -93,8 +100,7 @@ class Handler implements Dispatcher.DispatchHandler, Sending {
 
   onError(error: NodeJS.ErrnoException): void {
     const isBroken = error.name === 'HTTPParserError' || error.code === 'UND_ERR_HEADERS_OVERFLOW'
-    // undici refuses a status 100 that nobody asked for. RFC 9110 §15.2 allows it.
-    this.#receiver.onError(error, error.message === 'bad response' ? 'unsupported' : isBroken ? 'broken' : 'closed')
+    this.#receiver.onError(error, isBroken ? 'broken' : 'closed')
   }
 }
 
