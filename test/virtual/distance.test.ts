@@ -159,3 +159,21 @@ t.test('a lock stays held during the move, and each job runs once', async (t) =>
   t.same(ran, [0, 1, 2, 3, 4, 5, 6])
   t.notOk(lock.signal.aborted)
 })
+
+t.test('a waiting worker starts a job two round trips after its add, also while it runs another', async (t) => {
+  const { cluster } = await start(t, [leader])
+  const [queue, trips] = [createQueue<number>(cluster, 'mail'), [] as number[]]
+  const handle = async ({ data: addedMs }: { data: number }) => {
+    trips.push((clock.now() - addedMs) / tripMs)
+    await pass(2_500)
+  }
+  queue.work(handle, { concurrency: 4 })
+  await pass(2_000)
+  for (const pauseMs of [3_000, 3_000, 3_000, 600, 600, 3_000]) {
+    await queue.add(clock.now())
+    await pass(pauseMs)
+  }
+  t.comment(`round trips: ${trips.join(', ')}`)
+  t.equal(trips.length, 6)
+  t.ok(Math.max(...trips) <= 2.3)
+})

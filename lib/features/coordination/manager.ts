@@ -11,5 +11,6 @@ export function coordinationManager(world: FeatureWorld) {
     handlers: leaseHandlers({ ...world, leaseKeeper: leases.get }, world.writer),
     keepers: [({ confirm }) => leases.hold(new LeaseKeeper({ ...world, confirm }))],
     problems: dutyProblems,
+    offers: { leaseLeftMs: (lease: string) => leases.peek()?.leftMs(lease) ?? 0 },
   })
 }

@@ -2,20 +2,20 @@ import { managerFeature } from '../../control/manager/feature.js'
 import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.js'
 import { queueHandlers } from './leader/handlers.js'
 import { queueProblems } from './leader/problems.js'
-import { QueueKeeper } from './leader/queue-keeper.js'
+import { QueueKeeper, type QueueKeeperWorld } from './leader/queue-keeper.js'
 import { scheduleHandlers } from './schedules/handlers.js'
 import { scheduleKeeper } from './schedules/keeper.js'
 
 /** Job queues, their workers and their schedules. */
-export function queuesManager(world: FeatureWorld) {
+export function queuesManager(world: FeatureWorld & Pick<QueueKeeperWorld, 'leaseLeftMs'>) {
   const queues = termSlot<QueueKeeper>(world)
   return managerFeature({
     handlers: { ...queueHandlers({ ...world, queueKeeper: queues.get }), ...scheduleHandlers(world) },
     keepers: [() => queues.hold(new QueueKeeper(world)), () => scheduleKeeper(world)],
     problems: queueProblems,
     offers: {
-      workersOf: (queue: string) => queues.peek()?.workersOf(queue),
-      hasBlockedWorker: (queue: string) => queues.peek()?.hasBlockedWorker(queue),
+      workersOf: (queue: string) => queues.peek()?.followers.workersOf(queue),
+      hasBlockedWorker: (queue: string) => queues.peek()?.followers.hasBlockedWorker(queue),
     },
   })
 }

@@ -39,6 +39,8 @@ interface Report extends Weight {
 const roundTripMs = 1_000
 /** Without a leader, the log and `onFailed` wait this long for the report of a failure. */
 const lateReportMs = 5_000
+/** Without a leader, a session that has nothing to report ends after this time. */
+const lastExchangeMs = 500
 const mayBlock = marked({ mayBlock: true })
 
 export class WorkerSession {
@@ -58,6 +60,9 @@ export class WorkerSession {
   #turns = 0
   /** The jobs that the exchange in flight may bring. */
   #taking = 0
+  /** The leader may have taken jobs for the next turn, which only an exchange can hand back. */
+  #owesExchange = false
+  #cancelLastWait: (() => void) | undefined
   #isWoken = false
   #isExchanging = false
   #isRetired = false
@@ -102,7 +107,9 @@ export class WorkerSession {
       this.#revoked = new Map(notice.revoked.map((each) => [each[0], each]))
       for (const attempt of this.#running) this.#checkRevoked(attempt)
     }
-    if (!(typeof notice === 'object' ? notice.isReady : notice)) return
+    // The first exchange also lets the leader take jobs early.
+    const isFirst = this.#turns === 0 && this.lease.hasHandBack
+    if (!(typeof notice === 'object' ? notice.isReady : notice) && !isFirst) return
     this.#isWoken = true
     this.#exchangeSoon()
   }
@@ -110,6 +117,8 @@ export class WorkerSession {
   /** Takes no more jobs. */
   retire(): void {
     this.#isRetired = true
+    if (this.#owesExchange && this.size === 0 && !this.#isExchanging)
+      this.#cancelLastWait = this.#world.clock.after(lastExchangeMs, () => this.size === 0 && this.#done.resolve())
     this.#exchangeSoon()
   }
 
@@ -138,24 +147,31 @@ export class WorkerSession {
     const { free } = this
     // The leader does not know that the slots of a retired session pass to its successor.
     if (this.#isRetired) for (const each of this.#world.sessions) if (!each.#isRetired) each.receive(true)
-    if (ends.length === 0 && !(this.#isWoken && free > 0)) {
+    const isOwed = this.#isRetired && this.#owesExchange && this.lease.isLive()
+    if (ends.length === 0 && !(this.#isWoken && free > 0) && !isOwed) {
       this.#isExchanging = false
       if (!this.#isRetired || this.#running.size > 0) return
       this.#unlisten()
+      this.#cancelLastWait?.()
       return this.#done.resolve()
     }
     const take = Math.min(free, jobsPerCommand)
     this.#isWoken = false
+    this.#owesExchange = false
     this.#taking = take
     const [{ queue }, turn] = [this.#world, `${this.id}.${this.#turns++}`]
     try {
       const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
       const notes = reports.flatMap(({ note }) => note ?? [])
-      const jobs = await this.lease.call('queues.exchange', notes.length === 0 ? request : { ...request, ...marked({ notes }) })
+      // Only a leader of level 8 tells a worker of the jobs that its predecessor has taken early.
+      const nextTurn = this.lease.hasHandBack ? `${this.id}.${this.#turns}` : undefined
+      const ignorable = marked({ ...(notes.length > 0 && { notes }), ...(nextTurn !== undefined && { nextTurn }) })
+      const jobs = await this.lease.call('queues.exchange', { ...request, ...ignorable })
+      this.#owesExchange = nextTurn !== undefined && jobs.length < take
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
       for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end)
-      for (const job of jobs) this.#start(job, turn)
+      for (const [at, job] of jobs.entries()) this.#start(job, turn, at < take)
     } catch (error) {
       // Renewals would keep the unreported jobs for ever.
       const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
@@ -179,11 +195,12 @@ export class WorkerSession {
     for (const { attempt, end } of reports) failures.ended(attempt, end, reported)
   }
 
-  #start(job: TakenJob, turn: string): void {
+  /** @param hasSlot An early take may bring more jobs than a retired session has asked for. */
+  #start(job: TakenJob, turn: string, hasSlot: boolean): void {
     const attempt = new Attempt(this.#world, job, turn, this.lease, this.#sender, this.#ended)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
-    if (this.#isClosing || job[5] === 0) attempt.withdraw()
+    if (this.#isClosing || !hasSlot || job[5] === 0) attempt.withdraw()
     else this.#world.starter.add({ attempt, roundTrip: this.#roundTrip })
   }
 

@@ -8,7 +8,8 @@ import { SimCluster } from './sim-cluster.js'
 import { playFaults } from './sim-faults.js'
 
 async function simulate(seed: number, rate?: number) {
-  const cluster = await SimCluster.open(seed)
+  // From level 8 on, the leader takes jobs early.
+  const cluster = await SimCluster.open(seed, seed % 2 === 0 ? 8 : 6)
   const [history, stopped] = [[] as JobAct[], new AbortController()]
   setMaxListeners(0, stopped.signal)
   const record = (act: JobAct): void => void history.push(act)

@@ -87,7 +87,8 @@ export class SimCluster {
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
     const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
     const keeper = new LeaseKeeper({ store, clock, confirm, dial, membership })
-    const queues = new QueueKeeper({ store, clock, dial, membership, logger: silentLogger })
+    const leaseLeftMs = (lease: string) => keeper.leftMs(lease)
+    const queues = new QueueKeeper({ store, clock, dial, membership, leaseLeftMs, logger: silentLogger })
     const [schedules, term] = [scheduleKeeper({ store, clock, logger: silentLogger }), ++this.#term]
     schedules.start()
     keeper.start()

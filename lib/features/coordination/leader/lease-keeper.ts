@@ -35,6 +35,7 @@ interface Tracked {
   readonly lease: Lease
   cancelExpiry?: () => void
   cancelDeath?: () => void
+  expiresMs: number
   /** When the stream broke or the term began. */
   suspectedMs: number
   /** The end may already be in the log, so no renewal may succeed. */
@@ -96,6 +97,12 @@ export class LeaseKeeper implements Keeper {
     if (tracked === undefined) throw leaseEnded()
     tracked.feed?.wake?.()
     return tracked.feed?.sent ?? null
+  }
+
+  /** The time until the lease expires without a renewal. */
+  leftMs(id: string): number {
+    const tracked = this.#tracked.get(id)
+    return tracked === undefined || tracked.isEnding ? 0 : tracked.expiresMs - this.#world.clock.now()
   }
 
   /** Yields the lease's current grants, then each new grant. Ends with the lease or the term, or when a new stream opens. */
@@ -174,7 +181,7 @@ export class LeaseKeeper implements Keeper {
   }
 
   #track(lease: Lease): Tracked {
-    const tracked: Tracked = { lease, suspectedMs: 0, isEnding: false, feed: undefined }
+    const tracked: Tracked = { lease, expiresMs: 0, suspectedMs: 0, isEnding: false, feed: undefined }
     this.#tracked.set(lease.id, tracked)
     this.#extend(tracked)
     return tracked
@@ -188,6 +195,7 @@ export class LeaseKeeper implements Keeper {
 
   #extend(tracked: Tracked): void {
     this.#cancelTimers(tracked)
+    tracked.expiresMs = this.#world.clock.now() + tracked.lease.ttlMs
     tracked.cancelExpiry = this.#world.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
   }
 

@@ -36,7 +36,7 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
   const keeper = () => (world.leading() ? world.queueKeeper() : undefined)
   const shown = (record: QueueRecord) =>
-    presentQueue(record, store.view(), store.time.peek(), keeper()?.workersOf(nameKey(record)) ?? 0)
+    presentQueue(record, store.view(), store.time.peek(), keeper()?.followers.workersOf(nameKey(record)) ?? 0)
 
   const add = async (queue: string, { requestId, ...entry }: Params<'queues.add'>['entries'][number], context: CallContext) => {
     // Each entry is a request of its own, and its retry may arrive in another batch.
@@ -48,10 +48,7 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       await store.submit(ops, submissionOf(own))
       return []
     }
-    const submitted = submit({ op: 'queue.add', queue, ...entry }, own)
-    if (entry.jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === ''))
-      keeper()?.proposed(keyIn(context.namespace, queue))
-    const { result: firstSeq = 0 } = await submitted
+    const { result: firstSeq = 0 } = await submit({ op: 'queue.add', queue, ...entry }, own)
     const [index, seen] = [indexOf(queue, context), new Set<string>()]
     const replacing = new Set(entry.replace)
     return entry.jobs.map(
@@ -82,13 +79,24 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
 
   return {
     // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
-    'queues.add': async ({ queue, entries }, { signal: _, ...context }) =>
-      answersOf('queues.add', await Promise.allSettled(entries.map((entry) => add(queue, entry, context))), context),
-    'queues.exchange': async ({ worker, notes, ...exchange }, context) => {
-      if (notes !== undefined) keeper()?.activity.take(keyIn(context.namespace, exchange.queue), exchange.lease, notes)
-      await submit({ op: 'queue.exchange', ...exchange }, context)
-      const jobs = store.view().queues.takenIn(exchange.lease, exchange.turn)
-      keeper()?.exchanged(keyIn(context.namespace, exchange.queue), worker, exchange.take - jobs.length)
+    'queues.add': async ({ queue, entries }, { signal: _, ...context }) => {
+      const added = Promise.allSettled(entries.map((entry) => add(queue, entry, context)))
+      if (entries.some(({ jobs }) => jobs.some(([, , delayMs, , group]) => delayMs === 0 && group === '')))
+        keeper()?.followers.proposed(keyIn(context.namespace, queue))
+      return answersOf('queues.add', await added, context)
+    },
+    'queues.exchange': async ({ worker, notes, nextTurn, ...exchange }, context) => {
+      const [{ namespace }, { queue, lease, turn, ends, take, mayBlock }] = [context, exchange]
+      if (notes !== undefined) keeper()?.activity.take(keyIn(namespace, queue), lease, notes)
+      // An exchange that only takes jobs is the same request as an early take for its turn.
+      const isOnlyTake = nextTurn !== undefined && ends.length === 0
+      const requestId = isOnlyTake ? requestIdIn(store.view(), namespace, turn) : context.requestId
+      const isRepeated = store.view().outcomeOf(requestId) !== undefined
+      const arrived = keeper()?.followers.arrived(worker, { namespace, queue, lease, turn, mayBlock }, isRepeated)
+      const isApplied = isOnlyTake && arrived?.early !== undefined && (await arrived.early)
+      if (!isApplied) await submit({ op: 'queue.exchange', ...exchange }, { ...context, requestId })
+      const jobs = store.view().queues.takenIn(lease, turn)
+      arrived?.done(Math.max(0, take - jobs.length), nextTurn)
       return jobs.map(hasJobControl(store.view()) ? takenJob : takenJobOfLevel5)
     },
     'queues.endLate': async (report, context) => {

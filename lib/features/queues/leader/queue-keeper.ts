@@ -8,34 +8,24 @@ import type { Logger } from '../../../base/logger.js'
 import { queueMicrotask } from '../../../base/timers.js'
 import type { Keeper } from '../../../control/manager/keepers/leadership.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
-import { isRevoked, type JobRecord, jobsPerCommand, workerOf } from '../../../model/apps/queue.js'
+import { isRevoked, type JobRecord, jobsPerCommand } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { type EventPage, type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { noLease } from '../../../protocol/store/nouns/queue/job.js'
-import { nextFor, nextToDrop, startable } from '../../../protocol/store/nouns/queue/queries.js'
+import { nextToDrop } from '../../../protocol/store/nouns/queue/queries.js'
 import { moreStartsAtMs } from '../../../protocol/store/nouns/queue/rate.js'
 import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { JobActivity } from '../activity/job-activity.js'
-import { Feed } from './feed.js'
-import { revocationsFor } from './present.js'
+import type { Feed } from './feed.js'
+import { Followers, type FollowerWorld } from './followers.js'
 import { Reservations, type ReservationWorld } from './reservations.js'
 import { ResultFeeds } from './result-feeds.js'
 
-export interface QueueKeeperWorld extends ReservationWorld {
+export interface QueueKeeperWorld extends ReservationWorld, FollowerWorld {
   readonly store: Pick<Store, 'view' | 'submit' | 'time'>
   readonly logger: Pick<Logger, 'debug'>
-}
-
-interface Follower {
-  readonly lease: string
-  readonly wasBlocked: boolean
-  readonly feed: Feed
-  /** The slots that its last exchange left empty. 0 once it was woken. */
-  free: number
-  /** Jobs count as given to it until this time. */
-  woken: { readonly jobs: number; readonly untilMs: number; readonly isAhead?: true } | undefined
 }
 
 interface Timer {
@@ -43,8 +33,6 @@ interface Timer {
   readonly cancel: () => void
 }
 
-/** If a woken worker has not asked within this time, the next one is woken. A shorter time wakes several for one job. */
-const answerMs = 100
 /** Jobs that are due within this time share a command. */
 const gatherMs = 5
 /** Old jobs are dropped this much later, so that many share a command. */
@@ -58,9 +46,8 @@ const retryMs = 500
 export class QueueKeeper implements Keeper {
   readonly name = 'queues'
   readonly activity = new JobActivity(() => this.#world.store.view())
+  readonly followers: Followers
   readonly #world: QueueKeeperWorld
-  /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
-  readonly #followers = new Map<string, Map<string, Follower>>()
   readonly #results = new ResultFeeds()
   readonly #reservations: Reservations
   readonly #changed = new Set<string>()
@@ -73,6 +60,7 @@ export class QueueKeeper implements Keeper {
 
   constructor(world: QueueKeeperWorld) {
     this.#world = world
+    this.followers = new Followers(world, (queue) => this.#lookSoon(queue))
     this.#reservations = new Reservations(world)
   }
 
@@ -80,8 +68,7 @@ export class QueueKeeper implements Keeper {
     this.#unobserve = this.#queues.observe((queue, id, job, was) => {
       if (id !== undefined) this.activity.written(queue, id, job, was)
       if (id !== undefined) this.#results.written(queue, id, job)
-      if (job !== undefined && isRevoked(job))
-        for (const { lease, feed } of this.#followers.get(queue)?.values() ?? []) if (lease === job.hold?.lease) feed.poke()
+      if (job !== undefined && isRevoked(job)) this.followers.notify(queue, job.hold?.lease)
       this.#lookSoon(queue)
     })
     for (const record of this.#queues.all()) this.#lookSoon(nameKey(record))
@@ -95,34 +82,13 @@ export class QueueKeeper implements Keeper {
     this.#reservations.watch([])
     for (const { cancel } of this.#timers.values()) cancel()
     for (const feed of this.#feeds()) feed.end()
+    this.followers.stop()
   }
 
-  /** A worker that changes its lease has several sessions for a while. */
-  workersOf(queue: string): number {
-    return new Set([...(this.#followers.get(queue)?.keys() ?? [])].map(workerOf)).size
-  }
-
-  hasBlockedWorker(queue: string): boolean {
-    return [...(this.#followers.get(queue)?.values() ?? [])].some(({ wasBlocked }) => wasBlocked)
-  }
-
-  /** Each item has all that the worker must know. So a mark also makes up for an item that was lost. */
   async *follow(queue: string, request: Params<'queues.follow'>, signal: AbortSignal | undefined): AsyncGenerator<WorkerNotice> {
     if (this.#isStopped) return
-    const { lease, worker, concurrency, wasBlocked = false } = request
-    const follower: Follower = { lease, wasBlocked, feed: new Feed(), free: concurrency, woken: undefined }
-    const followers = this.#followers.get(queue) ?? new Map<string, Follower>()
-    followers.get(worker)?.feed.end()
-    this.#followers.set(queue, followers.set(worker, follower))
     this.#startMarks()
-    follower.feed.poke()
-    const notice = () => this.#noticeFor(queue, follower)
-    yield* follower.feed.read(signal, notice, () => {
-      if (followers.get(worker) !== follower) return
-      followers.delete(worker)
-      if (followers.size === 0) this.#followers.delete(queue)
-      this.#lookSoon(queue)
-    })
+    yield* this.followers.follow(queue, request, signal)
   }
 
   /** The tables must include every job that was acknowledged before the call. */
@@ -149,50 +115,12 @@ export class QueueKeeper implements Keeper {
     yield* this.activity.follow(namespace, name, signal)
   }
 
-  /**
-   * A job without a delay or a group was proposed. On a queue at rest, a worker is woken now: its exchange follows the job in the log,
-   * so the two commits overlap.
-   */
-  proposed(queue: string): void {
-    const index = this.#queues.index(queue)
-    if (index.count('waiting') + index.count('active') > 0 || this.#queues.record(queue)?.isPaused) return
-    const followers = [...(this.#followers.get(queue)?.values() ?? [])]
-    const follower = followers.every(({ woken }) => woken === undefined) ? followers.find(({ free }) => free > 0) : undefined
-    if (follower === undefined) return
-    follower.woken = { jobs: 1, untilMs: this.#world.store.time.now() + answerMs, isAhead: true }
-    follower.free = 0
-    follower.feed.poke()
-  }
-
-  /** A worker's exchange was applied, and left `free` of its slots empty. */
-  exchanged(queue: string, worker: string, free: number): void {
-    const followers = this.#followers.get(queue)
-    const follower = followers?.get(worker)
-    if (followers === undefined || follower === undefined) return
-    follower.free = free
-    follower.woken = undefined
-    followers.delete(worker)
-    followers.set(worker, follower)
-    this.#lookSoon(queue)
-  }
-
   get #queues(): QueueView {
     return this.#world.store.view().queues
   }
 
-  #noticeFor(queue: string, { lease, woken }: Follower): WorkerNotice {
-    const [queues, nowMs] = [this.#queues, this.#world.store.time.now()]
-    const next = startable(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
-    const [isReady, leaseMs] = [woken?.isAhead ?? next !== undefined, next?.tries.leaseMsMin]
-    const revoked = revocationsFor(lease, queues.index(queue).revoked)
-    if (leaseMs !== undefined && leaseMs > (this.#world.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
-      return { isReady, revoked, leaseMs }
-    return revoked.length === 0 ? isReady : { isReady, revoked }
-  }
-
   #feeds(): readonly Feed[] {
-    const followers = [...this.#followers.values()].flatMap((each) => [...each.values()])
-    return [...followers.map(({ feed }) => feed), ...this.#results.feeds(), ...this.activity.events.feeds()]
+    return [...this.followers.feeds(), ...this.#results.feeds(), ...this.activity.events.feeds()]
   }
 
   #startMarks(): void {
@@ -217,27 +145,11 @@ export class QueueKeeper implements Keeper {
       const nowMs = this.#world.store.time.now()
       const [tidyMs, wakeMs] = [
         this.#tidyAtMs(queue),
-        Math.min(this.#wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
+        Math.min(this.followers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
       ]
       if (tidyMs <= nowMs) void this.#tidy(queue)
       this.#lookAt(queue, tidyMs <= nowMs ? wakeMs : Math.min(tidyMs, wakeMs), nowMs)
     }
-  }
-
-  /** Wakes as many idle workers as the jobs need. Returns when to look again. */
-  #wake(queue: string, nowMs: number): number {
-    let jobs = startable(this.#queues, queue, nowMs)
-    const followers = jobs === 0 ? [] : [...(this.#followers.get(queue)?.values() ?? [])]
-    for (const { woken } of followers) if (woken !== undefined && woken.untilMs > nowMs) jobs -= woken.jobs
-    for (const follower of followers) {
-      if (follower.free === 0 || nextFor(this.#queues, queue, follower.lease) === undefined) continue
-      if (jobs <= 0) return nowMs + answerMs
-      follower.woken = { jobs: Math.min(jobs, follower.free), untilMs: nowMs + answerMs }
-      jobs -= follower.free
-      follower.free = 0
-      follower.feed.poke()
-    }
-    return Number.POSITIVE_INFINITY
   }
 
   #tidyAtMs(queue: string): number {

@@ -345,6 +345,8 @@ export const queueVerbs = {
       take: v.pipe(count, v.maxValue(jobsPerCommand)),
       /** See `Lease.mayBlock`. */
       mayBlock: v.optional(v.boolean()),
+      /** If this exchange leaves a slot empty, the worker promises one with this turn. The leader may take its jobs early. */
+      nextTurn: v.optional(token),
       /** The last notes of the attempts that end. They do not enter the log. */
       notes: v.optional(notes),
     }),

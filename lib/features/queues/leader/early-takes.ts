@@ -1,0 +1,117 @@
+/**
+ * Takes jobs for an idle worker while it is being woken, so that the commit and the worker's round trip overlap. The worker starts
+ * them only once its exchange has collected them. So until then this leader may put them back.
+ */
+
+import type { Clock } from '../../../base/clock.js'
+import { requestIdIn } from '../../../control/manager/api/visibility.js'
+import { keyIn } from '../../../model/apps/lease.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { Store } from '../../../protocol/store/store.js'
+
+export interface EarlyTakeWorld {
+  readonly store: Pick<Store, 'view' | 'submit'>
+  readonly clock: Clock
+  /** The time until a lease expires without a renewal. */
+  readonly leaseLeftMs: (lease: string) => number
+}
+
+/** The exchange that a worker has promised to make, at the latest when it stops. */
+export interface NextTurn {
+  readonly namespace: string
+  readonly queue: string
+  readonly lease: string
+  readonly turn: string
+  readonly mayBlock?: boolean | undefined
+}
+
+export interface TakeListener {
+  committed(): void
+  /** The command that puts the jobs back is proposed. */
+  withdrawn(): void
+}
+
+interface Take {
+  readonly next: NextTurn
+  readonly listener: TakeListener
+  /** Whether the command was applied. Never rejects. */
+  readonly committed: Promise<boolean>
+  cancelTimer?: () => void
+}
+
+/** If a woken worker has not asked within this time, the next one is woken. A shorter time wakes several for one job. */
+export const answerMs = 100
+/** A worker that is as far away as the other managers asks at the moment of the commit. It gets this share of that time on top. */
+const slack = 0.25
+/** Jobs must be back before the lease of a silent worker expires, or they would count as lost. */
+const leaseLeftMsMin = 500
+
+export class EarlyTakes {
+  readonly #world: EarlyTakeWorld
+  /** By `keyOf`. */
+  readonly #uncollected = new Map<string, Take>()
+
+  constructor(world: EarlyTakeWorld) {
+    this.#world = world
+  }
+
+  /** False if the worker has to take the jobs itself. */
+  begin(next: NextTurn, take: number, listener: TakeListener): boolean {
+    const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#world, next]
+    const [{ queues }, beganMs] = [store.view(), clock.now()]
+    // A start would count towards the rate even if it is withdrawn.
+    if (queues.record(keyIn(namespace, queue))?.settings.rateMax !== undefined) return false
+    if (leaseLeftMs(lease) < leaseLeftMsMin || queues.takenIn(lease, turn).length > 0) return false
+    const op = { ...exchangeOf(next), ends: [], take }
+    // The worker's exchange has this id too, so it is a repetition for every leader.
+    const committed = store.submit([op], { by: 'leader', requestId: requestIdIn(store.view(), namespace, turn) }).then(
+      () => true,
+      () => false,
+    )
+    const own: Take = { next, listener, committed }
+    this.#uncollected.set(keyOf(next), own)
+    void committed.then(() => {
+      if (this.#uncollected.get(keyOf(next)) !== own) return
+      listener.committed()
+      const commitMs = clock.now() - beganMs
+      own.cancelTimer = clock.after(Math.max(answerMs - commitMs, slack * commitMs), () => void this.withdraw(next))
+    })
+    return true
+  }
+
+  /** Call this as soon as an exchange arrives. Undefined unless the turn's jobs were taken early and are still the worker's. */
+  collect(turn: NextTurn): Promise<boolean> | undefined {
+    return this.#uncollected.size === 0 ? undefined : this.#remove(turn)?.committed
+  }
+
+  /** Never rejects. If the command fails, the jobs stay with the worker, which has promised to ask. */
+  async withdraw(next: NextTurn): Promise<void> {
+    await this.#uncollected.get(keyOf(next))?.committed
+    const [{ store }, take] = [this.#world, this.#remove(next)]
+    const jobs = take === undefined ? [] : store.view().queues.takenIn(next.lease, next.turn)
+    if (jobs.length === 0) return
+    const ends = jobs.map(({ id }) => ({ id, turn: next.turn, outcome: 'unstarted' as const }))
+    const submitted = store.submit([{ ...exchangeOf(next), ends, take: 0 }], { by: 'leader' })
+    take?.listener.withdrawn()
+    await submitted.catch(() => undefined)
+  }
+
+  stop(): void {
+    for (const { next } of this.#uncollected.values()) this.#remove(next)
+  }
+
+  #remove(next: NextTurn): Take | undefined {
+    const take = this.#uncollected.get(keyOf(next))
+    take?.cancelTimer?.()
+    this.#uncollected.delete(keyOf(next))
+    return take
+  }
+}
+
+function exchangeOf({ namespace, queue, lease, turn, mayBlock }: NextTurn) {
+  return { op: 'queue.exchange', queue, lease, turn, ...(mayBlock && { mayBlock }), ...inNamespace(namespace) } as const
+}
+
+function keyOf({ namespace, lease, turn }: NextTurn): string {
+  return `${namespace} ${lease} ${turn}`
+}
