@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import type { Commands } from './apps/app.js'
 import { cacheMemoryRows, cacheRateRows } from './apps/cache.js'
+import { failoverRows } from './apps/failover.js'
 import { type PutLoad, putsPerSecond } from './apps/loads.js'
 import { queueBacklogRows, queueIdleRows, queueLatencyRows, queueRateRows } from './apps/queues.js'
 import { scheduleRows } from './apps/schedules.js'
@@ -137,6 +138,7 @@ const parts = new Map(
   Object.entries({
     locks: lockRows,
     takeover: () => takeoverRows(runs),
+    failover: () => failoverRows(runs, etcd),
     kv: kvRows,
     overload: overloadRows,
     idle: idleRows,

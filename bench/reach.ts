@@ -1,12 +1,13 @@
 // npm run bench:reach -- [--only NAME,NAME] [--runs 3] [--requests 100000] [--rate PER_NODE_AND_SECOND] [--format json]
 
 import { parseArgs } from 'node:util'
-import { besideCaddy, besideCaddyByWrk } from './reach/caddy.js'
+import { besideCaddy } from './reach/caddy.js'
 import type { Settings } from './reach/cluster.js'
 import { continuity, killedProcess } from './reach/continuity.js'
 import { dns } from './reach/dns.js'
 import { pgbench } from './reach/pgbench.js'
 import { speed } from './reach/speed.js'
+import { besideRivalsByWrk } from './reach/wrk.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
 const parts: Readonly<Record<string, (settings: Settings) => Promise<readonly Row[]>>> = {
@@ -14,7 +15,7 @@ const parts: Readonly<Record<string, (settings: Settings) => Promise<readonly Ro
   kill: killedProcess,
   speed,
   caddy: besideCaddy,
-  wrk: besideCaddyByWrk,
+  wrk: besideRivalsByWrk,
   dns,
   pgbench,
 }

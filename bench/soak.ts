@@ -1,5 +1,5 @@
 /**
- * Whether three managers stay flat under churn. The first half fills their histories, and the second half repeats the same work.
+ * Whether three managers stay flat under churn. The first part fills their histories, and two more repeat the same work.
  * Needs Linux and busybox. Options: --snapshots DIR (heap snapshots of each manager) --format json.
  */
 import { execFileSync } from 'node:child_process'
@@ -32,31 +32,37 @@ async function soak(): Promise<readonly Row[]> {
     return managers.map((each) => ({ ...each, diskMb: du('-m'), files: du('--inodes') }))
   }
 
-  async function runHalf(half: number) {
+  async function runPart(part: number) {
     const loops = churn.flatMap(({ count, inFlight, step }) =>
       Array.from({ length: inFlight }, async (_, first) => {
-        for (let number = first; number < count; number += inFlight) await step(half * count + number)
+        for (let number = first; number < count; number += inFlight) await step(part * count + number)
       }),
     )
     await Promise.all(loops)
     await setTimeout(settleMs)
-    return await measure(`half-${half}`)
+    return await measure(`part-${part}`)
   }
 
-  const [fresh, full, last] = [await measure('fresh'), await runHalf(1), await runHalf(2)]
+  const [fresh, full, second, third] = [await measure('fresh'), await runPart(1), await runPart(2), await runPart(3)]
   type Figure = keyof (typeof fresh)[number]
   const most = (values: readonly number[]): number => Math.round(10 * Math.max(...values)) / 10
-  const growth = (figure: Figure): number => most(last.map((each, at) => each[figure] - full[at]![figure]))
+  const growthRows = (part: string, before: typeof fresh, after: typeof fresh): Row[] => {
+    const growth = (figure: Figure): number => most(after.map((each, at) => each[figure] - before[at]![figure]))
+    return [
+      atMost(`${part}: heap growth, MB`, growth('heapMb'), 5, 'MB'),
+      atMost(`${part}: more file descriptors`, growth('descriptors'), 20, ''),
+      toTell(`${part}: directory growth, MB`, growth('diskMb'), null, 'less'),
+      toTell(`${part}: more files`, growth('files'), null, 'less'),
+    ]
+  }
   const told = (words: string, managers: typeof fresh, figure: Figure) =>
     toTell(words, most(managers.map((each) => each[figure])), null, 'less')
   return [
     told('heap of a new manager, MB', fresh, 'heapMb'),
     told('heap with full histories, MB', full, 'heapMb'),
     told('directory with full histories, MB', full, 'diskMb'),
-    atMost('second half: heap growth, MB', growth('heapMb'), 5, 'MB'),
-    atMost('second half: more file descriptors', growth('descriptors'), 20, ''),
-    toTell('second half: directory growth, MB', growth('diskMb'), null, 'less'),
-    toTell('second half: more files', growth('files'), null, 'less'),
+    ...growthRows('second part', full, second),
+    ...growthRows('third part', second, third),
   ]
 }
 

@@ -24,6 +24,7 @@ const commands = {
   address: () => peer.address,
   invite: (role: 'manager' | 'worker') => peer.invite(role),
   locks: (count: number) => lockTimesMs(peer, count),
+  put: () => peer.kv.put('key', 'value'),
   puts: (load: PutLoad) => putsPerSecond((key, value) => peer.kv.put(key, value), load),
   /** Each job's data is the time at which it was added. */
   async timeJobs(name: string) {

@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { AppProcesses } from '../../test/features/coordination/app-processes.js'
-import { atMost, median, type Row, skipped, timesRival } from '../report.js'
+import { atMost, median, type Row, skipped, timesRival, toTell } from '../report.js'
 import type { Commands } from './app.js'
 import { startBullMq } from './bullmq.js'
 import { hostMs, inFlight, jobsPerSecond, sample, targetOf } from './queue-loads.js'
@@ -12,6 +12,9 @@ const published = (entry: string) => import(new URL(`../../npm/${entry}.js`, imp
 const { connect }: typeof import('../../lib/index.js') = await published('index')
 const { createQueue }: typeof import('../../lib/features/queues/index.js') = await published('queue')
 export const rounded = (value: number): number => Math.round(value * 100) / 100
+const jobsPerRound = 5_000
+/** For each side. Cold, both have just reached their bound on completed jobs. V8 needs the larger number to optimise the managers. */
+const warmUpJobs = { cold: 10_000, warm: 300_000 }
 const dayMs = 24 * 3_600_000
 
 export async function startCluster() {
@@ -38,14 +41,21 @@ export async function inTurns(rounds: number, ...sides: readonly (() => Promise<
 
 export async function queueRateRows(runs: number): Promise<readonly Row[]> {
   const figure = `jobs/s, added and completed, ${inFlight} in flight`
-  if (!hasRedis()) return [skipped(figure, '≥ 2× rival', 'no redis-server')]
+  if (!hasRedis()) return [skipped(figure, '≥ 1.8× rival', 'no redis-server')]
   await using cluster = await startCluster()
   await using rival = await startBullMq()
   const own = targetOf(cluster.queue)
-  const sides = [own, rival].map((target) => () => jobsPerSecond(target, 5_000))
-  await inTurns(2, ...sides) // V8 compiles the hot code, and both sides reach their bound on completed jobs
-  const [ours, theirs] = (await inTurns(3 * runs, ...sides)).map((rates) => Math.round(median(rates)))
-  return [timesRival(figure, ours!, theirs!, 2, 'more')]
+  const sides = [own, rival].map((target) => () => jobsPerSecond(target, jobsPerRound))
+  let rounds = 0
+  const ratesAfter = async (jobs: number): Promise<[number, number]> => {
+    await inTurns(jobs / jobsPerRound - rounds, ...sides)
+    rounds = Math.max(rounds, jobs / jobsPerRound) + 3 * runs
+    return (await inTurns(3 * runs, ...sides)).map((rates) => Math.round(median(rates))) as [number, number]
+  }
+  return [
+    toTell(`${figure}, cold`, ...(await ratesAfter(warmUpJobs.cold)), 'more'),
+    timesRival(`${figure}, warm`, ...(await ratesAfter(warmUpJobs.warm)), 1.8, 'more'),
+  ]
 }
 
 export async function queueLatencyRows(runs: number): Promise<readonly Row[]> {

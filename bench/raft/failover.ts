@@ -8,7 +8,7 @@ import { type Target, valueBytes } from './target.js'
 const askEveryMs = 5
 const giveUpMs = 30_000
 /** Pause between failovers, so that links and timers settle in either system. */
-const calmMs = 3500
+export const calmMs = 3500
 
 /**
  * `killed`: SIGKILL, the system closes its sockets. `silent`: SIGSTOP, its sockets stay open and nothing answers, as when its machine

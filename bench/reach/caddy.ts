@@ -12,7 +12,7 @@ import { converged, firstAnswer, hosts, httpPort, requestOnce, type Settings, we
 import { processorMicros, type Rival, startRival } from './rivals.js'
 
 const run = promisify(execFile)
-const caddy = process.env.CADDY ?? 'caddy'
+export const caddy = process.env.CADDY ?? 'caddy'
 const host = hosts[0]
 const turnSeconds = 4
 /** V8 needs about this many requests to optimise the proxy. */
@@ -69,39 +69,6 @@ export async function besideCaddy({ runs }: Settings): Promise<readonly Row[]> {
   }
 }
 
-/** Both proxies have their defaults, so only skein keeps an access log. Nothing is pinned. */
-export async function besideCaddyByWrk({ runs }: Settings): Promise<readonly Row[]> {
-  const figure = 'requests/s by route, wrk -t1 -c32'
-  if (spawnSync(caddy, ['version']).error || spawnSync('wrk').error)
-    return [skipped(figure, '≥ 1× rival', 'needs wrk, and caddy on PATH or its path in CADDY')]
-  const dir = await mkdtemp(join(tmpdir(), 'skein-caddy-'))
-  const peer = await createPeer({ listen: `${host}:0`, dir: join(dir, 'peer'), httpPort })
-  let rival: Rival | undefined
-  try {
-    await peer.services.create({ name: 'web', task: webTask, routes: [{ host: 'web' }] })
-    await converged(peer, 'web')
-    await firstAnswer(() => requestOnce({ host, port: httpPort }))
-    rival = await startCaddy(dir, selfSigned(`IP:${host}`), peer.endpoints.list()[0]?.ports[0] ?? 0, { hasLog: false })
-    const [ours, theirs]: [number[], number[]] = [[], []]
-    for (const port of [httpPort, rival.port]) await rateByWrk(port, 2 * turnSeconds)
-    for (let turn = 0; turn < runs; turn++) {
-      ours.push(await rateByWrk(httpPort, turnSeconds))
-      theirs.push(await rateByWrk(rival.port, turnSeconds))
-    }
-    return [timesRival(figure, median(ours), median(theirs), 1, 'more')]
-  } finally {
-    await rival?.stop()
-    await peer.stop({ timeoutMs: 0 })
-    await rm(dir, { recursive: true })
-  }
-}
-
-async function rateByWrk(port: number, seconds: number): Promise<number> {
-  const { stdout } = await run('wrk', ['-t1', '-c32', `-d${seconds}`, '-H', 'Host: web', `http://${host}:${port}/`])
-  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`requests have failed:\n${stdout}`)
-  return Math.round(Number(/Requests\/sec:\s*(\S+)/.exec(stdout)?.[1]))
-}
-
 interface Turn {
   readonly rate: number
   readonly cost: number
@@ -125,7 +92,7 @@ async function pin(pid: number, cores: string): Promise<void> {
   await run('taskset', ['--all-tasks', '--cpu-list', '--pid', cores, String(pid)])
 }
 
-async function startCaddy(
+export async function startCaddy(
   dir: string,
   pem: string,
   taskPort: number,
