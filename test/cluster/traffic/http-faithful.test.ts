@@ -130,6 +130,7 @@ for (const node of [near, far]) {
       t.equal(echoed.match(/~/g)?.length, size)
     }
     t.match(await talk(node, post('/', 'with GET').replace('POST', 'GET')), '|with GET')
+    t.match(await talk(node, post('/', '').replace('POST', 'DELETE')), /\|content-length\|0/i)
     const { dropped } = await counts()
     for (const request of [post('/drop', 'ok'), post('/drop', ''), head('/drop')]) {
       await talk(node, post('/', 'leaves a kept connection'))

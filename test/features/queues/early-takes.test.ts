@@ -119,3 +119,39 @@ t.test('a silent worker uses up no start of a queue with a rate', async (t) => {
   await cluster.run(500)
   t.match(starts, [{ by: 'b' }])
 })
+
+for (const [call, state] of [
+  ['remove', undefined],
+  ['purge', undefined],
+  ['cancel', 'cancelled'],
+  ['pause', 'waiting'],
+] as const)
+  t.test(`${call} finds a job waiting that its worker has not collected`, async (t) => {
+    const { cluster, queue, a, starts, stateOf, addUntilTaken } = await waiting()
+    a.pause()
+    await addUntilTaken('job')
+    const calls = {
+      remove: () => queue.remove('job'),
+      purge: () => queue.purge({ states: ['waiting'] }),
+      cancel: () => queue.cancel('job'),
+      pause: () => queue.pause(),
+    }
+    await cluster.settle<unknown>(calls[call]())
+    await a.resume()
+    await cluster.run(1_000)
+    t.same([starts, stateOf('job')], [[], state])
+  })
+
+t.test('a worker that is killed delays a job no longer than it does without early takes', async (t) => {
+  const delayAt = async (level: number): Promise<number> => {
+    const { cluster, queue, a, starts } = await waiting(level)
+    a.pause()
+    await cluster.settle(queue.add(1))
+    a.kill()
+    const killedMs = cluster.nowMs
+    await cluster.run(1_000)
+    t.match(starts, [{ by: 'b', attempt: 1 }])
+    return starts[0]!.atMs - killedMs
+  }
+  t.ok((await delayAt(8)) <= (await delayAt(7)))
+})

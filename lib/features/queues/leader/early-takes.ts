@@ -43,8 +43,8 @@ interface Take {
 export const answerMs = 100
 /** A worker that is as far away as the other managers asks at the moment of the commit. It gets this share of that time on top. */
 const slack = 0.25
-/** Jobs must be back before the lease of a silent worker expires, or they would count as lost. */
-const leaseLeftMsMin = 500
+/** A worker with less of its lease left has missed a renewal. Its jobs would count as lost if the lease ended before they are back. */
+const leaseLeftMin = 0.7
 
 export class EarlyTakes {
   readonly #world: EarlyTakeWorld
@@ -58,10 +58,12 @@ export class EarlyTakes {
   /** False if the worker has to take the jobs itself. */
   begin(next: NextTurn, take: number, listener: TakeListener): boolean {
     const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#world, next]
-    const [{ queues }, beganMs] = [store.view(), clock.now()]
+    const [{ queues, leases }, beganMs] = [store.view(), clock.now()]
     // A start would count towards the rate even if it is withdrawn.
     if (queues.record(keyIn(namespace, queue))?.settings.rateMax !== undefined) return false
-    if (leaseLeftMs(lease) < leaseLeftMsMin || queues.takenIn(lease, turn).length > 0) return false
+    if (leaseLeftMs(lease) <= leaseLeftMin * (leases.lease(lease)?.ttlMs ?? 0)) return false
+    // A repetition that the store has forgotten may have named a turn that is long past.
+    if (queues.takenIn(lease, turn).length > 0) return false
     const op = { ...exchangeOf(next), ends: [], take }
     // The worker's exchange has this id too, so it is a repetition for every leader.
     const committed = store.submit([op], { by: 'leader', requestId: requestIdIn(store.view(), namespace, turn) }).then(
@@ -84,20 +86,42 @@ export class EarlyTakes {
     return this.#uncollected.size === 0 ? undefined : this.#remove(turn)?.committed
   }
 
-  /** Never rejects. If the command fails, the jobs stay with the worker, which has promised to ask. */
+  /** For a worker that is late or gone. Never rejects. */
   async withdraw(next: NextTurn): Promise<void> {
     await this.#uncollected.get(keyOf(next))?.committed
-    const [{ store }, take] = [this.#world, this.#remove(next)]
-    const jobs = take === undefined ? [] : store.view().queues.takenIn(next.lease, next.turn)
-    if (jobs.length === 0) return
-    const ends = jobs.map(({ id }) => ({ id, turn: next.turn, outcome: 'unstarted' as const }))
-    const submitted = store.submit([{ ...exchangeOf(next), ends, take: 0 }], { by: 'leader' })
-    take?.listener.withdrawn()
-    await submitted.catch(() => undefined)
+    const take = this.#remove(next)
+    if (take !== undefined && this.#putBack(next)) take.listener.withdrawn()
+  }
+
+  /** A command that is submitted next finds the queue's uncollected jobs waiting, so it can remove them or keep them from starting. */
+  withdrawFrom(queue: string): void {
+    for (const next of this.#turnsOf(queue)) if (this.#putBack(next)) this.#remove(next)
+  }
+
+  /** The number of a queue's jobs that are taken, and not collected. */
+  countIn(queue: string): number {
+    const { queues } = this.#world.store.view()
+    return this.#turnsOf(queue).reduce((sum, { lease, turn }) => sum + queues.takenIn(lease, turn).length, 0)
   }
 
   stop(): void {
     for (const { next } of this.#uncollected.values()) this.#remove(next)
+  }
+
+  #turnsOf(queue: string): readonly NextTurn[] {
+    return Array.from(this.#uncollected.values(), ({ next }) => next).filter(
+      (next) => keyIn(next.namespace, next.queue) === queue,
+    )
+  }
+
+  /** False if the turn has no jobs. If the command fails, they stay with the worker, which has promised to ask. */
+  #putBack(next: NextTurn): boolean {
+    const [{ store }, { lease, turn }] = [this.#world, next]
+    const jobs = store.view().queues.takenIn(lease, turn)
+    if (jobs.length === 0) return false
+    const ends = jobs.map(({ id }) => ({ id, turn, outcome: 'unstarted' as const }))
+    store.submit([{ ...exchangeOf(next), ends, take: 0 }], { by: 'leader' }).catch(() => undefined)
+    return true
   }
 
   #remove(next: NextTurn): Take | undefined {

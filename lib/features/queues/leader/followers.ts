@@ -45,9 +45,9 @@ export interface Exchange {
 const slowForMs = 60_000
 
 export class Followers {
+  readonly earlyTakes: EarlyTakes
   readonly #world: FollowerWorld
   readonly #changed: (queue: string) => void
-  readonly #earlyTakes: EarlyTakes
   /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
   readonly #byQueue = new Map<string, Map<string, Follower>>()
 
@@ -55,11 +55,11 @@ export class Followers {
   constructor(world: FollowerWorld, changed: (queue: string) => void) {
     this.#world = world
     this.#changed = changed
-    this.#earlyTakes = new EarlyTakes(world)
+    this.earlyTakes = new EarlyTakes(world)
   }
 
   stop(): void {
-    this.#earlyTakes.stop()
+    this.earlyTakes.stop()
     this.#byQueue.clear()
   }
 
@@ -95,7 +95,7 @@ export class Followers {
     feed.poke()
     const notice = () => this.#noticeFor(queue, follower)
     return feed.read(signal, notice, () => {
-      if (follower.next !== undefined) void this.#earlyTakes.withdraw(follower.next)
+      if (follower.next !== undefined) void this.earlyTakes.withdraw(follower.next)
       if (followers.get(worker) !== follower) return
       followers.delete(worker)
       if (followers.size === 0) this.#byQueue.delete(queue)
@@ -105,7 +105,7 @@ export class Followers {
 
   /** @param isRepeated The store knows the request, so the worker may be past the turn that it names next. */
   arrived(worker: string, turn: NextTurn, isRepeated: boolean): Exchange {
-    const [queue, early] = [keyIn(turn.namespace, turn.queue), this.#earlyTakes.collect(turn)]
+    const [queue, early] = [keyIn(turn.namespace, turn.queue), this.earlyTakes.collect(turn)]
     const exchange: Exchange = {
       early,
       done: (free, nextTurn) => {
@@ -187,7 +187,7 @@ export class Followers {
 
   #takeEarly(queue: string, follower: Follower, nowMs: number): boolean {
     if (follower.next === undefined || follower.slowUntilMs > nowMs) return false
-    const isTaken = this.#earlyTakes.begin(follower.next, follower.free, {
+    const isTaken = this.earlyTakes.begin(follower.next, follower.free, {
       committed: () => {
         follower.woken = undefined
         this.#changed(queue)

@@ -24,15 +24,20 @@ export interface QueueWorld extends Pick<ControlWorld, 'leaderWaitMs' | 'leading
   status(): { readonly term: number }
 }
 
-type QueueOp = Extract<Op, { op: `queue.${string}` }>
+type QueueOp = Extract<Op, { op: `queue.${string}`; queue: string }>
 
 /** Blocked jobs go first, because removing the head of a group would let its next job start. */
 const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as const
 
+/** For these, a job that no worker has received must not count as active. */
+const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel', 'queue.configure'])
+
 export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVerbs> {
   const { store } = world
-  const submit = (op: QueueOp, context: CallContext) =>
-    store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+  const submit = (op: QueueOp, context: CallContext) => {
+    if (opsOnUnstartedJobs.has(op.op)) keeper()?.followers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))
+    return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
+  }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
   const keeper = () => (world.leading() ? world.queueKeeper() : undefined)
   const shown = (record: QueueRecord) =>
@@ -64,7 +69,8 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
   ): Promise<number> => {
     if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
     await world.linearizable(world.leaderWaitMs)
-    let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), 0)
+    const uncollected = op.op === 'queue.purge' ? keeper()?.followers.earlyTakes.countIn(keyIn(context.namespace, op.queue)) : 0
+    let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), uncollected ?? 0)
     for (let step = 0, total = 0; ; step++) {
       const own = { ...context, requestId: `${context.requestId}.${step}`, audit: step === 0 ? context.audit : undefined }
       // The steps of an earlier attempt of this call are already missing from `left`.
