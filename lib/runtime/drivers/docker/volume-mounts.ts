@@ -117,7 +117,9 @@ export async function removeVolume(engine: Engine, name: string, signal?: AbortS
   try {
     const found = await findVolume(engine, name, signal)
     const other = found?.Labels?.[volumeLabel.standsFor] ?? ''
-    for (const each of isAnonymous(other) ? [other, name] : [name])
+    // The labels of an adopted anonymous volume are on a second one. Either name removes both, the data first.
+    const labelled = isAnonymous(name) ? await readVolumes(engine, [`${volumeLabel.standsFor}=${name}`], signal) : []
+    for (const each of [...(isAnonymous(other) ? [other] : []), name, ...labelled.map(({ Name }) => Name)])
       await engine.call('DELETE', pathOf(each), { signal }).catch(ignoring(404))
     return null
   } catch (error) {
