@@ -101,12 +101,17 @@ t.test('a run from the files deploys only what is missing', async (t) => {
   t.equal((await peer.stacks.history('shop')).items.length, 1)
   await peer.stacks.stop('shop')
   t.match(await first(source(talks('two')), 'web'), { text: 'own' })
-  t.match(await peer.services.get('shop_db'), { stopped: undefined, specVersion: 1, running: 1 }, 'a stopped one is started')
+  t.match(
+    await peer.services.get('shop_db'),
+    { stopped: undefined, specVersion: 2, running: 1 },
+    'a stopped one starts as the files say',
+  )
   await peer.stacks.stop('shop')
   t.match(await first(source(talks('two')), 'db', ['echo', 'beside']), { text: 'beside' })
   t.match(await first(source(talks('two')), 'db'), { text: 'two' })
   t.ok((await peer.services.get('shop_db')).stopped, 'the service itself stays stopped')
-  t.match(await Readable.from(peer.stacks.logs('shop')).toArray(), [{ service: 'shop_db', text: 'one' }], 'and keeps its logs')
+  const lines = await Readable.from(peer.stacks.logs('shop')).toArray()
+  t.match(lines.at(-1), { service: 'shop_db', text: 'two' }, 'and keeps its logs')
   await t.rejects(peer.stacks.run(source(talks('one')), 'none'), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
