@@ -15,11 +15,11 @@ export type JobSpec = Omit<ServiceSpec, 'name'> & { readonly name?: string | und
  */
 export interface JobStreams {
   /** Standard input, and new sizes of the terminal. If it throws, the task is stopped before it sees the end of its input. */
-  readonly input?: TaskExecOptions['input']
+  readonly input?: TaskExecOptions['input'] | undefined
   /** Runs the task on a terminal of this size. All output then counts as stdout. */
-  readonly terminal?: ExecOptions['terminal']
+  readonly terminal?: ExecOptions['terminal'] | undefined
   /** Receives the exact bytes of the output, and the run then yields only its exit. A returned promise slows the task down. */
-  readonly onOutput?: ExecOptions['onOutput']
+  readonly onOutput?: ExecOptions['onOutput'] | undefined
 }
 
 /** The options of a call, and the input that `jobs.run` hands to the task. */
