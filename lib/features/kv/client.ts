@@ -1,6 +1,7 @@
 /** The public `kv` object. */
 
 import { types } from 'node:util'
+import { nanoid } from 'nanoid'
 import * as v from 'valibot'
 import { assert } from '../../base/assert.js'
 import { toBytes } from '../../base/bytes.js'
@@ -10,6 +11,7 @@ import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { transactionBytesMax, transactionItemsMax, wholeMs } from '../../model/apps/kv.js'
+import { numberedIds } from '../../model/apps/put-run.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
 import { ttlSchema, ttlWords } from '../../protocol/contract/apps/kv.js'
@@ -44,6 +46,7 @@ export function kvOver(
   logger: Pick<Logger, 'warn'> = silentLogger,
 ): KV & { readonly [clockKey]: Clock } {
   const ephemeralKeys = new EphemeralKeys(logger)
+  const nextPutId = numberedIds(nanoid)
   const call = async <V extends Verb>(verb: V, params: Params<V>, head: CallHead) =>
     await caller.call(verb, readParams(verb, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
@@ -68,7 +71,7 @@ export function kvOver(
     return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
   }
   const put = async (name: string, ...[key, value, o]: Parameters<KV['put']>): Promise<Version> => {
-    const head = headOf(name, o, putOptions)
+    const head = headOf(name, o, putOptions, nextPutId)
     warnings.bareNumber(name, o, 'ttlMs')
     const { ifVersion, ttlMs, ephemeral = false } = o ?? {}
     const params = readParams('kv.put', { key, value: ownBytes(value), ...conditionOf(o) }, name)

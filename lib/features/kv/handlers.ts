@@ -4,7 +4,6 @@ import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { ownCopy, pageOf, presentKey } from '../../control/manager/api/present/present.js'
-import { requestIdIn } from '../../control/manager/api/visibility.js'
 import { submissionOf, type Writer } from '../../control/manager/api/writer.js'
 import type { KeyValue } from '../../model/apps/kv.js'
 import { defaultNamespace, inNamespace, type Visibility } from '../../model/tenants/namespace.js'
@@ -16,6 +15,7 @@ import type { Op } from '../../protocol/store/command.js'
 import { namespacesSeen } from '../../protocol/store/nouns/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { View } from '../../protocol/store/view.js'
+import { submitPuts } from './gathered-puts.js'
 
 type KeyOp = Exclude<Extract<Op, { op: `kv.${string}` }>, { op: 'kv.expire' }>
 type Transaction = Params<'kv.transaction'>
@@ -63,21 +63,7 @@ export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof 
     'kv.increment': (params, context) => resultOf({ op: 'kv.increment', ...params }, context),
     'kv.touch': async (params, context) => (await resultOf({ op: 'kv.touch', ...params }, context)) === 1,
     'kv.put': (params, context) => submit([{ op: 'kv.put', ...params }], context),
-    'kv.puts': async ({ puts }, context) => {
-      // Without the signal: aborting cannot undo a proposal, and Node warns of so many listeners.
-      const { principal, namespace, deadlineMs, audit } = context
-      const submitted = puts.map(([id, key, value]) =>
-        submit([{ op: 'kv.put', key, value }], {
-          principal,
-          namespace,
-          deadlineMs,
-          audit,
-          requestId: requestIdIn(store.view(), namespace, id),
-          fingerprints: fingerprintsOf('kv.put', { key, value }),
-        }),
-      )
-      return answersOf('kv.puts', await Promise.allSettled(submitted), context)
-    },
+    'kv.puts': async ({ puts }, context) => answersOf('kv.puts', await submitPuts(store, puts, context), context),
     'kv.delete': async ({ key, ifVersion }, context) => {
       // A put carries the condition, in the same command: all operations happen or none, and watchers hear only of the deletion.
       const condition: readonly KeyOp[] =

@@ -6,7 +6,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { LevelStorage } from '../../base/storage/index.js'
 import { isContinuation, isSealed, LogSealing, type RecordSealing } from '../../protocol/security/index.js'
 import type { Op } from '../../protocol/store/command.js'
-import { decodeCommand } from '../../protocol/store/index.js'
+import { decodeEntry } from '../../protocol/store/index.js'
 import { type Damage, inspectLog, type LogItem, type LogReport, listLog, lockDir, lockName } from '../../raft/wal/index.js'
 import { forOwner } from '../directory/owner.js'
 import { readIdentity, stateDirAt } from '../directory/state-dir.js'
@@ -219,12 +219,18 @@ function entryLine(
   try {
     if (isSealed(data) && sealing === undefined) return { type: 'sealed', ...facts, remedy }
     const command = sealing === undefined ? data : sealing.open(data, index, term)
-    return { type: 'command', ...facts, ops: decodeCommand(command).ops.map(wordsOf) }
+    return { type: 'command', ...facts, ops: opsOf(decodeEntry(command)) }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...facts, remedy: isContinuation(data) ? noStart : remedy }
     return { type: 'data', ...facts } // an entry of a custom state machine
   }
+}
+
+/** The first entry of a run of puts names all their keys. */
+function opsOf(entry: ReturnType<typeof decodeEntry>): string[] {
+  if (entry === 'next put') return ['kv.put (the next of the run)']
+  return 'ops' in entry ? entry.ops.map(wordsOf) : entry.keys.map((key) => `kv.put ${key}`)
 }
 
 /** The operation and its target, such as `kv.put colour`. Values are omitted because they may be secrets. */

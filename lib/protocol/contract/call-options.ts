@@ -20,11 +20,16 @@ export const sharedOptions = ['signal', 'deadlineMs', 'requestId'] as const sati
  * @param own the options this call accepts besides the shared options
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
-export function headOf(call: string, o: FencedCall | undefined, own: readonly string[] = []): CallHead {
-  if (o === undefined || o === null) return { requestId: nanoid(), deadlineMs: defaultDeadlineMs }
+export function headOf(
+  call: string,
+  o: FencedCall | undefined,
+  own: readonly string[] = [],
+  newId: () => string = nanoid,
+): CallHead {
+  if (o === undefined || o === null) return { requestId: newId(), deadlineMs: defaultDeadlineMs }
   refuseUnknown(call, o, [...sharedOptions, ...own])
   const deadlineMs = o.deadlineMs ?? defaultDeadlineMs
-  const requestId = o.requestId ?? nanoid()
+  const requestId = o.requestId ?? newId()
   if (!(deadlineMs > 0 && deadlineMs <= deadlineMsMax)) {
     const words = `deadlineMs: expected milliseconds above 0, at most ${deadlineMsMax}, got ${deadlineMs}`
     throw invalidOption('deadlineMs', words, deadlineMs)

@@ -40,7 +40,7 @@ export function applyCommand(tables: Tables, command: StoreCommand, index: numbe
   return { outcome, changes }
 }
 
-function attempt(draft: Draft, ops: readonly Op[]): Outcome {
+export function attempt(draft: Draft, ops: readonly Op[]): Outcome {
   try {
     for (const op of ops) operationOf(op).apply(draft, op)
     const { version, result } = draft

@@ -3,8 +3,10 @@
 import { SkeinError } from '../../base/errors.js'
 import { decode, encode } from '../../base/wire/codec.js'
 import { array, badMessage, bytes, natural, number, object, optional, read, refine, string } from '../../base/wire/decode.js'
+import { numbersPerPrefix } from '../../model/apps/put-run.js'
 import { opReader, type StoreCommand } from './command.js'
 import { auditFacts } from './nouns/audit/ops.js'
+import type { PutRun } from './put-run.js'
 
 /** The largest encoded command: one value of maximum size plus headroom, as in Swarm's store. */
 export const commandBytesMax = 1.5 * 1024 * 1024
@@ -19,7 +21,41 @@ export function encodeCommand(command: StoreCommand): Uint8Array {
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE with the path of what is wrong, ERR_SKEIN_INVALID_SPEC */
 export function decodeCommand(data: Uint8Array): StoreCommand {
+  return commandOf(decode(data, commandBytesMax))
+}
+
+/** The entry of each put of a run after the first. */
+const nextPut = encode(null)
+
+/** Returns one entry for each put. The first is an array that begins with a number, unlike that of a lone put. */
+export function encodePutRun({ number, prefix, atMs, by, fingerprints, keys, values }: PutRun): [Uint8Array, ...Uint8Array[]] {
+  return [encode([number, prefix, atMs, by, fingerprints, keys, values]), ...keys.slice(1).map(() => nextPut)]
+}
+
+/** @throws {SkeinError} as `decodeCommand` */
+export function decodeEntry(data: Uint8Array): StoreCommand | PutRun | 'next put' {
+  if (data.length === 1 && data[0] === nextPut[0]) return 'next put'
   const value = decode(data, commandBytesMax)
+  return Array.isArray(value) && typeof value[0] === 'number' ? unpackRun(value) : commandOf(value)
+}
+
+function unpackRun(parts: readonly unknown[]): PutRun {
+  const run = {
+    number: natural(parts[0], 'run.number'),
+    prefix: requestId(parts[1], 'run.prefix'),
+    atMs: number(parts[2], 'run.atMs'),
+    by: string(parts[3], 'run.by'),
+    fingerprints: array(natural)(parts[4], 'run.fingerprints'),
+    keys: array(string)(parts[5], 'run.keys'),
+    values: array(bytes)(parts[6], 'run.values'),
+  }
+  const { length } = run.keys
+  const isWhole = parts.length === 7 && length > 0 && run.fingerprints.length === length && run.values.length === length
+  if (isWhole && run.number + length <= numbersPerPrefix) return run
+  throw badMessage('run', 'the 7 fields of a run of puts, with lists of one length', parts)
+}
+
+function commandOf(value: unknown): StoreCommand {
   return Array.isArray(value) ? unpackPut(value) : read(commandReader, value, 'command')
 }
 

@@ -7,7 +7,7 @@
  */
 
 export { applyCommand } from './apply.js'
-export { commandBytesMax, decodeCommand, encodeCommand } from './command-codec.js'
+export { commandBytesMax, decodeCommand, decodeEntry, encodeCommand } from './command-codec.js'
 export { brokenInvariants } from './invariants.js'
 export { valueBytesMax } from './nouns/kv/ops.js'
 export { findConfig, findNetwork, findNode, findSecret, findService, findTask } from './queries.js'

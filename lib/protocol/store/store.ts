@@ -7,18 +7,20 @@ import { type ErrorCode, type ErrorDetail, SkeinError } from '../../base/errors.
 import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import type { Storage } from '../../base/storage/index.js'
+import { numberedId } from '../../model/apps/put-run.js'
 import type { Outcome } from '../../model/command.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import { levelOf } from '../../model/level.js'
 import { type AuditFacts, auditLevel } from '../../model/tenants/audit.js'
 import { AppliedNote } from './applied-note.js'
-import { applyCommand } from './apply.js'
-import { type Op, operationOf, type StoreCommand } from './command.js'
-import { decodeCommand, encodeCommand } from './command-codec.js'
+import { type Applied, applyCommand } from './apply.js'
+import { type Op, operationOf } from './command.js'
+import { decodeEntry, encodeCommand, encodePutRun } from './command-codec.js'
 import { LeaderTime } from './leader-time.js'
 import { isLevelReached, levelReached } from './level-reached.js'
 import { fingerprintsLevel } from './nouns/request/rows.js'
 import { decide } from './nouns/service/decide.js'
+import { OpenRun, type PutRun } from './put-run.js'
 import type { Row, RowKind } from './rows.js'
 import { snapshotInTurns, tablesFromChunks } from './snapshot.js'
 import { Tables } from './tables.js'
@@ -29,8 +31,16 @@ import { Watchers, type WatchOptions } from './watch/watch.js'
 /** Appends a command to the raft log and resolves with the outcome of applying it. */
 export type Propose = (
   data: Uint8Array,
-  options: { readonly requestId: string; readonly deadlineMs: number; readonly signal?: AbortSignal | undefined },
-) => Promise<Outcome>
+  options: Pick<SubmitOptions, 'signal'> & {
+    readonly requestId: string
+    readonly deadlineMs: number
+    /** Entries that must follow `data` directly. The outcome is that of the last. */
+    readonly more?: readonly Uint8Array[]
+  },
+) => Promise<EntryOutcome>
+
+/** The last put of a run also has the outcomes of all. */
+type EntryOutcome = Outcome & { readonly ofRun?: readonly Outcome[] }
 
 export interface StoreOptions {
   /** Where the store records its applied index. The tables live only in memory and are rebuilt from the log. */
@@ -68,13 +78,14 @@ export class Store implements AsyncDisposable {
   readonly time: LeaderTime
   readonly #clock: Clock
   readonly #random: Random
-  readonly #propose: Propose | undefined
+  readonly #propose: Propose
   readonly #note: AppliedNote | undefined
   readonly #watchers: Watchers
   readonly #listeners = new Set<ChangeListener>()
   readonly #writeListeners = new Set<{ readonly kinds: readonly RowKind[]; readonly listener: () => void; writes: number }>()
   readonly #closed = deferred<undefined>()
   #tables = new Tables()
+  #run: OpenRun | undefined
   /** Changes that have been applied but not yet sent to watchers. */
   #unpublished: Change[] = []
 
@@ -87,7 +98,7 @@ export class Store implements AsyncDisposable {
     return new Store(options, storage && (await AppliedNote.open(storage, clock)))
   }
 
-  private constructor({ propose, clock, random }: StoreOptions, note: AppliedNote | undefined) {
+  private constructor({ propose = onlyFollows, clock, random }: StoreOptions, note: AppliedNote | undefined) {
     this.time = new LeaderTime(clock)
     this.#clock = clock
     this.#random = random
@@ -122,22 +133,43 @@ export class Store implements AsyncDisposable {
   }
 
   /** Applies one committed entry and returns its outcome, which is the same on every replica. */
-  apply(data: Uint8Array, { index, term }: { readonly index: number; readonly term?: number }): Outcome {
+  apply(data: Uint8Array, { index, term = 0 }: { readonly index: number; readonly term?: number }): EntryOutcome {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
-    const command = decoded(data)
-    if (!('ops' in command)) {
+    const entry = decoded(data)
+    if (entry === 'next put' && this.#run?.nextIndex === index) return this.#applyNextPut(this.#run, term)
+    this.#closeRun()
+    if (entry === 'next put' || 'code' in entry) {
       tables.version = index
-      return command
+      return entry === 'next put' ? strayPut : entry
     }
-    this.time.advanceTo(command.atMs)
-    const { outcome, changes } = applyCommand(tables, command, index, term)
+    this.time.advanceTo(entry.atMs)
+    if ('ops' in entry) return this.#collect(applyCommand(tables, entry, index, term))
+    this.#run = new OpenRun(tables, entry, index)
+    return this.#applyNextPut(this.#run, term)
+  }
+
+  #applyNextPut(run: OpenRun, term: number): EntryOutcome {
+    const outcome = this.#collect(run.applyNext(term))
+    if (!run.isComplete) return outcome
+    this.#closeRun()
+    return { ...outcome, ofRun: run.outcomes }
+  }
+
+  #closeRun(): void {
+    this.#run?.close()
+    this.#run = undefined
+  }
+
+  #collect({ outcome, changes }: Applied): Outcome {
     for (const change of changes) this.#unpublished.push(change)
     return outcome
   }
 
   /** Notifies watchers. Raft calls this when all entries up to `index` are applied, including raft's internal entries. */
   applied(index: number): void {
+    // A new leader's empty entry has cut the run short, and a snapshot may follow.
+    if (this.#run !== undefined && index >= this.#run.nextIndex) this.#closeRun()
     this.#tables.version = Math.max(this.#tables.version, index)
     const changes = this.#unpublished
     this.#unpublished = []
@@ -167,6 +199,7 @@ export class Store implements AsyncDisposable {
     }
     tables.version = index
     this.#tables = tables
+    this.#run = undefined
     this.time.restore(tables)
     this.#unpublished = []
     this.#note?.reached(index)
@@ -213,12 +246,20 @@ export class Store implements AsyncDisposable {
     const who = (ops[0] && operationOf(ops[0]).isAnonymous) || level < 3 ? undefined : options.who
     const audit = ops.length === 0 || level < auditLevel ? undefined : options.audit
     const data = encodeCommand({ requestId, fingerprints, atMs, wallMs, by, ops, who, audit })
-    if (this.#propose === undefined) {
-      throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
-    }
     const outcome = await this.#propose(data, { requestId, deadlineMs, signal })
     if (outcome.ok) return outcome
     throw refusalOf(outcome)
+  }
+
+  /**
+   * Proposes plain puts together, and resolves with the outcome of each. Needs `putRunsLevel`.
+   * @throws {SkeinError} as `submit`, for all of the puts
+   */
+  async submitRun(run: Omit<PutRun, 'atMs'>, deadlineMs: number): Promise<readonly Outcome[]> {
+    const [data, ...more] = encodePutRun({ ...run, atMs: this.time.now() })
+    const outcome = await this.#propose(data, { requestId: numberedId(run.prefix, run.number), deadlineMs, more })
+    assert(outcome.ofRun?.length === run.keys.length, 'the last entry of a run follows all others')
+    return outcome.ofRun
   }
 
   /**
@@ -273,6 +314,17 @@ export class Store implements AsyncDisposable {
   }
 }
 
+const strayPut: Outcome = {
+  ok: false,
+  code: 'ERR_SKEIN_BAD_MESSAGE',
+  message: 'command: continues no run of puts',
+  detail: { path: 'command' },
+}
+
+function onlyFollows(): never {
+  throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this store only follows; ask the leader', { leader: undefined })
+}
+
 /** The error a refused command's caller gets. */
 export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: false }>): SkeinError {
   // The casts are safe: code and detail come from a SkeinError that apply caught.
@@ -293,9 +345,9 @@ function wordsOf(code: string, detail: unknown): string {
 }
 
 /** Returns the command, or for malformed bytes a refusal that is the same on every replica. */
-function decoded(data: Uint8Array): StoreCommand | Extract<Outcome, { ok: false }> {
+function decoded(data: Uint8Array): ReturnType<typeof decodeEntry> | Extract<Outcome, { ok: false }> {
   try {
-    return decodeCommand(data)
+    return decodeEntry(data)
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     return { ok: false, code: error.code, message: error.message, detail: error.detail }

@@ -26,12 +26,11 @@ export async function openHarness({
 } = {}): Promise<Harness> {
   const clock = new ManualClock()
   const log: Uint8Array[] = []
-  const propose: Propose = async (data) => {
-    log.push(data)
-    const index = store.appliedIndex + 1
-    const outcome = store.apply(data, { index, term: 1 })
-    store.applied(index)
-    return outcome
+  const propose: Propose = async (data, { more = [] }) => {
+    log.push(data, ...more)
+    const outcomes = [data, ...more].map((entry) => store.apply(entry, { index: store.appliedIndex + 1, term: 1 }))
+    store.applied(store.appliedIndex)
+    return outcomes.at(-1)!
   }
   const store = await Store.open({
     clock,

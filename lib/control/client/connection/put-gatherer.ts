@@ -2,7 +2,7 @@ import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { queueMicrotask, real } from '../../../base/timers.js'
-import { gatheredPutsMax } from '../../../protocol/contract/apps/kv.js'
+import { gatheredPutBytesMax, gatheredPutsMax } from '../../../protocol/contract/apps/kv.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
   type ControlCaller,
@@ -15,8 +15,6 @@ import {
 } from '../../../protocol/contract/control.js'
 import { isInconclusive } from './link-caller.js'
 
-/** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. */
-const putBytesMax = 1024
 /** Further puts travel alone, so that the link's limit on calls keeps one caller from filling the leader's queue. */
 const underWayMax = 4 * gatheredPutsMax
 /** The time between two questions whether the leader knows `kv.puts`. It may have been upgraded by then. */
@@ -37,7 +35,7 @@ interface Waiting {
  * Sends small puts that are made at the same moment as one call, which halves their cost on both ends. A first put that left at
  * once would cost every manager a second sync.
  *
- * Each put stays a command of its own, with its own request id, version and error, and calls keep their order.
+ * Each put keeps its own request id, version and error, and calls keep their order.
  */
 export class PutGatherer implements ControlCaller {
   readonly #caller: ControlCaller
@@ -162,5 +160,5 @@ export class PutGatherer implements ControlCaller {
 /** Undefined for a put that is large, has a condition, or can be aborted. */
 function plainPut({ key, value, ifVersion }: Params<'kv.put'>, head: CallHead): GatheredPut | undefined {
   const isPlain = ifVersion === undefined && head.signal === undefined && head.by === undefined
-  return isPlain && key.length + value.length <= putBytesMax ? [head.requestId, key, value] : undefined
+  return isPlain && key.length + value.length <= gatheredPutBytesMax ? [head.requestId, key, value] : undefined
 }

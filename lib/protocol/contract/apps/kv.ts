@@ -192,6 +192,8 @@ export interface KV {
 
 /** @internal */
 export const gatheredPutsMax = 256
+/** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. @internal */
+export const gatheredPutBytesMax = 1024
 /** @internal */
 export const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
 /** @internal */

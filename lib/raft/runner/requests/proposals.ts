@@ -21,6 +21,8 @@ export interface ConfirmOptions extends WaitOptions {
 export interface ProposeOptions extends WaitOptions {
   /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
   readonly requestId?: string | undefined
+  /** Entries that enter the log directly after the command, or not at all. The result is that of the last. @internal */
+  readonly more?: readonly Uint8Array[] | undefined
 }
 
 /** A pending proposal. Kept to one object and one promise, because there can be tens of thousands per second. */
@@ -42,6 +44,10 @@ export class Proposal {
       this.#resolve = resolve
       this.#reject = reject
     })
+  }
+
+  get entryCount(): number {
+    return 1 + (this.#options.more?.length ?? 0)
   }
 
   get isAbortable(): boolean {
@@ -87,6 +93,7 @@ export class Proposals {
   readonly #clock: Clock
   readonly #waiting = new Map<number, Waiter>()
   readonly #commitSeconds = new Tally()
+  #size = 0
   committed = 0
   /** Proposals that definitely did not take effect. Proposer and the runner also increment this count. */
   refused = 0
@@ -101,14 +108,16 @@ export class Proposals {
     return this.#commitSeconds.summary
   }
 
+  /** Counts each entry of a proposal. */
   get size(): number {
-    return this.#waiting.size
+    return this.#size
   }
 
   /** Waits for the entry at `index`, which this leader has just taken into its log. */
   wait(index: number, term: number, proposal: Proposal): void {
     assert(!this.#waiting.has(index), 'one proposal has one index')
     this.#waiting.set(index, { term, proposal })
+    this.#size += proposal.entryCount
     if (proposal.isAbortable) proposal.onAbort(() => this.#unknown(index, 'the caller no longer waits'))
   }
 
@@ -117,7 +126,7 @@ export class Proposals {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
     assert(waiter.term === term, 'waiters of an older term were told when leadership was lost')
-    this.#waiting.delete(index)
+    this.#forget(index, waiter)
     this.committed++
     this.#commitSeconds.add((this.#clock.now() - waiter.proposal.madeAtMs) / 1_000)
     waiter.proposal.resolve(value)
@@ -127,7 +136,7 @@ export class Proposals {
   refuse(index: number, error: unknown): void {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
-    this.#waiting.delete(index)
+    this.#forget(index, waiter)
     this.refused++
     waiter.proposal.reject(error)
   }
@@ -143,10 +152,15 @@ export class Proposals {
     }
   }
 
+  #forget(index: number, { proposal }: Waiter): void {
+    this.#waiting.delete(index)
+    this.#size -= proposal.entryCount
+  }
+
   #unknown(index: number, why: string, cause?: unknown): void {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
-    this.#waiting.delete(index)
+    this.#forget(index, waiter)
     this.unknown++
     waiter.proposal.reject(outcomeUnknown(waiter.proposal.requestId ?? `${waiter.term}/${index}`, why, cause))
   }

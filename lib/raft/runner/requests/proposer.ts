@@ -10,6 +10,7 @@ const togetherMax = 512
 
 interface Command {
   readonly data: Uint8Array
+  readonly more: ProposeOptions['more']
   readonly proposal: Proposal
 }
 
@@ -35,7 +36,7 @@ export class Proposer {
     if (data.length === 0 || data.length > maxEntryBytes) throw tooLarge(data.length, maxEntryBytes)
     const proposal = this.#admit(o)
     if (proposal.isAbortable) proposal.onAbort(() => this.#reject(proposal, aborted('propose')))
-    this.#commands.push({ data, proposal })
+    this.#commands.push({ data, more: o.more, proposal })
     return proposal.promise
   }
 
@@ -74,10 +75,14 @@ export class Proposer {
 
   /** Returns the refusal, if any. A single refused command is rejected here, but a refused batch is left to the caller. */
   #propose(commands: readonly Command[]): unknown {
-    const entries = this.#options.entriesOf(commands.map(({ data }) => data))
+    const entries = this.#options.entriesOf(commands.flatMap(({ data, more }) => (more ? [data, ...more] : data)))
     const refusal = this.#refusalOf(() => this.#node.proposeAll(entries))
-    const firstIndex = this.#node.lastIndex() + 1 - commands.length
-    if (refusal === undefined) for (let at = 0; at < commands.length; at++) this.#wait(commands[at]!.proposal, firstIndex + at)
+    let index = this.#node.lastIndex() - entries.length
+    if (refusal === undefined)
+      for (const { proposal } of commands) {
+        index += proposal.entryCount
+        this.#wait(proposal, index)
+      }
     else if (commands.length === 1) this.#reject(commands[0]!.proposal, refusal)
     return refusal
   }
@@ -110,14 +115,15 @@ export class Proposer {
 }
 
 function* batchesOf(commands: readonly Command[]): Iterable<readonly Command[]> {
-  let [from, sizeBytes] = [0, 0]
+  let [from, sizeBytes, entries] = [0, 0, 0]
   for (let at = 0; at < commands.length; at++) {
-    const { length } = commands[at]!.data
-    if (at > from && (sizeBytes + length > togetherMaxBytes || at - from >= togetherMax)) {
+    const [{ length }, { entryCount }] = [commands[at]!.data, commands[at]!.proposal]
+    if (at > from && (sizeBytes + length > togetherMaxBytes || entries + entryCount > togetherMax)) {
       yield commands.slice(from, at)
-      ;[from, sizeBytes] = [at, 0]
+      ;[from, sizeBytes, entries] = [at, 0, 0]
     }
     sizeBytes += length
+    entries += entryCount
   }
   if (from < commands.length) yield from === 0 ? commands : commands.slice(from)
 }

@@ -1,22 +1,16 @@
 /** The outcomes of recent commands, so that a retry is not applied twice. */
 
-import { anything, array, integer, natural, string } from '../../../../base/wire/decode.js'
+import { anything, array, boolean, integer, natural, string } from '../../../../base/wire/decode.js'
+import { type NumberedId, numberedId } from '../../../../model/apps/put-run.js'
 import type { Outcome } from '../../../../model/command.js'
-import { counts, type Form, fields, maybe, text } from '../../forms.js'
+import { counts, type Form, fields, maybe, plain, text } from '../../forms.js'
 import { kindOfRow, noun, type RowOf } from '../../noun.js'
+import { type AnsweredRequest, Runs } from './runs.js'
 
 /** The number of recent outcomes kept. A retry within this many commands is not applied twice. */
 export const requestsKept = 32_768
 
 export const fingerprintsLevel = 7
-
-/** A recently applied command and its outcome. */
-export interface AnsweredRequest {
-  readonly id: string
-  readonly outcome: Outcome
-  /** See `CommandHead.fingerprints`. */
-  readonly fingerprints?: readonly number[] | undefined
-}
 
 const outcomeForm: Form<Outcome> = {
   pack: (outcome) => {
@@ -31,7 +25,10 @@ const outcomeForm: Form<Outcome> = {
   },
 }
 
-const requestForm = fields<AnsweredRequest>({ id: text, outcome: outcomeForm, fingerprints: maybe(counts) }, 2)
+const requestForm = fields<AnsweredRequest>(
+  { id: text, outcome: outcomeForm, fingerprints: maybe(counts), isRun: maybe(plain(boolean)) },
+  2,
+)
 
 export const requests = noun({
   /** Key: the position in a ring. See `Counters.requests`. */
@@ -39,14 +36,17 @@ export const requests = noun({
   open() {
     const ring: (AnsweredRequest | undefined)[] = []
     const byId = new Map<string, AnsweredRequest>()
+    const runs = new Runs()
     return {
       tables: {
         request: {
           get: (place) => ring[place],
           put(place, request) {
             const was = ring[place]
-            if (was !== undefined) byId.delete(was.id)
-            if (request !== undefined) byId.set(request.id, request)
+            if (was?.isRun) runs.delete(was)
+            else if (was !== undefined) byId.delete(was.id)
+            if (request?.isRun) runs.add(request)
+            else if (request !== undefined) byId.set(request.id, request)
             ring[place] = request
           },
           rows: () => requestRows(ring.slice(0, requestsKept)),
@@ -55,9 +55,15 @@ export const requests = noun({
       view: {
         /** The outcome of this request, if its id is among the last `requestsKept`. A rejection if another request used the id. */
         outcomeOf(requestId: string, fingerprints?: readonly number[]): Outcome | undefined {
-          const first = byId.get(requestId)
+          const first = byId.get(requestId) ?? runs.find(requestId)
           return first === undefined || isRetryOf(first, fingerprints?.[0]) ? first?.outcome : reusedId(requestId)
         },
+        /** Whether one of `count` consecutive ids has an outcome. */
+        knowsAnyRequest(first: NumberedId, count: number): boolean {
+          for (let at = 0; at < count; at++) if (byId.has(numberedId(first.prefix, first.number + at))) return true
+          return runs.overlap(first, count)
+        },
+        hasRequestAt: (place: number): boolean => ring[place] !== undefined,
       },
     }
   },

@@ -1,0 +1,64 @@
+/** The leader's side of puts that a client has sent together. */
+
+import type { CallContext } from '../../control/manager/api/handlers.js'
+import { requestIdIn } from '../../control/manager/api/visibility.js'
+import { submissionOf } from '../../control/manager/api/writer.js'
+import { putRunsLevel, runAt } from '../../model/apps/put-run.js'
+import { levelOf } from '../../model/level.js'
+import { defaultNamespace, inNamespace } from '../../model/tenants/namespace.js'
+import { gatheredPutBytesMax } from '../../protocol/contract/apps/kv.js'
+import type { Params } from '../../protocol/contract/control.js'
+import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
+import { refusalOf, type Store } from '../../protocol/store/store.js'
+
+type Put = Params<'kv.puts'>['puts'][number]
+type Settled = PromiseSettledResult<number>
+
+/** Proposes the puts in their order, and resolves with the version or the error of each. */
+export async function submitPuts(store: Store, puts: readonly Put[], context: CallContext): Promise<readonly Settled[]> {
+  // The request ids of other namespaces are stored as hashes, which are not consecutive.
+  const mayShare =
+    context.namespace === defaultNamespace &&
+    context.audit === undefined &&
+    levelOf(store.view().cluster) >= putRunsLevel &&
+    puts.every(([, key, value]) => key.length + value.length <= gatheredPutBytesMax)
+  const parts: Promise<readonly Settled[]>[] = []
+  for (let at = 0; at < puts.length; ) {
+    const run = mayShare ? runAt(puts, at) : undefined
+    parts.push(run ? submitRun(store, run, context) : Promise.allSettled([submitAlone(store, puts[at] as Put, context)]))
+    at += run?.puts.length ?? 1
+  }
+  return (await Promise.all(parts)).flat()
+}
+
+async function submitRun(
+  store: Store,
+  { puts, ...first }: NonNullable<ReturnType<typeof runAt<Put>>>,
+  context: CallContext,
+): Promise<readonly Settled[]> {
+  const run = {
+    ...first,
+    by: submissionOf(context).by,
+    fingerprints: puts.map(([, key, value]) => fingerprintsOf('kv.put', { key, value })[0] as number),
+    keys: puts.map(([, key]) => key),
+    values: puts.map(([, , value]) => value),
+  }
+  try {
+    return (await store.submitRun(run, context.deadlineMs)).map((outcome) =>
+      outcome.ok ? { status: 'fulfilled', value: outcome.version } : { status: 'rejected', reason: refusalOf(outcome) },
+    )
+  } catch (reason) {
+    return puts.map(() => ({ status: 'rejected', reason }))
+  }
+}
+
+async function submitAlone(store: Store, [id, key, value]: Put, context: CallContext): Promise<number> {
+  const { version } = await store.submit([{ op: 'kv.put', key, value, ...inNamespace(context.namespace) }], {
+    ...submissionOf(context),
+    requestId: requestIdIn(store.view(), context.namespace, id),
+    fingerprints: fingerprintsOf('kv.put', { key, value }),
+    // Aborting cannot undo a proposal, and Node warns of so many listeners.
+    signal: undefined,
+  })
+  return version
+}

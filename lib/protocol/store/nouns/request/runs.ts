@@ -1,0 +1,49 @@
+/** Finds a put among the rows that stand for a run. */
+
+import { type NumberedId, readNumberedId } from '../../../../model/apps/put-run.js'
+import type { Outcome } from '../../../../model/command.js'
+
+/** A recently applied command and its outcome. */
+export interface AnsweredRequest {
+  readonly id: string
+  readonly outcome: Outcome
+  /** See `CommandHead.fingerprints`. */
+  readonly fingerprints?: readonly number[] | undefined
+  /** The row stands for a run of puts with consecutive ids and versions, one for each fingerprint. */
+  readonly isRun?: boolean | undefined
+}
+
+export class Runs {
+  /** By prefix, then by the number of the first put. */
+  readonly #rows = new Map<string, Map<number, AnsweredRequest>>()
+
+  add(row: AnsweredRequest): void {
+    const first = readNumberedId(row.id)
+    if (first === undefined) return
+    this.#rows.set(first.prefix, (this.#rows.get(first.prefix) ?? new Map<number, AnsweredRequest>()).set(first.number, row))
+  }
+
+  delete(row: AnsweredRequest): void {
+    const first = readNumberedId(row.id)
+    const rows = first && this.#rows.get(first.prefix)
+    if (first !== undefined && rows?.delete(first.number) && rows.size === 0) this.#rows.delete(first.prefix)
+  }
+
+  overlap({ prefix, number }: NumberedId, count: number): boolean {
+    for (const [first, { fingerprints = [] }] of this.#rows.get(prefix) ?? [])
+      if (first < number + count && number < first + fingerprints.length) return true
+    return false
+  }
+
+  /** The row that the put would have on its own. */
+  find(id: string): AnsweredRequest | undefined {
+    const wanted = readNumberedId(id)
+    if (wanted === undefined) return undefined
+    for (const [first, { outcome, fingerprints = [] }] of this.#rows.get(wanted.prefix) ?? []) {
+      const at = wanted.number - first
+      if (at >= 0 && at < fingerprints.length && outcome.ok)
+        return { id, outcome: { ok: true, version: outcome.version + at }, fingerprints: fingerprints.slice(at, at + 1) }
+    }
+    return undefined
+  }
+}

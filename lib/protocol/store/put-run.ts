@@ -1,0 +1,86 @@
+/**
+ * Applies a run of puts, one with each entry, so that each has its own version and can be refused alone. Only the first entry has
+ * content. A new leader may cut a run short, and a retry then applies the rest. Deterministic.
+ */
+
+import { type NumberedId, numberedId } from '../../model/apps/put-run.js'
+import type { CommandHead, Outcome } from '../../model/command.js'
+import { type Applied, applyCommand, attempt } from './apply.js'
+import { Draft } from './draft.js'
+import { requestsKept } from './nouns/request/rows.js'
+import type { Tables } from './tables.js'
+
+/** Plain puts in the namespace `default`. The id is that of the first. */
+export interface PutRun extends NumberedId, Pick<CommandHead, 'atMs' | 'by'> {
+  readonly fingerprints: readonly number[]
+  readonly keys: readonly string[]
+  readonly values: readonly Uint8Array[]
+}
+
+/** The entries of a run are encrypted as one batch, within which no snapshot is taken. So this need not be in the tables. */
+export class OpenRun {
+  /** Of the puts so far. */
+  readonly outcomes: Outcome[] = []
+  readonly #tables: Tables
+  readonly #run: PutRun
+  readonly #firstIndex: number
+  /** One row will stand for all puts so far. False for a retry, and after a refusal: each put then has a row of its own. */
+  #isShared: boolean
+
+  constructor(tables: Tables, run: PutRun, firstIndex: number) {
+    this.#tables = tables
+    this.#run = run
+    this.#firstIndex = firstIndex
+    this.#isShared = !tables.knowsAnyRequest(run, run.keys.length)
+  }
+
+  get nextIndex(): number {
+    return this.#firstIndex + this.outcomes.length
+  }
+
+  get isComplete(): boolean {
+    return this.outcomes.length === this.#run.keys.length
+  }
+
+  applyNext(term: number): Applied {
+    const applied = this.#apply(this.outcomes.length, term)
+    this.outcomes.push(applied.outcome)
+    return applied
+  }
+
+  /** Remembers the puts so far. Call this once the run is complete or cut short, before anything else is applied. */
+  close(): void {
+    const [tables, { prefix, number, fingerprints }, { length, 0: outcome }] = [this.#tables, this.#run, this.outcomes]
+    const isDue = this.#isShared
+    this.#isShared = false
+    if (!isDue || outcome === undefined) return
+    const record = { id: numberedId(prefix, number), outcome, fingerprints: fingerprints.slice(0, length), isRun: true } as const
+    tables.write({ kind: 'request', key: reserve(tables, length), record })
+  }
+
+  #apply(at: number, term: number): Applied {
+    const [tables, { prefix, number, atMs, by, fingerprints, keys, values }] = [this.#tables, this.#run]
+    const ops = [{ op: 'kv.put', key: keys[at] as string, value: values[at] as Uint8Array }] as const
+    if (this.#isShared) {
+      tables.version = this.nextIndex
+      const draft = new Draft(tables, tables.version, this.#run, term)
+      const outcome = attempt(draft, ops)
+      if (outcome.ok) return { outcome, changes: draft.changes() }
+      this.close()
+    }
+    const head = { requestId: numberedId(prefix, number + at), fingerprints: fingerprints.slice(at, at + 1), atMs, by }
+    return applyCommand(tables, { ...head, ops }, this.nextIndex, term)
+  }
+}
+
+/** A run takes a place for each put, so the ring holds as many puts as without runs. Returns the last, which is evicted last. */
+function reserve(tables: Tables, count: number): number {
+  const { counters } = tables
+  const requests = counters.requests + count
+  for (let each = counters.requests; each < requests; each++) {
+    const key = each % requestsKept
+    if (tables.hasRequestAt(key)) tables.write({ kind: 'request', key, record: undefined })
+  }
+  tables.write({ kind: 'counters', key: '', record: { ...counters, requests } })
+  return (requests - 1) % requestsKept
+}
