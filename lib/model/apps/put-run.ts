@@ -20,7 +20,7 @@ export function numberedId(prefix: string, number: number): string {
 /** Undefined unless `numberedId` gives exactly this id. */
 export function readNumberedId(id: string): NumberedId | undefined {
   const at = id.lastIndexOf('~')
-  if (at === -1) return undefined
+  if (at < 1) return undefined
   const digits = id.slice(at + 1)
   const number = Number(digits)
   const isNumber = Number.isInteger(number) && number >= 0 && number < numbersPerPrefix && String(number) === digits

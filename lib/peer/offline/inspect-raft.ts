@@ -163,6 +163,8 @@ async function foreign(path: string, { segments }: LogReport): Promise<readonly 
 export interface LogOpener {
   readonly sealing: LogSealing | undefined
   readonly remedy: string
+  /** The keys of the last run of puts whose entries have yet to be read. */
+  keysLeft?: string[]
 }
 
 const otherKey = 'put back the keys.json that was written with this log: that in the directory does not open it'
@@ -210,8 +212,9 @@ function lineOf(item: LogItem, opener: LogOpener): DumpLine {
 
 function entryLine(
   { entry, replaced }: Extract<LogItem, { type: 'entry' }>,
-  { sealing, remedy }: LogOpener,
+  opener: LogOpener,
 ): Omit<DumpLine, 'file' | 'offset'> {
+  const { sealing, remedy } = opener
   const { index, term, data } = entry
   const facts = { index, term, sizeBytes: data.length, ...(replaced && { replaced }) }
   if (entry.type !== 'EntryNormal') return { type: 'conf', ...facts, change: Buffer.from(data).toString('latin1') }
@@ -219,7 +222,7 @@ function entryLine(
   try {
     if (isSealed(data) && sealing === undefined) return { type: 'sealed', ...facts, remedy }
     const command = sealing === undefined ? data : sealing.open(data, index, term)
-    return { type: 'command', ...facts, ops: opsOf(decodeEntry(command)) }
+    return { type: 'command', ...facts, ops: opsOf(decodeEntry(command), opener) }
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
     if (error.code === 'ERR_SKEIN_CORRUPT') return { type: 'sealed', ...facts, remedy: isContinuation(data) ? noStart : remedy }
@@ -227,10 +230,10 @@ function entryLine(
   }
 }
 
-/** The first entry of a run of puts names all their keys. */
-function opsOf(entry: ReturnType<typeof decodeEntry>): string[] {
-  if (entry === 'next put') return ['kv.put (the next of the run)']
-  return 'ops' in entry ? entry.ops.map(wordsOf) : entry.keys.map((key) => `kv.put ${key}`)
+function opsOf(entry: ReturnType<typeof decodeEntry>, opener: LogOpener): string[] {
+  if (entry !== 'next put' && 'ops' in entry) return entry.ops.map(wordsOf)
+  if (entry !== 'next put') opener.keysLeft = [...entry.keys]
+  return [`kv.put ${opener.keysLeft?.shift() ?? ''}`]
 }
 
 /** The operation and its target, such as `kv.put colour`. Values are omitted because they may be secrets. */

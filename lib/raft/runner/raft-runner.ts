@@ -245,6 +245,11 @@ export class RaftRunner implements AsyncDisposable {
     return this.#propose(() => this.#proposer.command(data, o)) as Promise<R>
   }
 
+  /** Like `propose`. The small entries of `more` enter the log together with `data`, and the result is that of the last. @internal */
+  proposeRun<R>(data: Uint8Array, more: readonly Uint8Array[], o: ProposeOptions): Promise<R> {
+    return this.#propose(() => this.#proposer.command(data, o, more), 1 + more.length) as Promise<R>
+  }
+
   /**
    * Changes the members; resolves with the configuration in force once the change is applied here. A change of several
    * members passes through a joint configuration, which the leader leaves by itself.
@@ -583,8 +588,8 @@ export class RaftRunner implements AsyncDisposable {
 
   // --- proposals
 
-  #propose(put: () => Promise<unknown>): Promise<unknown> {
-    this.#counts.proposals++
+  #propose(put: () => Promise<unknown>, entryCount = 1): Promise<unknown> {
+    this.#counts.proposals += entryCount
     try {
       this.#refuseUnlessRunning()
       const outcome = put()
@@ -592,7 +597,7 @@ export class RaftRunner implements AsyncDisposable {
       return outcome
     } catch (error) {
       if (error instanceof SkeinBug) this.#fail(error)
-      this.#proposals.refused++
+      this.#proposals.refused += entryCount
       return Promise.reject(error as Error)
     }
   }

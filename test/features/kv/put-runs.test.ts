@@ -35,6 +35,7 @@ t.test('a run has one row, and each put its own version and change', async (t) =
   t.same(versions, expected)
   t.equal(requestRows(store), rows + 1)
   t.same(await submit([putOf('p~1', 'b')]), [before + 2], 'a retry alone finds its outcome')
+  t.same(await submit(putsOf('', 2)), [before + 5, before + 6], 'ids without a prefix form no run')
   t.same(await submit([putOf('p~1', 'c')]), ['ERR_SKEIN_INVALID_OPTION'], 'another call with its id is refused')
 })
 

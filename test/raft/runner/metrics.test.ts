@@ -25,6 +25,19 @@ t.test('a summary holds how many, their sum and the largest, and nothing before 
   t.end()
 })
 
+t.test('a run counts as its entries, also towards the limit', async (t) => {
+  const { runner } = await (await clusterFor(t)).found([1, 2, 3], { maxPendingProposals: 5, ...slowTicks })
+  const [before, more] = [runner.metrics(), [bytes('b'), bytes('c')]]
+  const accepted = runner.proposeRun(bytes('a'), more, {})
+  await t.rejects(runner.proposeRun(bytes('d'), more, {}), { code: 'ERR_SKEIN_BUSY' })
+  await accepted
+  const { proposals, proposalsCommitted, proposalsRefused, pendingProposals } = runner.metrics()
+  t.same(
+    [proposals - before.proposals, proposalsCommitted - before.proposalsCommitted, proposalsRefused, pendingProposals],
+    [6, 3, 3, 0],
+  )
+})
+
 t.test('every proposal ends as committed, refused or unknown, and is counted once', async (t) => {
   const cluster = await clusterFor(t)
   const leader = await cluster.found([1, 2, 3], { maxEntryBytes: 100, ...slowTicks })

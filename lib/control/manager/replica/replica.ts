@@ -45,7 +45,7 @@ export async function openReplica(options: ReplicaOptions): Promise<Replica> {
     random,
     propose: (command, o) => {
       if (late.raft === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'raft is not open yet', { what: 'raft' })
-      return late.raft.propose(command, o)
+      return o.more === undefined ? late.raft.propose(command, o) : late.raft.proposeRun(command, o.more, o)
     },
   })
   const raft = await RaftRunner.open({

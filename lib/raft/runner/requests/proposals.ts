@@ -21,8 +21,6 @@ export interface ConfirmOptions extends WaitOptions {
 export interface ProposeOptions extends WaitOptions {
   /** Returned in ERR_SKEIN_OUTCOME_UNKNOWN. Lets the state machine recognise a retry. Default: term and index. */
   readonly requestId?: string | undefined
-  /** Entries that enter the log directly after the command, or not at all. The result is that of the last. @internal */
-  readonly more?: readonly Uint8Array[] | undefined
 }
 
 /** A pending proposal. Kept to one object and one promise, because there can be tens of thousands per second. */
@@ -31,12 +29,14 @@ export class Proposal {
   readonly #options: ProposeOptions
   readonly madeAtMs: number
   readonly deadlineAtMs: number
+  readonly entryCount: number
   #resolve!: (value: unknown) => void
   #reject!: (error: unknown) => void
   #onAbort: (() => void) | undefined
   isSettled = false
 
-  constructor(nowMs: number, timeoutMs: number, options: ProposeOptions) {
+  constructor(nowMs: number, timeoutMs: number, options: ProposeOptions, entryCount = 1) {
+    this.entryCount = entryCount
     this.madeAtMs = nowMs
     this.deadlineAtMs = nowMs + timeoutMs
     this.#options = options
@@ -44,10 +44,6 @@ export class Proposal {
       this.#resolve = resolve
       this.#reject = reject
     })
-  }
-
-  get entryCount(): number {
-    return 1 + (this.#options.more?.length ?? 0)
   }
 
   get isAbortable(): boolean {
@@ -88,7 +84,7 @@ interface Waiter {
   readonly proposal: Proposal
 }
 
-/** Pending proposals by log index. An appended entry may still commit, so a wait that ends early has an unknown outcome. */
+/** Pending proposals by log index. An appended entry may still commit, so a wait that ends early has an unknown outcome. All counts are of entries. */
 export class Proposals {
   readonly #clock: Clock
   readonly #waiting = new Map<number, Waiter>()
@@ -108,7 +104,6 @@ export class Proposals {
     return this.#commitSeconds.summary
   }
 
-  /** Counts each entry of a proposal. */
   get size(): number {
     return this.#size
   }
@@ -127,7 +122,7 @@ export class Proposals {
     if (waiter === undefined) return
     assert(waiter.term === term, 'waiters of an older term were told when leadership was lost')
     this.#forget(index, waiter)
-    this.committed++
+    this.committed += waiter.proposal.entryCount
     this.#commitSeconds.add((this.#clock.now() - waiter.proposal.madeAtMs) / 1_000)
     waiter.proposal.resolve(value)
   }
@@ -137,7 +132,7 @@ export class Proposals {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
     this.#forget(index, waiter)
-    this.refused++
+    this.refused += waiter.proposal.entryCount
     waiter.proposal.reject(error)
   }
 
@@ -161,7 +156,7 @@ export class Proposals {
     const waiter = this.#waiting.get(index)
     if (waiter === undefined) return
     this.#forget(index, waiter)
-    this.unknown++
+    this.unknown += waiter.proposal.entryCount
     waiter.proposal.reject(outcomeUnknown(waiter.proposal.requestId ?? `${waiter.term}/${index}`, why, cause))
   }
 }

@@ -10,7 +10,7 @@ const togetherMax = 512
 
 interface Command {
   readonly data: Uint8Array
-  readonly more: ProposeOptions['more']
+  readonly more: readonly Uint8Array[] | undefined
   readonly proposal: Proposal
 }
 
@@ -23,6 +23,7 @@ export class Proposer {
   readonly #options: ResolvedRunnerOptions
   readonly #proposals: Proposals
   #commands: Command[] = []
+  #queuedEntries = 0
 
   constructor(node: RawNode, options: ResolvedRunnerOptions, proposals: Proposals) {
     this.#node = node
@@ -31,12 +32,13 @@ export class Proposer {
   }
 
   /** Queues a command until the next `flush`. */
-  command(data: Uint8Array, o: ProposeOptions): Promise<unknown> {
+  command(data: Uint8Array, o: ProposeOptions, more?: readonly Uint8Array[]): Promise<unknown> {
     const { maxEntryBytes } = this.#options
     if (data.length === 0 || data.length > maxEntryBytes) throw tooLarge(data.length, maxEntryBytes)
-    const proposal = this.#admit(o)
+    const proposal = this.#admit(o, 1 + (more?.length ?? 0))
     if (proposal.isAbortable) proposal.onAbort(() => this.#reject(proposal, aborted('propose')))
-    this.#commands.push({ data, more: o.more, proposal })
+    this.#commands.push({ data, more, proposal })
+    this.#queuedEntries += proposal.entryCount
     return proposal.promise
   }
 
@@ -61,6 +63,7 @@ export class Proposer {
     if (this.#commands.length === 0) return
     const commands = this.#commands.filter(({ proposal }) => !proposal.isSettled)
     this.#commands = []
+    this.#queuedEntries = 0
     for (const together of batchesOf(commands)) {
       if (this.#propose(together) === undefined || together.length === 1) continue
       // Retry one by one. Some commands may fit individually, and the others get their own error.
@@ -70,6 +73,7 @@ export class Proposer {
 
   /** Rejects the commands that are still queued. */
   refuse(error: unknown): void {
+    this.#queuedEntries = 0
     for (const { proposal } of this.#commands.splice(0)) if (!proposal.isSettled) this.#reject(proposal, error)
   }
 
@@ -87,11 +91,11 @@ export class Proposer {
     return refusal
   }
 
-  #admit(o: ProposeOptions): Proposal {
+  #admit(o: ProposeOptions, entryCount = 1): Proposal {
     const { clock, electionTicks, tickMs, maxPendingProposals } = this.#options
     if (o.signal?.aborted) throw aborted('propose')
-    if (this.#proposals.size + this.#commands.length >= maxPendingProposals) throw busy('maxPendingProposals')
-    return new Proposal(clock.now(), o.deadlineMs ?? electionTicks * tickMs * 5, o)
+    if (this.#proposals.size + this.#queuedEntries + entryCount > maxPendingProposals) throw busy('maxPendingProposals')
+    return new Proposal(clock.now(), o.deadlineMs ?? electionTicks * tickMs * 5, o, entryCount)
   }
 
   #refusalOf(propose: () => void): unknown {
@@ -105,7 +109,7 @@ export class Proposer {
   }
 
   #reject(proposal: Proposal, error: unknown): void {
-    this.#proposals.refused++
+    this.#proposals.refused += proposal.entryCount
     proposal.reject(error)
   }
 
