@@ -1,6 +1,6 @@
 /** Checks the code and the links in the documents. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import t from 'tap'
@@ -144,6 +144,17 @@ t.test('every link leads to an existing file and heading', async (t) => {
       const found = existsSync(join(root, target)) && (anchor === undefined || anchorsOf(read(target)).includes(anchor))
       t.ok(found, `${from}: ${link}`)
     }
+  }
+})
+
+t.test('the site redirects each merged guide to an existing section', async (t) => {
+  const { movedGuides, writeRedirects } = await import(new URL('../../site/redirects.mjs', import.meta.url).href)
+  const dir = t.testdir()
+  writeRedirects(dir)
+  for (const [former, [guide, section]] of Object.entries<[string, string]>(movedGuides)) {
+    t.notOk(documents.includes(`docs/guides/${former}.md`), `the redirect of ${former} hides no page`)
+    t.ok(anchorsOf(page(`guides/${guide}`)).includes(section), `${guide}.md has the section ${section}`)
+    t.match(readFileSync(join(dir, `docs/guides/${former}.html`), 'utf8'), `href="${guide}.html#${section}"`)
   }
 })
 

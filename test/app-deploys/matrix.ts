@@ -45,7 +45,7 @@ function cellOf(pattern: Pattern, setup: Setup): string {
 
 /** Replaces the first table of the guide. */
 export function withTable(text: string): string {
-  const head = ['Pattern', ...setups.slice(0, -1), '[Three separate managers, the app as a client](disposable-instances.md)']
+  const head = ['Pattern', ...setups.slice(0, -1), '[Three separate managers, the app as a client](#disposable-app-instances)']
   const rows = [
     head,
     head.map(() => '---'),

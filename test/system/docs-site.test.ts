@@ -24,6 +24,10 @@ const searches = {
   'rolling update': 'rollouts',
 }
 const diagrams = { 'concepts/how-it-works': 1, 'guides/rollouts': 1, 'guides/my-app': 2 }
+const redirects = {
+  'reboots.html': 'servers.html#rebooting-a-server',
+  'busy-apps.html#breakpoints': 'my-app.html#breakpoints',
+}
 
 t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t) => {
   const server = spawn(process.execPath, ['site/main.mjs', '--port', '0'], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
@@ -56,6 +60,12 @@ t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t
     const drawn = page.locator('figure.diagram > svg')
     await drawn.nth(count - 1).waitFor()
     t.equal(await drawn.count(), count, `the diagrams of ${name}`)
+  }
+
+  for (const [former, present] of Object.entries(redirects)) {
+    await page.goto(`${url}docs/guides/${former}`, { waitUntil: 'commit' })
+    await t.resolves(page.waitForURL(`${url}docs/guides/${present}`), `${former} leads to ${present}`)
+    await page.waitForLoadState('networkidle')
   }
 
   await page.getByRole('banner').getByRole('link', { name: 'Raft lab' }).click()

@@ -9,7 +9,7 @@ import { exitCodes } from '../exit-codes.js'
 import type { CliWorld } from '../world.js'
 import { addLabCheckCommands } from './lab-check.js'
 
-/** The port is fixed so that links to runs, such as those in docs/guides/lessons.md, work on every host. */
+/** The port is fixed so that links to runs, such as those in docs/guides/lab.md, work on every host. */
 const usualAddress = '127.0.0.1:7238'
 
 export function addLabCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {

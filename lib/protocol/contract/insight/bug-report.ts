@@ -1,4 +1,4 @@
-/** The data of `skein doctor --report`. See docs/guides/bug-reports.md. */
+/** The data of `skein doctor --report`. See docs/guides/troubleshooting.md. */
 
 import * as v from 'valibot'
 import type { Call } from '../call.js'
