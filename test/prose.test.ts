@@ -88,6 +88,13 @@ t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) 
   }
 })
 
+t.test('the guides stay within their word limit', async (t) => {
+  const wordsMax = 98_000
+  const guides = documents.filter((path) => path.startsWith('docs/guides/'))
+  const words = guides.map(read).join('\n').trim().split(/\s+/).length
+  t.ok(words < wordsMax, `the guides have ${words} words; they must stay below ${wordsMax}`)
+})
+
 t.test('the verb that CONTRIBUTING.md shows stands in three files, as it is printed', async (t) => {
   const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
   const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
