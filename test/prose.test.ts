@@ -64,7 +64,7 @@ t.test('limits.md gives the bounds that hold', async (t) => {
   t.equal(bound('networks of a cluster'), `${networksOfClusterMax.toLocaleString('en')}, ${networksMax}`)
   t.equal(bound('one write'), `${commandBytesMax / 2 ** 20} MiB`)
   t.equal(bound('ended tasks'), String(taskHistory))
-  const silences = `degraded after ${(heartbeatMs * graceFactor) / 1_000} s of silence, down after ${pauseToleranceMs / 1_000} s`
+  const silences = `degraded after ${(heartbeatMs * graceFactor) / 1_000} s of silence, down after at most ${pauseToleranceMs / 1_000} s`
   t.equal(bound("a worker's heartbeat"), `every ${heartbeatMs / 1_000} s; ${silences}`)
   t.equal(bound('a worker that reaches members'), `degraded, then down after ${sessionlessMs / 60_000} min`)
 })
