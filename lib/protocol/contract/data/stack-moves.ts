@@ -1,4 +1,4 @@
-/** Moving a stack in Compose mode to another node, and restoring its project files. See docs/guides/from-swarm-or-compose.md. */
+/** Moving a stack in Compose mode, and restoring its project files. See docs/guides/from-swarm-or-compose.md. */
 
 import * as v from 'valibot'
 import { returns, verb } from '../define.js'
