@@ -214,11 +214,13 @@ export type ErrorCode = keyof ErrorDetail
 
 /** The one error class of skein: match on `code`, never on class or message. */
 export class SkeinError<Code extends ErrorCode = ErrorCode> extends Error {
+  /** Always `SkeinError`. Use `code` to tell errors apart. */
   override readonly name = 'SkeinError'
   /** Says what went wrong. Match on the code, because messages may change. */
   readonly code: Code
   /** Facts for a program. The fields depend on the code. */
   readonly detail: ErrorDetail[Code]
+  /** Creates an error, for example in a custom driver or a test. `options.cause` keeps the underlying error. */
   constructor(code: Code, message: string, detail: ErrorDetail[Code], options?: ErrorOptions) {
     super(message, options)
     this.code = code

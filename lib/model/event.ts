@@ -3,6 +3,7 @@
 import type { Shortage } from './tasks/shortage.js'
 import type { InNamespace } from './tenants/namespace.js'
 
+/** The kinds of cluster events. */
 export const eventKinds = [
   'service',
   'rollout',
@@ -20,6 +21,7 @@ export const eventKinds = [
 /** What a cluster event is about. */
 export type EventKind = (typeof eventKinds)[number]
 
+/** What an event is about: the kind of object, its name, and what happened to it. */
 export interface EventFacts extends InNamespace {
   /** What sort of thing happened. */
   readonly kind: EventKind

@@ -48,6 +48,7 @@ export interface LevelObstacle {
   readonly name: string
   /** `unknown` means that the manager has not registered yet and may support a higher level. */
   readonly why: 'older' | 'held' | 'unknown'
+  /** The manager's skein release. Undefined if it has not reported one. */
   readonly version: string | undefined
 }
 

@@ -24,7 +24,10 @@ import type { ThreadOptions } from './thread-options.js'
 
 /** Where a peer keeps its state, how it finds its cluster, and what it can run. */
 export interface PeerOptions extends ThreadOptions {
-  /** The data directory, for Raft state and keys. If omitted, state is kept in memory (tests, disposable workers). */
+  /**
+   * The data directory, for Raft state and keys. If omitted, state is kept in memory, which suits tests and disposable workers.
+   * Managers without a persistent disk are a preview feature; see docs/reference/stability.md.
+   */
   readonly dir?: string | undefined
   /**
    * `skein://TOKEN@host:port[,host:port]`, or a function that returns it. If omitted, the peer restarts from `dir` or bootstraps a
@@ -51,9 +54,9 @@ export interface PeerOptions extends ThreadOptions {
   readonly datagrams?: boolean | undefined
   /** The IP address on which this node opens the published ports that name no address. Default: all addresses. */
   readonly publishAddress?: string | undefined
-  /** Where this node serves HTTP routes, while there are any. 0: nowhere. Default 80. */
+  /** The port on which this node serves HTTP routes, while there are any. 0 disables it. Default 80. */
   readonly httpPort?: number | undefined
-  /** The same for HTTPS. Default 443. */
+  /** The port on which this node serves HTTPS routes, while there are any. 0 disables it. Default 443. */
   readonly httpsPort?: number | undefined
   /** Addresses and CIDR ranges of load balancers whose forwarded headers and PROXY protocol this node trusts. Default: none. */
   readonly trustedProxies?: readonly string[] | undefined
@@ -68,7 +71,7 @@ export interface PeerOptions extends ThreadOptions {
   readonly passphrase?: string | (() => Promise<string>) | undefined
   /** Unique in the cluster, from 1 to 63 of [a-zA-Z0-9._-]. Default: the hostname with a random suffix. */
   readonly name?: string | undefined
-  /** At most 4 KiB in total when joining. An operator may add more later. */
+  /** Node labels for placement constraints, at most 4 KiB in total when joining. An operator may add more later. */
   readonly labels?: Readonly<Record<string, string>> | undefined
   /**
    * Countable resources that tasks can reserve here, by kind: their ids, or a count n for the ids 0 to n - 1. For example

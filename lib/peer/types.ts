@@ -28,6 +28,7 @@ export interface PeerEvents {
 
 /** Numbers, and tables of them; docs/reference/metrics.md says what each means and in which unit. */
 export interface Metrics {
+  /** One metric. A summary is an object with `count`, `sum` and `max`, and a per-peer metric is keyed by Raft id. */
   readonly [name: string]: number | Readonly<Record<string, number>>
 }
 

@@ -24,6 +24,7 @@ import {
 import { notLeader } from './runner/requests/refusals.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
+/** The options that `Raft.open` passes to its runner unchanged. */
 type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' | 'random'>
 
 /** What `Raft.open` needs: an identity, a transport and a state machine. */
@@ -144,11 +145,12 @@ export class Raft<C, R> implements AsyncDisposable {
     await Promise.all([this.#autopilot?.stop(), this.#runner.stop()])
   }
 
+  /** Calls `stop`, so that `await using` closes the peer. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }
 
-  /** For the transport: a frame from another peer. */
+  /** Delivers a frame from another peer. Your transport calls this for each frame that it receives. */
   receive(from: RaftId, frame: Uint8Array): void {
     this.#runner.receive(from, frame)
   }
@@ -161,7 +163,10 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#runner.receiveSnapshotPiece(from, piece)
   }
 
-  /** For the transport: a peer cannot be reached. `dead`: connections are refused, its process is gone. */
+  /**
+   * Reports that your transport cannot reach a peer. Pass `dead` if connections are refused, which means that its process has
+   * exited.
+   */
   reportUnreachable(id: RaftId, evidence: 'lost' | 'dead' = 'lost'): void {
     this.#runner.reportUnreachable(id, evidence)
   }
@@ -228,7 +233,7 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#change('addVoter', id, o)
   }
 
-  /** Adds a member that receives everything and has no vote; otherwise as `addVoter`. */
+  /** Adds a learner: a member that replicates the log but does not vote. Resolves with the new configuration. */
   addLearner(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('addLearner', id, o)
   }

@@ -13,6 +13,7 @@ import { readTuple } from './wal/index.js'
  * each time its peer is opened: snapshot and log fill it again.
  */
 export interface StateMachine<C, R, Snapshot extends AnySnapshot = SnapshotChunks> {
+  /** Converts commands to the bytes in the log, and back. */
   readonly codec: { encode(command: C): Uint8Array; decode(bytes: Uint8Array): C }
   /** Must be synchronous and deterministic. The result goes to the proposer. Throwing stops the peer. */
   apply(command: C, at: EntryPosition): R

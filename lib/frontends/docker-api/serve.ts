@@ -39,6 +39,8 @@ export interface DockerApi extends AsyncDisposable {
 
 /**
  * Serves Docker's Engine API. Every request acts with the rights and in the namespace of `cluster`.
+ *
+ * Preview: this API is less proven than the stable ones. See docs/reference/stability.md.
  * @param cluster A peer, a client, or the result of their `namespace()`.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE
  * @example

@@ -4,6 +4,7 @@ import type { InNamespace } from '../tenants/namespace.js'
 /** The level of cancelling, replacing, rates, stacks and late successes. */
 export const jobControlLevel = 6
 
+/** The states of a job in a queue. */
 export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
 /** A `blocked` job stands behind another job of its group. A `dead` job has failed for good. */
 export type QueueJobState = (typeof jobStates)[number]

@@ -2,6 +2,7 @@
 
 import type { Place, PlaceKind } from './places.js'
 
+/** The operations whose effect on data `volumes.plan` can preview. */
 export const dataOperations = [
   'restart',
   'update',

@@ -22,7 +22,9 @@ export interface BuildSettings {
   readonly pull?: boolean | undefined
 }
 
+/** The next part of an image build's output. */
 export interface BuildOutput {
+  /** The lines that the builder has printed since the requested position. */
   readonly lines: readonly string[]
   /** The position from which to read on. */
   readonly next: number
@@ -32,7 +34,8 @@ export interface BuildOutput {
 
 /** A built image that waits on its node to be sent as blobs. */
 export interface SavedBuild {
-  /** That of the configuration. */
+  /** The digest of the image's configuration. */
   readonly digest: string
+  /** The digest and size of each blob that makes up the image. */
   readonly blobs: readonly { readonly digest: string; readonly sizeBytes: number }[]
 }

@@ -28,8 +28,11 @@ export interface LocalImage {
   readonly platform?: string
 }
 
+/** The credentials for an image registry. */
 export interface Credentials {
+  /** The account at the registry. */
   readonly username: string
+  /** The account's password or access token. */
   readonly password: string
 }
 

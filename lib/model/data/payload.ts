@@ -23,8 +23,9 @@ export interface FileAccess {
   readonly mode?: number
 }
 
-/** A stored spec refers to a payload by id, so that a later payload with the same name never replaces it. */
+/** A reference to a secret or config. It uses the id, so that a later object with the same name never replaces it. */
 export interface PayloadRef extends FileAccess {
+  /** The id of the secret or config. */
   readonly id: string
   /** Where a task finds the payload: a secret's file name (in a container, any path), or a config's path without the leading slash. */
   readonly target: string

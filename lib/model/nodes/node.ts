@@ -29,10 +29,11 @@ export const lateDeathMs = 3_000
 export interface DriverStatus {
   /** What runs the tasks, such as `Docker 27.3.1, API 1.47`. */
   readonly runtime?: string
-  /** Why the driver can take no new task now. */
+  /** Why the driver cannot accept new tasks now. Absent while it can. */
   readonly trouble?: string
-  /** A trouble that keeps no task away, such as probes that do not reach their tasks. Recorded from level 6 on. */
+  /** A problem that does not block new tasks, such as probes that cannot reach their tasks. Recorded from feature level 6. */
   readonly warning?: string
+  /** With false, the scheduler places no privileged container on this node. Absent if the driver does not run containers. */
   readonly allowsPrivileged?: boolean
   /** Why this node's containers find only each other by name. Known from the first container on. */
   readonly namesObstacle?: string

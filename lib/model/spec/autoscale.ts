@@ -48,6 +48,7 @@ export const autoscaleDefaults = { downAfterMs: 300_000, wakeTimeoutMs: 60_000, 
 /** The proxy ends a request after five minutes without a byte, so a longer wait would have no effect. */
 export const wakeTimeoutMsMax = 300_000
 
+/** The reasons why autoscaling cannot follow the load. `ScalingObstacle.kind` explains each. */
 export const scalingObstacleKinds = ['max', 'quota', 'figures', 'sleep', 'wake'] as const
 
 /** Why a service does not have the replicas that its load asks for. */

@@ -58,9 +58,13 @@ export type ResolvedSchedule = Schedule & Required<Pick<Schedule, 'timezone' | '
 export interface ResolvedMode {
   /** The number of slots: replicas, or a job's completions. 0 with `isGlobal`, where the nodes decide. */
   readonly replicas: number
+  /** Set if one task runs on every eligible node. */
   readonly isGlobal?: true
+  /** Set for a job. `parallel` is the number of its tasks that may run at once. */
   readonly job?: { readonly parallel: number }
+  /** When a scheduled job runs. Absent for other services. */
   readonly schedule?: ResolvedSchedule
+  /** Milliseconds after which a job's run is stopped and fails. Absent if there is no limit. */
   readonly deadlineMs?: number
 }
 

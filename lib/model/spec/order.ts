@@ -1,5 +1,6 @@
 /** What must happen before the tasks of a new version start. */
 
+/** The conditions that `dependsOn` can wait for, named as in Docker Compose. */
 export const dependencyConditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const
 
 /** Another service, and the state that it must reach before this service's tasks start. */

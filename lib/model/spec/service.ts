@@ -208,14 +208,23 @@ export interface ServiceSpec {
 
 /** A spec with every default filled in. Optional fields came with level 3: they are absent where unused, and hold no `undefined`. */
 export interface ResolvedServiceSpec {
+  /** The service's name. */
   readonly name: string
+  /** The service's labels. Empty if it has none. */
   readonly labels: Readonly<Record<string, string>>
+  /** The service's ports, with their defaults. Absent if it has none. */
   readonly ports?: readonly ResolvedPort[]
+  /** The service's HTTP routes, with their defaults. Absent if it has none. */
   readonly routes?: readonly ResolvedRoute[]
+  /** Milliseconds for which open connections may delay a task's stop signal. Absent unless the spec sets it. */
   readonly drainMs?: number
+  /** What each task runs. A driver receives this as `Assigned.spec`. */
   readonly task: ResolvedTask
+  /** How many tasks run, and whether the service is a job. */
   readonly mode: ResolvedMode
+  /** Which nodes may run the tasks, and how the tasks are spread over them. */
   readonly placement: Placement & Required<Pick<Placement, 'constraints' | 'spread' | 'maxPerNode'>>
+  /** When a task that has exited is replaced. */
   readonly restart: RestartPolicy & Required<Pick<RestartPolicy, 'when' | 'delayMs' | 'attemptsMax' | 'windowMs'>>
   /** The groups of settings that its namespace must allow. Absent in `default`. */
   readonly groups?: readonly SettingGroup[]
@@ -230,23 +239,35 @@ export interface ResolvedTask
   readonly namespace?: string
   /** Tells the namespace from an earlier or later one of the same name. Absent in `default`. */
   readonly namespaceId?: string
+  /** The name of the driver that runs the task. */
   readonly driver: string
   /** One for each port of the service, in the same order. */
   readonly ports?: readonly TaskPort[]
+  /** The program and its arguments. Empty if the spec has none, as for a container that runs its image's command. */
   readonly command: readonly string[]
+  /** The task's environment variables. Empty if it has none. */
   readonly env: Readonly<Record<string, string>>
+  /** The task's working directory. Undefined if the spec leaves it to the driver or the image. */
   readonly workingDir: string | undefined
+  /** The signal that asks the task to stop. Default `SIGTERM`. */
   readonly stopSignal: string
   /** The user set no stop signal, so the image's STOPSIGNAL takes precedence over the default. */
   readonly usesImageStopSignal?: true
+  /** Milliseconds between the stop signal and SIGKILL. Default 10,000. */
   readonly stopGraceMs: number
+  /** Milliseconds without a manager after which the node stops the task. Undefined if the task keeps running. */
   readonly selfFenceAfterMs: number | undefined
+  /** What the scheduler reserves for the task. One CPU is 1e9 `cpuNanos`, and 0 means no reservation. */
   readonly reserve: { readonly cpuNanos: number; readonly memoryBytes: number; readonly generic?: GenericNeeds }
+  /** The most CPU, memory and processes that the task may use. One CPU is 1e9 `cpuNanos`, and undefined means no limit. */
   readonly limit: { readonly cpuNanos: number | undefined; readonly memoryBytes: number | undefined; readonly pids?: number }
+  /** The spec's `task.options`: settings that only the driver interprets. */
   readonly options: unknown
+  /** The secrets that the task may read. `Assigned.secrets` has their values. */
   readonly secrets: readonly PayloadRef[]
+  /** The configs that the task receives. `Assigned.configs` has their data. */
   readonly configs: readonly PayloadRef[]
-  /** At least one. */
+  /** The networks that the task joins. There is always at least one. */
   readonly networks: readonly NetworkRef[]
 }
 

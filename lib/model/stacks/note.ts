@@ -13,11 +13,11 @@ export interface Note {
   readonly about?: string
   /** Left out for the stack's only or first file. */
   readonly file?: string
-  /** Set if the note is the reason why Traefik's labels give fewer routes. */
+  /** Set if routes were not created from Traefik labels, because skein cannot apply an access rule or another setting in them. */
   readonly withheld?: {
-    /** The host and path of each route that is not made. */
+    /** The host and path of each route that was not created. */
     readonly keys: readonly string[]
-    /** What the service's `x-skein-routes` must list to serve everything. */
+    /** The routes to list in the service's `x-skein-routes` in order to serve all of them. */
     readonly routes: readonly Route[]
   }
 }

@@ -21,6 +21,7 @@ export const claimMs = 10_000
 export const releaseStages = ['writing', 'partial', 'written'] as const
 export type ReleaseStage = (typeof releaseStages)[number]
 
+/** The outcomes of a stack's release. `StackRelease.outcome` explains them. */
 export const releaseOutcomes = ['under-way', 'succeeded', 'failed', 'interrupted', 'superseded'] as const
 /** The result of a stack's release, or `under-way` until it has one. */
 export type ReleaseOutcome = (typeof releaseOutcomes)[number]

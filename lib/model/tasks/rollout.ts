@@ -2,6 +2,7 @@
 import type { CanaryRecord } from './canary.js'
 import type { RollbackPolicy } from './rollout-policy.js'
 
+/** The phases of a rolling update. */
 export const rolloutPhases = ['updating', 'rolling-back', 'paused', 'completed', 'rolled-back'] as const
 /** The phase of a service's rollout. */
 export type RolloutPhase = (typeof rolloutPhases)[number]

@@ -42,16 +42,19 @@ export interface ExecOptions {
 export interface UnitStats {
   /** Processor use over about a second; 1 is one core. */
   readonly cpus: number
-  /** Without file cache that the kernel can reclaim. */
+  /** Memory in use, in bytes, without file cache that the kernel can reclaim. */
   readonly memoryBytes: number
+  /** The task's memory limit in bytes, or the host's memory if it has none. */
   readonly memoryLimitBytes: number
   /** The number of processes and threads. */
   readonly pids: number
-  /** Network traffic since the task started. Absent for a process. */
+  /** Bytes received over the network since the task started. Absent for a process. */
   readonly receivedBytes?: number
+  /** Bytes sent over the network since the task started. Absent for a process. */
   readonly sentBytes?: number
-  /** Disk traffic since the task started. Absent for a process if the kernel does not count it. */
+  /** Bytes read from disk since the task started. Absent for a process if the kernel does not count them. */
   readonly readBytes?: number
+  /** Bytes written to disk since the task started. Absent for a process if the kernel does not count them. */
   readonly writtenBytes?: number
 }
 

@@ -3,6 +3,7 @@
 import { check, text } from '../validate.js'
 import { type InNamespace, namespaceOf } from './namespace.js'
 
+/** The roles that an access key can have. */
 export const keyRoles = ['viewer', 'coordinator', 'deployer', 'admin'] as const
 /** What an access key may do. See docs/guides/access.md. */
 export type KeyRole = (typeof keyRoles)[number]

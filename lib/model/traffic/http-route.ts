@@ -35,7 +35,9 @@ export interface Route extends RouteOptions {
 
 /** A route with its defaults filled in. */
 export interface ResolvedRoute extends Omit<Route, 'port'> {
+  /** The host name to match. `*` matches any host. */
   readonly host: string
+  /** The path prefix to match. `/` matches every path. */
   readonly path: string
   /** An index into the service's ports. */
   readonly portIndex: number

@@ -56,7 +56,9 @@ export interface Network extends NamedHead {
 
 /** A stored spec refers to a network by id, so that a later network with the same name never replaces it. */
 export interface NetworkRef {
+  /** The network's id, which is never reused. */
   readonly id: string
+  /** The network's name, as in `task.networks`. */
   readonly name: string
   /** Copied from the network's record into the assignments of containers. Stored specs do not have it. */
   readonly engine?: EngineNetwork

@@ -3,6 +3,7 @@ import { isIPv4 } from 'node:net'
 
 /** A range of IPv4 addresses. */
 export interface Subnet {
+  /** The first address, as an unsigned 32-bit integer. */
   readonly first: number
   /** The number of addresses, a power of two. */
   readonly size: number

@@ -17,7 +17,7 @@ export interface AccessKey extends Meta {
   readonly reach: 'cluster' | 'namespace'
   /** The caller that created the key, named as in events. */
   readonly createdBy: string
-  /** When the key ends. It stays in the list until it is revoked. */
+  /** When the key expires. Absent if it never does. An expired key stays in the list until it is revoked. */
   readonly expiresAt?: Date
   /** The start of the last hour in which the key was connected. Absent if it never was. */
   readonly lastUsedAt?: Date
@@ -27,7 +27,7 @@ export interface AccessKey extends Meta {
 export interface NewAccessKey extends AccessKey {
   /** The string for `connect()` and `--connect`. It cannot be shown again. */
   readonly key: string
-  /** Set if the key is worth more than its role suggests. */
+  /** Set if the key grants more access than its role suggests. */
   readonly warning?: string
 }
 
@@ -39,7 +39,7 @@ export interface AccessKeySpec {
   readonly role: KeyRole
   /** Default: the namespace of the call or of the caller's key. Without any, an admin gets the cluster and other roles `default`. */
   readonly namespace?: string | undefined
-  /** Milliseconds from now after which the key ends. Default: never. */
+  /** Milliseconds from now until the key expires. Default: never. */
   readonly expiresInMs?: number | undefined
 }
 
@@ -59,7 +59,7 @@ export interface AccessKeys {
   /** The key that makes this call, for any role and also without a quorum. Undefined for a caller that has no access key. */
   self(o?: Call): Promise<AccessKey | undefined>
   /**
-   * Ends a key, with its links and open streams. `ref` is the name or the id of a key in `list`.
+   * Revokes a key, and closes its connections and streams. `ref` is the name or the id of a key in `list`.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS if several namespaces have the name
    */
   revoke(ref: string, o?: Call): Promise<void>

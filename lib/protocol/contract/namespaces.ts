@@ -111,7 +111,10 @@ export interface PurgeOptions extends Call {
   readonly wait?: boolean | undefined
 }
 
-/** `cluster.namespaces`: divides a cluster among teams, and sets what each may use. */
+/**
+ * `cluster.namespaces`: divides a cluster among teams, and sets what each may use. Namespaces are stable for your own teams.
+ * Hosting untrusted tenants is a preview feature; see docs/reference/stability.md.
+ */
 export interface Namespaces {
   /**
    * Creates a namespace, with a network `default` of its own.
@@ -129,8 +132,9 @@ export interface Namespaces {
    */
   update(name: string, change: NamespaceChange, o?: Call): Promise<NamespaceDetail>
   /**
-   * Lists all that the wall of the call's namespace would refuse in a change. In `default`, those are other namespaces' hosts and ports. Changes nothing.
-   * @throws ERR_SKEIN_OVER_QUOTA if the wall refuses nothing, but the change would exceed a quota; ERR_SKEIN_INVALID_SPEC
+   * Lists the settings in a change that the call's namespace may not use. In `default`, those are other namespaces' hosts and
+   * ports. Changes nothing.
+   * @throws ERR_SKEIN_OVER_QUOTA if all settings are allowed, but the change would exceed a quota; ERR_SKEIN_INVALID_SPEC
    */
   check(change: CheckedChange, o?: Call): Promise<readonly ClosedSetting[]>
   /** Lists what a purge would remove. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION for `default` */

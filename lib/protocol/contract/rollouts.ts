@@ -37,6 +37,7 @@ export interface ServiceVersion {
   readonly stale?: boolean
 }
 
+/** The methods of `cluster.services` that plan, control and roll back rolling updates. */
 export interface ServiceRollouts {
   /**
    * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
@@ -48,7 +49,10 @@ export interface ServiceRollouts {
   rollback(ref: string, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
   /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
   versions(ref: string, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
-  /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  /**
+   * Pauses a rolling update, so that no further task is replaced until `resumeRollout`.
+   * @throws ERR_SKEIN_PRECONDITION if the rollout has ended
+   */
   pauseRollout(ref: string, o?: Call): Promise<Service>
   /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
   resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
@@ -62,7 +66,7 @@ export interface ServiceRollouts {
    * @throws ERR_SKEIN_PRECONDITION if no update is unfinished, or if no version was good
    */
   abortRollout(ref: string, o?: WaitingCall): Promise<Service>
-  /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
+  /** Previews what creating or updating the service named `spec.name` would do. Changes nothing. */
   plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
   /**
    * Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed.
@@ -81,9 +85,12 @@ export interface ServiceRollouts {
    * const { count } = await cluster.services.rebalance('web', { wait: true })
    */
   rebalance(ref: string, o?: WaitingCall): Promise<RebalancePlan>
-  /** Works out what `rebalance` would do. Changes nothing. */
+  /** Previews what `rebalance` would do. Changes nothing. */
   planRebalance(ref: string, o?: Call): Promise<RebalancePlan>
-  /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
+  /**
+   * Creates or updates a service as `plan` has previewed it.
+   * @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since
+   */
   apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
 }
 

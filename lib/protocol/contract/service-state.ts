@@ -24,7 +24,7 @@ export interface Service extends Meta {
   readonly rollout?: Rollout
   /** The rollout in Swarm's words: updating, paused, completed, rollback_started, rollback_paused or rollback_completed. */
   readonly update?: { readonly state: string; readonly message: string }
-  /** Rises when the task template, placement or restart policy changes, and with a restart. Scaling leaves it alone. */
+  /** Increases when the task template, placement or restart policy changes, and with a restart. Scaling does not change it. */
   readonly specVersion: number
   /** The desired number of slots. `running` counts those with a running task. */
   readonly desired: number
@@ -42,13 +42,17 @@ export interface Service extends Meta {
   readonly scaling?: Scaling
   /** The latest rebalance. Absent before the first. */
   readonly rebalance?: Rebalance
-  /** Set while tasks wait that a further node could take. */
+  /** Set while tasks are pending that an additional node could run. */
   readonly shortage?: Shortage
   /** Only for a job: its runs. */
   readonly job?: JobStatus
-  /** Set while a dependency or the pre-deploy task holds back the current version. `stuck`: no progress is in sight. */
+  /** Set while a dependency or the pre-deploy task keeps the current version from starting. */
   readonly gate?: {
+    /**
+     * `waiting`: the version should start by itself. `stuck`: no progress is expected. `failed`: what it waits for has failed.
+     */
     readonly state: 'waiting' | 'stuck' | 'failed'
+    /** The id of the task whose failure blocks the version. Only in the state `failed`. */
     readonly failedTask?: string
     /** The name of a service whose manual canary must be promoted first. */
     readonly canaryOf?: string

@@ -16,12 +16,12 @@ import type { Service } from './service-state.js'
 import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
 
-/** Whether `services.replace` waits, and which of its refusals the caller overrides. */
+/** The options of `services.replace`. */
 export interface ReplaceOptions extends WaitingCall {
   /**
-   * These services lose the routes and published ports that the new spec has. That is one write, so no request finds the route
-   * missing; open TCP connections stay where they are. The write must not replace tasks, and the service's last rollout must have
-   * ended (ERR_SKEIN_PRECONDITION). It needs cluster level 5.
+   * The names of services from which to take over the routes and published ports that the new spec uses. The handover is atomic,
+   * so no request finds a route missing, and open TCP connections stay with the old service. The call rejects with
+   * ERR_SKEIN_PRECONDITION if it would also replace tasks, or if the service's last rollout is unfinished. Needs feature level 5.
    */
   readonly takeFrom?: readonly string[] | undefined
   /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */

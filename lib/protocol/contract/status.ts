@@ -28,12 +28,15 @@ export interface Status {
   readonly appliedIndex: number
   /** How many managers vote, how many of them answer, and how many more may fail before writes stop. */
   readonly quorum: {
+    /** The number of managers that vote in Raft. */
     readonly voters: number
+    /** The number of voting managers that are responsive. */
     readonly reachable: number
+    /** How many more voting managers can fail before the cluster loses quorum. */
     readonly mayLose: number
-    /** Names the managers that cannot dial each other, which lowers `mayLose`. */
+    /** Names the managers that cannot connect to each other, which lowers `mayLose`. */
     readonly why?: string
-    /** Set while `mayLose` counts on dials between managers that have not been tried. */
+    /** Set while `mayLose` assumes connections between managers that have not been tested. */
     readonly unknown?: boolean
   }
   /** True while the peer knows no leader. The other fields may then be out of date. */

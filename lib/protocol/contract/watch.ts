@@ -44,10 +44,15 @@ export type Change =
 
 /** The type of `object` and `was` in a watch event of each kind. */
 export interface WatchedObjects {
+  /** A service, as `services.get` returns it. */
   readonly service: Service
+  /** A task, as `tasks.get` returns it. */
   readonly task: Task
+  /** A node, as `nodes.get` returns it. */
   readonly node: Node
+  /** A network, as `networks.get` returns it. */
   readonly network: Network
+  /** An entry of the key-value store. Its `id` is the key. */
   readonly kv: KeyObject
 }
 

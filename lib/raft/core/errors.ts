@@ -30,11 +30,13 @@ export type DropReason =
 
 /** An error that the caller of the core can handle. A violated internal invariant is a SkeinBug instead. */
 export class RaftError extends Error {
+  /** Always `RaftError`. Use `code` to tell errors apart. */
   override readonly name = 'RaftError'
   /** Says what was refused. Match on it with `isRaftError`. */
   readonly code: RaftErrorCode
   /** Set only for ERR_PROPOSAL_DROPPED. */
   readonly reason: DropReason | undefined
+  /** Creates an error. A custom `Storage` throws one for an entry that is compacted or unavailable. */
   constructor(code: RaftErrorCode, message: string, reason?: DropReason) {
     super(message)
     this.code = code

@@ -25,6 +25,7 @@ export class MemoryStorage implements Storage {
   #baseTerm: number
   #entries: EntryPages
 
+  /** Creates a storage that is empty, or holds the state that was read from disk. */
   constructor({ hardState, snapshot, entries = [] }: MemoryStorageStart = {}) {
     this.#hardState = hardState ?? null
     this.#snapshot = snapshot ?? { index: 0, term: 0, confState: EMPTY_CONF, data: new Uint8Array(0) }
@@ -33,18 +34,22 @@ export class MemoryStorage implements Storage {
     this.append(entries)
   }
 
+  /** The stored term, vote and commit index (null if there are none), and the members as of the snapshot. */
   initialState(): { readonly hardState: HardState | null; readonly confState: ConfState } {
     return { hardState: this.#hardState, confState: this.#snapshot.confState }
   }
 
+  /** The index of the first entry that has not been compacted. */
   firstIndex(): number {
     return this.#entries.firstIndex
   }
 
+  /** The index of the last stored entry. */
   lastIndex(): number {
     return this.#entries.lastIndex
   }
 
+  /** The term of the entry at `index`, which may be from `firstIndex() - 1` to `lastIndex()`. */
   term(index: number): number {
     const term = this.#entries.term(index)
     if (term !== undefined) return term
@@ -52,12 +57,14 @@ export class MemoryStorage implements Storage {
     throw index < this.firstIndex() ? ErrCompacted : ErrUnavailable
   }
 
+  /** The entries from `lo` up to but excluding `hi`. Returns at most `maxBytes`, but always at least one entry. */
   entries(lo: number, hi: number, maxBytes: number): readonly Entry[] {
     if (lo < this.firstIndex()) throw ErrCompacted
     if (hi > this.lastIndex() + 1) throw ErrUnavailable
     return this.#entries.slice(lo, hi, maxBytes)
   }
 
+  /** The newest snapshot. Its index is 0 if there is none. */
   snapshot(): Snapshot {
     return this.#snapshot
   }

@@ -64,7 +64,10 @@ export class RawNode {
   /** Synchronous storage: messages to this peer itself, stepped when `advance` is called. */
   #onAdvance: Message[] = []
 
-  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+  /**
+   * Creates a follower from the state in `options.storage`.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+   */
   constructor(options: RaftOptions) {
     this.raft = new Raft(resolveRaftOptions(options))
     this.#lastSoftState = this.raft.softState
@@ -85,12 +88,15 @@ export class RawNode {
     this.raft.tick(ticks)
   }
 
-  /** Asks for votes at once, if this peer may. */
+  /** Starts an election at once, if this peer is eligible. */
   campaign(): void {
     this.raft.stepLocal('MsgHup')
   }
 
-  /** See `votesAlone`. */
+  /**
+   * Whether this peer is the only voter, and so can campaign without waiting for an election timeout. Undefined while committed
+   * entries are unapplied, because they may add voters.
+   */
   votesAlone(): boolean | undefined {
     return votesAlone(this.raft)
   }

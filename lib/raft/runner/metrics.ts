@@ -22,87 +22,124 @@ import type { Inbox } from './wire/inbox.js'
 import type { RaftOutbox } from './wire/outbox.js'
 import type { RoundTrips } from './wire/round-trips.js'
 
+/** One value for each member, keyed by its Raft id. */
 type ByPeer = Readonly<Record<string, number>>
 
 /** This peer's current gauges, and its counters and summaries since it was opened. A summary's name ends with its unit. */
 export interface RaftRunnerMetrics {
-  /** 1 or 0, as is `hasLeader`. */
+  /** 1 if this peer is the leader, otherwise 0. */
   readonly isLeader: number
+  /** 1 if this peer knows a leader, otherwise 0. */
   readonly hasLeader: number
+  /** The current Raft term. */
   readonly term: number
+  /** The index of the last entry that is known to be committed. */
   readonly commitIndex: number
+  /** The index of the last entry that this peer has applied. */
   readonly appliedIndex: number
+  /** The index of the last entry in this peer's log. */
   readonly lastIndex: number
+  /** The number of voters in this peer's active configuration. */
   readonly voters: number
+  /** The number of learners in this peer's active configuration. */
   readonly learners: number
   /** Time since the last message from the leader; 0 on the leader itself or when no leader is known. */
   readonly leaderContactSeconds: number
+  /** How many times this peer has learned of a new leader. */
   readonly leaderChanges: number
   /** Elections and pre-votes that this peer started. */
   readonly campaigns: number
+  /** Elections that this peer won. */
   readonly leadershipsWon: number
   /** Times this peer stepped down, because of a higher term or a lost quorum. */
   readonly leadershipsLost: number
   /** How late ticks fired because the event loop was busy or the process was suspended. */
   readonly eventLoopLagSeconds: Summary
+  /** Ticks that were skipped because the event loop was busy or the process was suspended. */
   readonly ticksMissed: number
   /** Commands and membership changes proposed here. Each ends as committed, refused or unknown. */
   readonly proposals: number
+  /** Proposals that were committed. */
   readonly proposalsCommitted: number
   /** Proposals that definitely did not take effect. */
   readonly proposalsRefused: number
+  /** Proposals that ended with ERR_SKEIN_OUTCOME_UNKNOWN, because leadership was lost or the deadline passed. */
   readonly proposalsUnknown: number
   /** Proposals currently waiting for their result. */
   readonly pendingProposals: number
   /** Time from call to result, for committed proposals. */
   readonly commitSeconds: Summary
+  /** Batches of work (`Ready` objects) that the core has produced. */
   readonly readyBatches: number
-  /** Entries and bytes per Ready, counting only Readys with entries to write. */
+  /** Entries per batch, counting only batches with entries to write. */
   readonly readyEntries: Summary
+  /** Bytes of entries per batch, counting only batches with entries to write. */
   readonly readyBytes: Summary
   /** Writes to the log, each with one sync. */
   readonly fsyncs: number
+  /** Duration of each write to the log, including its sync. */
   readonly fsyncSeconds: Summary
+  /** Entries written to the log. */
   readonly entriesWritten: number
+  /** The mean number of entries in one sync. */
   readonly entriesPerFsync: number
+  /** Bytes of records written to the log. */
   readonly bytesWritten: number
+  /** The current number of log segment files. */
   readonly walSegments: number
   /** Duration of each time slice that applied entries. */
   readonly applySeconds: Summary
+  /** Entries that this peer has applied. */
   readonly entriesApplied: number
+  /** Linearizable reads that a majority confirmed. */
   readonly readsConfirmed: number
   /** Reads that the leader served from its lease. */
   readonly readsByLease: number
+  /** Reads currently waiting for confirmation. */
   readonly pendingReads: number
+  /** Frames that the transport accepted. A frame holds one or more messages. */
   readonly framesSent: number
+  /** Raft messages sent to other peers. */
   readonly messagesSent: number
   /** Frames that the transport did not take. */
   readonly framesRefused: number
+  /** Frames received from other peers. */
   readonly framesReceived: number
   /** Frames that were malformed, from another cluster or of another version. */
   readonly framesDropped: number
+  /** Frames dropped because they have another cluster id. They also count in `framesDropped`. */
   readonly framesOfOtherCluster: number
+  /** Frames dropped because of an unsupported wire version. They also count in `framesDropped`. */
   readonly framesOfOtherVersion: number
   /** Messages that were misaddressed, named the wrong sender or were invalid. */
   readonly messagesDropped: number
+  /** Snapshots that this peer took of its own state. */
   readonly snapshotsTaken: number
+  /** Attempts to take a snapshot that failed. */
   readonly snapshotsFailed: number
   /** Local snapshot files found damaged while sending. Each is replaced by a new snapshot. */
   readonly snapshotsDamaged: number
+  /** Snapshots sent to other peers. */
   readonly snapshotsSent: number
+  /** Snapshots received from a leader and restored. */
   readonly snapshotsInstalled: number
-  /** Time to write a snapshot durably and, below, to restore a received one. Transfer time is excluded. */
+  /** Time from capturing the state until the snapshot file is durable. */
   readonly snapshotSeconds: Summary
+  /** Time to restore a received snapshot, excluding its transfer. */
   readonly snapshotInstallSeconds: Summary
   /** Applied membership changes. */
   readonly confChanges: number
+  /** Learners that became voters. */
   readonly learnersPromoted: number
   /** Entries that each follower has not acknowledged. All `peer…` metrics are keyed by raft id and empty except on the leader. */
   readonly peerLagEntries: ByPeer
+  /** The index of the last entry that each member has acknowledged. */
   readonly peerMatchIndex: ByPeer
+  /** The index of the next entry to send to each member. */
   readonly peerNextIndex: ByPeer
   /** 0: probing, 1: replicating, 2: needs a snapshot. */
   readonly peerState: ByPeer
+  /** The append messages that each member has not acknowledged yet. */
   readonly peerInflightMessages: ByPeer
   /** Smoothed heartbeat round-trip time of the followers that responded in this term. */
   readonly peerRoundTripSeconds: ByPeer

@@ -230,6 +230,7 @@ export class RaftRunner implements AsyncDisposable {
     return this.#stopped
   }
 
+  /** Calls `stop`, so that `await using` closes the runner. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }
@@ -286,7 +287,7 @@ export class RaftRunner implements AsyncDisposable {
     return this.read(o)
   }
 
-  /** Asks for votes at once, if this peer may. */
+  /** Starts an election at once, if this peer is eligible. */
   campaign(): void {
     this.#refuseUnlessRunning()
     this.#guard(() => this.#node.campaign())

@@ -14,16 +14,19 @@ export interface SnapshotMeta {
   readonly confState: ConfState
 }
 
-/** `taken` marks a local snapshot and keeps later entries. `installed` marks a leader's snapshot and replaces the whole log. */
+/** A record in the log which says that a snapshot has taken effect. */
 export interface SnapshotMark extends SnapshotMeta {
+  /** `taken`: a local snapshot, which keeps later entries. `installed`: a leader's snapshot, which replaces the whole log. */
   readonly kind: 'taken' | 'installed'
 }
 
-/** In the order they take effect: the snapshot, then the entries (they follow it), then term, vote and commit. */
+/** One write to the log. Its parts take effect in this order: `snapshot`, `entries`, `hardState`. */
 export interface WalBatch {
+  /** Records a snapshot whose file is already durable. */
   readonly snapshot?: SnapshotMark
   /** A first index at or below the last one replaces the log from there on. */
   readonly entries?: readonly Entry[]
+  /** The new term, vote and commit index. Omit it if they have not changed. */
   readonly hardState?: HardState
 }
 

@@ -19,10 +19,13 @@ export interface WalFile {
   read(position: number, sizeBytes: number): Promise<Uint8Array>
   /** Reads into `target` and returns the byte count. Saves frequent readers from allocating large buffers. */
   readInto?(target: Uint8Array, position: number): Promise<number>
+  /** Resolves with the file's size in bytes. */
   size(): Promise<number>
+  /** Cuts the file to `sizeBytes` bytes. The new size is durable only after `sync`. */
   truncate(sizeBytes: number): Promise<void>
   /** Resolves when the contents and the size are on the disk itself (fdatasync). */
   sync(): Promise<void>
+  /** Closes the file. It does not sync. */
   close(): Promise<void>
 }
 
@@ -35,12 +38,15 @@ export interface WalFiles {
    * @throws {SkeinError} ERR_SKEIN_DIR_IN_USE
    */
   lock?(dir: string): Promise<() => Promise<void>>
+  /** Resolves with the names of the directory's entries, without their paths. */
   list(dir: string): Promise<readonly string[]>
   /** A new empty file for reading and writing; an old one of that name is emptied. */
   create(path: string): Promise<WalFile>
   /** An existing file, for reading and writing. */
   open(path: string): Promise<WalFile>
+  /** Renames a file, replacing any file at `to`. The change is durable only after `syncDir`. */
   rename(from: string, to: string): Promise<void>
+  /** Deletes a file. The change is durable only after `syncDir`. */
   remove(path: string): Promise<void>
   /** Resolves when creations, renames and removals in the directory are on the disk itself. */
   syncDir(dir: string): Promise<void>

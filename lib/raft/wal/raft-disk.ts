@@ -77,6 +77,7 @@ export class RaftDisk {
     return this.#wal.snapshot?.index ?? 0
   }
 
+  /** What the log has written since it was opened, and its number of segment files. */
   get metrics(): WalMetrics {
     return this.#wal.metrics
   }

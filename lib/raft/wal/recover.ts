@@ -19,6 +19,7 @@ export interface Repair {
   readonly offset: number
   /** What was found there. */
   readonly why: string
+  /** The path of a copy of the original segment. Undefined if there was no disk space for it. */
   readonly copy: string | undefined
 }
 

@@ -7,7 +7,9 @@ import type { SnapshotMark, WalBatch } from './batch.js'
 export interface WalContents {
   /** Undefined only when nothing was ever written. */
   readonly hardState: HardState | undefined
+  /** The newest snapshot that the log records. Undefined if there is none. */
   readonly snapshot: SnapshotMark | undefined
+  /** The entries after the snapshot, in index order. */
   readonly entries: readonly Entry[]
 }
 

@@ -18,7 +18,9 @@ const placesApartBytes = 64 * 1024
 
 /** What identifies a snapshot's file. */
 export interface SnapshotId {
+  /** The index of the last log entry that the snapshot includes. */
   readonly index: number
+  /** The term of that entry. */
   readonly term: number
 }
 

@@ -13,9 +13,11 @@ import { createSegment, Segment } from './segment.js'
 export interface WalOptions {
   /** Holds nothing but the log; created when missing. */
   readonly dir: string
+  /** The id of the Raft group. Opening a log of another group fails with ERR_SKEIN_OTHER_CLUSTER. */
   readonly clusterId: string
   /** The raft id whose log this is. */
   readonly nodeId: number
+  /** The file operations to use, for tests and simulations. Default: `nodeFiles`. */
   readonly files?: WalFiles | undefined
   /** Bytes after which the next append starts a new segment, which takes several syncs. Default 64 MiB. */
   readonly segmentBytes?: number | undefined
@@ -33,10 +35,15 @@ export interface WalOpened {
 
 /** Counts of what the write-ahead log has written, and of its segments. */
 export interface WalMetrics {
+  /** Records written since the log was opened, each with one sync. */
   readonly appends: number
+  /** The batches in those records. */
   readonly batches: number
+  /** The log entries in those records. */
   readonly entries: number
+  /** The payload bytes of those records. */
   readonly bytes: number
+  /** The current number of segment files. */
   readonly segments: number
 }
 

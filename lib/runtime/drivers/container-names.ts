@@ -7,10 +7,11 @@ export interface NetworkBridge {
   readonly network: string
   /** The name of the network interface. */
   readonly device: string
+  /** The bridge's IPv4 address range. */
   readonly subnet: Subnet
   /** The engine's default bridge. It has no resolver, and its foreign containers must not reach services. */
   readonly isShared?: boolean
-  /** The network belongs to a namespace. Its containers reach other bridges and the nodes only on public ports. */
+  /** The network is isolated in a namespace. Its containers reach other bridges and the nodes only on public ports. */
   readonly isWalled?: boolean
   /** The engine drops packets between the bridge's containers, so they reach each other only through the proxy. */
   readonly separatesContainers?: boolean
@@ -20,6 +21,7 @@ export interface NetworkBridge {
 export interface NamedContainer {
   /** Service id. */
   readonly service: string
+  /** The bridges to which the container is attached, one for each of its cluster networks. */
   readonly bridges: readonly NetworkBridge[]
   /** The DNS servers that the node asks for other names. With none the node refuses, and the engine asks its next server. */
   readonly forwardTo: readonly string[]

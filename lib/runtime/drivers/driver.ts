@@ -67,8 +67,14 @@ export interface DriverHost {
 
 /** The processors, memory and platform that a driver offers to the scheduler. */
 export interface DriverDescription {
+  /**
+   * The number of CPUs that tasks may use. It can be a fraction. Only a driver with the ability `remote` sets the node's
+   * capacity.
+   */
   readonly cpus: number
+  /** The memory that tasks may use, in bytes. As with `cpus`, it sets the node's capacity only for a `remote` driver. */
   readonly memoryBytes: number
+  /** The operating system and architecture on which tasks run, such as `linux/x64`. Absent if unknown. */
   readonly platform?: string
   /** Whether the driver enforces `resources.limit`. Absent if unknown. */
   readonly limits?: 'enforced' | 'ignored'
@@ -78,9 +84,11 @@ export interface DriverDescription {
 export interface Assigned {
   /** The task's id. Each attempt has a new one. */
   readonly id: string
+  /** The id of the task's service. It stays the same when the task is replaced. */
   readonly service: string
   /** The service's name. `service` is its id. */
   readonly serviceName?: string
+  /** The number of the task's replica slot, as a decimal string. A replacement has the same slot. */
   readonly slot: string
   /** The task is prepared early, and starts only after its predecessor has stopped. */
   readonly isHeld?: boolean

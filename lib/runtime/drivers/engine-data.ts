@@ -6,10 +6,13 @@ import type { RootLook } from '../files/mirror/commands.js'
 
 /** A volume or a path. In a volume that holds a spare copy, `part` numbers the volumes and paths that were copied. */
 export interface DataPlace {
+  /** The volume's name in the engine, or an absolute path on the node. */
   readonly source: string
+  /** For a snapshot, the index of the copied volume or path within it. Absent for live data. */
   readonly part?: number
   /** Only this folder of the volume is meant. From level 7 it also applies to a path. */
   readonly folder?: string
+  /** The image volumes that are mounted inside this volume or path, and are copied with it. */
   readonly inner?: readonly InnerVolume[]
   /** For a volume that has to be created. */
   readonly labels?: Readonly<Record<string, string>> | undefined
@@ -29,18 +32,24 @@ export interface InnerVolume extends Scoped {
   readonly below: string
 }
 
-/** Leads to bytes on a node. Whoever has it may read them. */
+/** Grants access to a data stream on a node. Anyone who holds the offer may use it. */
 export interface DataOffer {
+  /** The id of the node that serves the data. */
   readonly node: string
+  /** The `host:port` of that node. */
   readonly address: string
+  /** A random token that identifies the offer and authorizes its use. */
   readonly ticket: string
 }
 
 /** What a pass demands of the containers that write the data: nothing, that none runs, or that they are paused meanwhile. */
 export type Stillness = 'running' | 'stopped' | 'paused'
 
+/** The progress of one copy pass of a volume transfer. */
 export interface PassReport {
+  /** The bytes that the pass has processed so far. */
   readonly doneBytes: number
+  /** The total size of the data, in bytes. */
   readonly totalBytes: number
   /** Set once the pass is on the disk. */
   readonly changedBytes?: number
@@ -52,6 +61,7 @@ export interface PassReport {
 
 /** A file system. Two with the same size count as the same. */
 export interface DiskRoom {
+  /** The total size of the file system, in bytes. */
   readonly sizeBytes: number
   /** What a transfer may still write. Negative if the disk's reserve is in use. */
   readonly freeBytes: number
@@ -69,13 +79,15 @@ export interface DataSurvey {
   readonly stranger?: string
 }
 
+/** The transfer or snapshot that a call belongs to, and the data that it covers. */
 interface Work {
   /** The id of a transfer or of a spare copy. */
   readonly id: string
+  /** The volumes and paths on this node. */
   readonly places: readonly DataPlace[]
 }
 
-/** method → [parameters, result]. */
+/** The engine calls that move, snapshot and restore volumes. Each member is a pair of parameters and result. */
 export interface DataCalls {
   /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
   lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
@@ -109,11 +121,14 @@ export interface DataCalls {
 
 /** What a node that copies data needs from its peer. */
 export interface DataHost {
+  /** Lets other nodes read and write data through `served`, until the result is disposed. */
   offer(served: {
     read(params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
     write(params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
   }): DataOffer & Disposable
+  /** Streams the data that a node has offered. `params` is passed to the offer's `read`. */
   read(offer: DataOffer, params: unknown, signal: AbortSignal): AsyncIterable<Uint8Array>
+  /** Streams data to a node's offer, and resolves with the result of the offer's `write`. */
   write(offer: DataOffer, params: unknown, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<unknown>
   /** Asks whether this pass, or without one the deletion, is still wanted. An order may come from a deposed leader. */
   confirm(id: string, pass: number | undefined, signal: AbortSignal): Promise<boolean>

@@ -1,5 +1,6 @@
 /** What the leader may ask of a node about the room that data takes, and about the copies that it keeps. */
 
+/** The measured size of one volume or path, and the services that write to it. */
 export interface MeasuredData {
   /** A volume's name in the engine, or a path. */
   readonly source: string
@@ -11,13 +12,15 @@ export interface MeasuredData {
   readonly idleTasks?: readonly string[]
 }
 
+/** The sizes of a node's volumes, and the services that were filling its disk. */
 export interface DiskReport {
+  /** The latest measurement of each volume and path. */
   readonly data: readonly MeasuredData[]
   /** The ids of the services whose tasks wait, because one of them was filling the disk. */
   readonly fillers: readonly string[]
 }
 
-/** method → [parameters, result]. */
+/** The engine calls that measure volumes and label snapshots. Each member is a pair of parameters and result. */
 export interface DiskCalls {
   /**
    * The latest sizes of these volumes and paths, and of all volumes of these clusters, of which the present one is the first.

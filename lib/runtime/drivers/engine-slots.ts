@@ -10,9 +10,11 @@ export interface FoundVolume {
   readonly slot: number
   /** In the container. */
   readonly path: string
+  /** True for an anonymous volume in the spec, and false for an image's VOLUME. */
   readonly isAnonymous: boolean
   /** A task of this cluster created the volume. */
   readonly isOurs: boolean
+  /** When the engine created the volume, in milliseconds since 1970. */
   readonly createdAtMs: number
   /** The `skein.task.id` of each container that mounts it, running or not. Empty text stands for another tool's container. */
   readonly users: readonly string[]
@@ -20,15 +22,17 @@ export interface FoundVolume {
 
 /** What a volume holds. If the node cannot tell, it counts as `data`. */
 export interface VolumeLook {
+  /** Whether the volume is missing, is empty, or holds data. */
   readonly state: 'missing' | 'empty' | 'data'
   /** The directory with a database's marker file, relative to the volume. Empty text is its top. */
   readonly database?: string
+  /** The size of the data in bytes. Absent unless it was measured. */
   readonly sizeBytes?: number
   /** The size of the volume's disk. */
   readonly diskBytes?: number
 }
 
-/** method → [parameters, result]. */
+/** The engine calls for image volumes and anonymous volumes. Each member is a pair of parameters and result. */
 export interface SlotCalls {
   /**
    * Lists the volumes of all slots, or of `SERVICE.SLOT`. From the first call on, the node deletes none of them by itself.

@@ -15,11 +15,17 @@ export type RegistryAnswer =
   | { readonly type: 'found'; readonly digest: string }
   | { readonly type: 'missing' | 'denied' | 'unreachable'; readonly why: string }
 
+/** A volume in a node's container engine. */
 export interface EngineVolume {
+  /** The volume's name in the engine. */
   readonly name: string
+  /** The engine's volume driver, such as `local`. */
   readonly driver: string
+  /** The path of the volume's data on the node. */
   readonly mountpoint: string
+  /** The volume's labels in the engine. */
   readonly labels: Readonly<Record<string, string>>
+  /** True for the `local` driver without options. Any other volume is assumed to be reachable from every node. */
   readonly isOnNodeDisk: boolean
   /** A task of this cluster created the volume. */
   readonly isOurs: boolean
@@ -43,14 +49,17 @@ export interface DataFinding {
 
 /** A volume that holds an image's own VOLUME for one slot. A global service has slot 0. */
 export interface SlotVolume {
+  /** The volume's name in the engine. */
   readonly name: string
+  /** The service to which the slot belongs. */
   readonly service: string
+  /** The slot's number. 0 for a global service. */
   readonly slot: number
   /** The image's VOLUME. Nodes below level 6 do not say it. */
   readonly path?: string
 }
 
-/** method → [parameters, result]. */
+/** The calls that the leader makes to a node's container engine. Each member is a pair of parameters and result. */
 export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   /**
    * Looks in the engine only. `digest` is set if the image was pulled from its repository or pushed there. Some engines give a
@@ -67,14 +76,14 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
       readonly volumes?: readonly string[]
     },
   ]
-  /** Starts two containers for a few seconds. */
+  /** Tests the host's permissions, firewall and name resolution by running two containers for a few seconds. */
   checkHost: [Record<never, never>, readonly HostProblem[]]
-  /** Null if the registry accepts the login. */
+  /** Tests credentials against a registry. The result is null if the registry accepts them. */
   checkLogin: [
     { readonly registry: string; readonly credentials: Credentials },
     { readonly type: 'denied' | 'unreachable'; readonly why: string } | null,
   ]
-  /** With `isHelped`, the node may ask its credential helpers. */
+  /** Resolves an image's tag to a digest. With `isHelped`, the node may use its credential helpers. */
   askRegistry: [{ readonly image: string; readonly credentials?: Credentials; readonly isHelped?: boolean }, RegistryAnswer]
   /** Whether the engine's operator allows this registry without verified TLS. */
   isInsecure: [{ readonly registry: string }, boolean]
@@ -83,22 +92,27 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
     { readonly keep: readonly string[]; readonly namespaces?: readonly string[]; readonly restoredFrom?: readonly string[] },
     { readonly isDone: boolean },
   ]
+  /** Starts an image build. Send its context with `feedBuild`, and read its output with `readBuild`. */
   startBuild: [
     Scoped & {
+      /** An id for the build, which the later calls repeat. */
       readonly build: string
+      /** The image name, Dockerfile, arguments and other settings of the build. */
       readonly settings: BuildSettings
+      /** Whether to push the result to the registry in its name. */
       readonly push: boolean
       /** The cluster stores the result. `last` is what it has under the name. */
       readonly store?: { readonly last?: SavedBuild }
       /** The registries for which the node may ask its credential helpers. */
       readonly helped?: readonly string[]
+      /** The credentials that the build may use, by registry. */
       readonly logins: Readonly<Record<string, Credentials>>
     },
     null,
   ]
   /** Appends to the context's tar archive. Empty data ends the archive. Returns false if the build has ended. */
   feedBuild: [{ readonly build: string; readonly offset: number; readonly data: Uint8Array }, boolean]
-  /** Waits a few seconds if there is no new output. */
+  /** Reads a build's output from the position `from`. Waits a few seconds if there is no new output. */
   readBuild: [{ readonly build: string; readonly from: number }, BuildOutput]
   /** Reads from a blob of `saved`. */
   readBuilt: [{ readonly build: string; readonly digest: string; readonly offset: number; readonly length: number }, Uint8Array]
@@ -106,19 +120,25 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   endBuild: [{ readonly build: string }, null]
   /** The ids under which the host's processes know their machine, and the networks of other tools that containers can join. */
   surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
+  /** Lists the engine's volumes. */
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
   /** One finding for each volume's name or absolute path. */
   inspectData: [{ readonly sources: readonly string[] }, readonly DataFinding[]]
+  /** Lists the volumes that hold an image's own VOLUME for a slot. */
   listSlotVolumes: [Record<never, never>, readonly SlotVolume[]]
+  /** Deletes a volume and its data from the engine. */
   removeVolume: [{ readonly name: string }, null]
 }
 
+/** The name of a call to a node's container engine. */
 export type EngineMethod = keyof EngineCalls
 
+/** The handlers for a set of engine calls. Each takes the call's parameters and an abort signal, and resolves with its result. */
 type Answering<Methods extends EngineMethod> = {
   readonly [M in Methods]: (params: EngineCalls[M][0], signal: AbortSignal) => Promise<EngineCalls[M][1]>
 }
 
+/** A driver's access to the images and volumes of its container engine. A driver without an engine needs none. */
 export interface EngineStore {
   /** Without the calls about data, the node's volumes cannot be moved or copied. */
   readonly data?: () => Promise<Answering<Exclude<keyof DataCalls, 'readPause'>> & Partial<Answering<'readPause'>>>
@@ -126,13 +146,14 @@ export interface EngineStore {
   readonly disk?: () => Answering<keyof DiskCalls>
   /** Without these calls, the node chooses its slots' volumes itself, and they are deleted instead of retired. */
   readonly slots?: () => Answering<keyof SlotCalls>
+  /** The handlers for image lookups, builds and volume listings. */
   readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost'>> &
     Partial<Answering<'surveyHost'>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }
 
-/** What a node that pulls needs from its peer. */
+/** What the peer provides to a driver's store, for pulling images and managing volumes. */
 export interface EngineStoreHost {
   /** Carries the data of volumes between nodes. */
   readonly data?: DataHost
@@ -140,12 +161,16 @@ export interface EngineStoreHost {
   readonly cluster: string
   /** The node's present name. */
   nodeName?(): string
+  /** The id of this peer's node. */
   readonly node: string
   /** The layers of stored images. */
   readonly blobs?: TaskBlobs
   /** A directory on the peer's disk for large temporary files. Default: the system's. */
   scratchDir?(): Promise<string>
-  /** The login of the task's namespace, which is absent in `default`. */
+  /**
+   * Resolves with the credentials that a namespace has stored for the image's registry, or undefined if it has none. Omit
+   * `namespace` for `default`.
+   */
   credentials(image: string, signal: AbortSignal, namespace?: string): Promise<Credentials | undefined>
   /** Asks whether the task's data is what the cluster expects. @param imagePaths The image's VOLUME paths that no mount covers. */
   admit(task: string, imagePaths: readonly string[], signal: AbortSignal): Promise<Admission>

@@ -7,7 +7,10 @@ import type { RuntimeDriver } from './driver.js'
 export class DriverRegistry {
   readonly #drivers = new Map<string, RuntimeDriver>()
 
-  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when two drivers share a name */
+  /**
+   * Indexes a list of drivers by name.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION when two drivers share a name
+   */
   constructor(drivers: readonly RuntimeDriver[]) {
     for (const driver of drivers) {
       if (this.#drivers.has(driver.name)) {

@@ -108,15 +108,17 @@ export interface DutyRun<Fence = bigint> {
 
 /** A lock, a singleton, a schedule, or the leader's work. */
 export interface Duty<Fence = bigint> {
-  /** The leader's work is named `(leader)`. */
+  /**
+   * The name that was passed to `locks.acquire`, `singleton` or `cron`. Work registered with `onLeader` is listed as `(leader)`.
+   */
   readonly name: string
   /** Absent in `default`. */
   readonly namespace?: string
   /** Which call uses the name. */
   readonly kind: 'lock' | 'singleton' | 'schedule' | 'leader'
-  /** Absent while no process has the turn. */
+  /** The process that holds the lock or runs the work, with its fencing token. Absent if there is none. */
   readonly holder?: Claimant & { readonly fence: Fence }
-  /** In order of asking. */
+  /** The processes that wait to take over, in the order in which they asked. */
   readonly waiting: readonly Claimant[]
   /** The last 20 runs, newest first. Empty for a lock. A list of all namespaces has only the last run. */
   readonly runs: readonly DutyRun<Fence>[]

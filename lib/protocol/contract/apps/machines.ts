@@ -111,8 +111,8 @@ export interface Machines {
   /** The machines that have received a command. */
   list(o?: Call): Promise<List<MachineInfo>>
   /**
-   * Deletes a machine's state for good. Copies that are still running refuse calls until their peers restart, unless a
-   * `MachineMaker` made them.
+   * Permanently deletes a state machine's state. Instances that are still running reject calls until their peers restart, unless
+   * a `MachineMaker` created them.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a worker's key)
    */
   remove(name: string, o?: Call): Promise<void>

@@ -90,24 +90,24 @@ export interface Webhook {
   readonly failure?: string
 }
 
-/** Only the cluster's admin may call these. */
+/** `cluster.webhook`: sends alerts to a URL when problems begin and resolve. Only the cluster's admin may call these methods. */
 export interface Webhooks {
   /**
-   * Sets or replaces the cluster's one webhook. A new URL receives the present problems.
+   * Sets or replaces the cluster's only webhook. A new URL is notified of the problems that are already open.
    * @example
    * await cluster.webhook.set({ url: 'https://chat.example.com/hooks/ops' })
    * await cluster.webhook.test()
    */
   set(spec: WebhookSpec, o?: Call): Promise<Webhook>
-  /** Undefined if none is set. */
+  /** Reads the webhook's settings. Resolves with undefined if none is set. */
   get(o?: Call): Promise<Webhook | undefined>
   /**
-   * Has the leader send a test message.
+   * Sends a test message from the leader.
    * @throws ERR_SKEIN_PRECONDITION with the reason if the receiver does not take it, ERR_SKEIN_NOT_FOUND
    */
   test(o?: Call): Promise<void>
   /**
-   * Removes the webhook. It receives no end of the present problems.
+   * Removes the webhook. No resolution is sent for open problems.
    * @throws ERR_SKEIN_NOT_FOUND
    */
   remove(o?: Call): Promise<void>

@@ -38,11 +38,11 @@ export interface GaugeUsage {
   readonly metricFault?: string
 }
 
-/** The use of a whole host, also by other programs. Absent for a key of one namespace. */
+/** The resource usage of a whole host, including other programs. Absent for a key that is limited to one namespace. */
 export interface HostUsage {
-  /** The host's processor use; 1 is one core. */
+  /** Host CPU usage, where 1 is one core. */
   readonly hostCpus?: number
-  /** The host's memory that is not available. */
+  /** Host memory in use, in bytes. */
   readonly hostMemoryBytes?: number
 }
 

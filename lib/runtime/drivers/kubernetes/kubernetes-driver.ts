@@ -22,6 +22,8 @@ import { peerLabel, watchPods } from './watch.js'
 /**
  * Runs tasks as pods, which Kubernetes places on its own nodes. The peer must run as a pod, and uses that pod's account. See
  * docs/guides/kubernetes-driver.md.
+ *
+ * Preview: this driver is less proven than the stable ones. See docs/reference/stability.md.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  * @example
  * import { createPeer } from 'skein'

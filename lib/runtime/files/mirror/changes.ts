@@ -10,23 +10,31 @@ export const zeroBlock = Buffer.alloc(mirrorBlockBytes)
 /** A stretch of a sparse file that is not a hole. */
 export type Extent = readonly [at: number, sizeBytes: number]
 
+/** The metadata of one file, directory or link in a volume transfer. */
 export interface Entry {
   /** The index of a root, then the names below it. One character for each byte, because a name need not be UTF-8. */
   readonly path: string
+  /** The file type. */
   readonly type: 'file' | 'directory' | 'link' | 'hard-link' | 'pipe'
+  /** The permission bits, such as 0o644. */
   readonly mode: number
+  /** The numeric id of the owner. */
   readonly uid: number
+  /** The numeric id of the group. */
   readonly gid: number
-  /** Microseconds, which is what Node can set. */
+  /** The modification time in microseconds since 1970, which is the precision that Node can set. */
   readonly modifiedUs: number
+  /** The size of a file in bytes, including holes. 0 for a directory. */
   readonly sizeBytes: number
   /** The text of a link, or the path of the file that a hard link shares. */
   readonly link: string
+  /** True if the file has holes, and so takes less disk space than `sizeBytes`. */
   readonly isSparse: boolean
 }
 
 /** The top of the data that an import replaces. */
 export interface Top extends Pick<Entry, 'mode' | 'uid' | 'gid'> {
+  /** Whether the data is an empty directory, a directory with files, or a single file. */
   readonly holds: 'nothing' | 'files' | 'one-file'
 }
 

@@ -22,10 +22,13 @@ export type MoverCommand =
   | { readonly type: 'learn' }
   | ({ readonly type: 'send'; readonly node: string } & SendOptions)
 
+/** What a node has found at a volume or path before a transfer. */
 export interface RootLook {
+  /** Whether the volume or path is missing, is empty, or holds data. */
   readonly state: 'missing' | 'empty' | 'data'
   /** Equal on two nodes that see the same directory. */
   readonly identity: string
+  /** The owner, permissions and kind of contents of its top directory or file. */
   readonly top?: Top
   /** The size of a directory's file system. From level 7. */
   readonly diskBytes?: number
