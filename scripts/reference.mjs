@@ -1,19 +1,22 @@
 // Writes the generated pages of docs/reference from the built declarations: api.md, api/, spec.md, errors.md and data-fates.md.
-// --check: writes nothing, and fails if a page is stale. Both ways fail on a missing description or a wrong example.
+// --check: writes nothing, and fails if a page is stale. Both ways fail on a gap in the doc comments or a wrong example.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { apiPages } from './reference/api-pages.mjs'
+import { mainCalls } from './reference/areas.mjs'
 import { catalogue } from './reference/catalogue.mjs'
 import { errorsPage } from './reference/errors-page.mjs'
 import { exampleProblems } from './reference/examples.mjs'
 import { fatesPage } from './reference/fates-page.mjs'
+import { gapsOfCalls, missingDescriptions } from './reference/gaps.mjs'
 import { openProgram, root } from './reference/program.mjs'
 import { specPage } from './reference/spec-page.mjs'
 
 const dir = join(root, 'docs', 'reference')
 const program = openProgram()
 const items = catalogue(program)
-const problems = exampleProblems(program, items)
+const all = [...items.values()]
+const problems = [...missingDescriptions(all), ...gapsOfCalls(all, mainCalls), ...exampleProblems(program, items)]
 const complain = (problem) => problems.push(problem)
 const pages = new Map([
   ...apiPages(program, items, complain),

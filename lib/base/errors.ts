@@ -238,7 +238,9 @@ Object.defineProperty(SkeinError, Symbol.hasInstance, {
 })
 
 /**
- * True for an error of this code, or without a code for any error of skein, also when two copies of skein are loaded.
+ * Tests whether a value is a skein error, optionally with a given code, and narrows its type. Unlike `instanceof`, it also works
+ * when two copies of skein are loaded.
+ * @throws Never.
  * @example
  * import { isSkeinError } from 'skein'
  *

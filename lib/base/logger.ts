@@ -1,4 +1,4 @@
-/** A logger with pino's argument order. Only runners log; cores never do. */
+/** A logger with pino's argument order, so a pino instance can be passed as it is. */
 export interface Logger {
   /** Details that help to follow the peer's work. */
   debug(o: object, msg: string): void

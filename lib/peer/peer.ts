@@ -63,8 +63,8 @@ import { PeerState, started } from './wiring/peer-state.js'
 import { awaitVote, settleRole, startAgent, startControlFileEarly, startRoles } from './wiring/roles.js'
 
 /**
- * Starts a peer: it restarts from `dir`, joins through `join`, or founds a cluster. Resolves when the peer is usable: a leader is
- * known and the peer has a session with it.
+ * Starts a peer: it restarts from `dir`, joins through `join`, or bootstraps a new cluster. Resolves when the peer is usable,
+ * which means that a leader is known and the peer has a session with it.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT,
  * ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_WIRE_VERSION,
  * ERR_SKEIN_REMOVED, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_ABORTED

@@ -45,7 +45,7 @@ export interface Dashboard {
   link(o?: { readonly operate?: boolean | undefined }): string
 }
 
-/** A running process of the cluster; also a `Cluster` to work with. */
+/** A process that is a member of the cluster. It also has all the methods of `Cluster`. */
 export interface Peer extends Cluster, Replication, AsyncDisposable {
   /** The id of this peer's node. */
   readonly id: string
@@ -75,7 +75,13 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
    * })
    */
   onLeader(work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
-  /** Stops the local tasks, hands over leadership and closes everything. Pending calls get 1 s to finish. Idempotent. */
+  /**
+   * Stops the local tasks, transfers leadership and closes all connections and files. Pending calls get 1 s to finish. The node
+   * stays a member of the cluster; `leave` removes it. Idempotent.
+   * @throws ERR_SKEIN_INVALID_OPTION, for example for `tasks: 'keep'` on a peer without `dir`
+   * @example
+   * process.once('SIGTERM', () => peer.stop({ drain: true, timeoutMs: 20_000 }))
+   */
   stop(o?: StopOptions): Promise<void>
   /**
    * Stops this peer and removes its node from the cluster for good. A later start on its directory fails with ERR_SKEIN_REMOVED.

@@ -96,8 +96,9 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * Opens log and snapshots and fills the machine from the newest snapshot. Nothing is sent before `start`.
-   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+   * Opens the log and snapshots, and restores the state machine from the newest snapshot. Nothing is sent before `start`.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_IN_USE,
+   *   ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    * @example
    * import { Raft, type RaftTransport, type StateMachine } from 'skein/raft'
    *
@@ -178,6 +179,12 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} definitely not proposed: ERR_SKEIN_NOT_LEADER, ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_ABORTED,
    *   ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE, ERR_SKEIN_INVALID_OPTION; may have happened: ERR_SKEIN_OUTCOME_UNKNOWN; or what `codec.encode` throws
    * @see Ongaro 2014 §6.3
+   * @example
+   * import type { Raft } from 'skein/raft'
+   *
+   * declare const raft: Raft<string, number>
+   *
+   * const result = await raft.apply('increment', { requestId: 'order-7', deadlineMs: 5_000 })
    */
   async apply(command: C, o: ApplyOptions = {}): Promise<R> {
     if (o.requestId !== undefined && typeof o.requestId !== 'string') throw unexpectedOption('requestId', o.requestId, 'a text')
@@ -190,6 +197,14 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED,
    * ERR_SKEIN_STORAGE, or what `look` throws
    * @see Ongaro 2014 §6.4, §6.4.1
+   * @example
+   * import type { Raft } from 'skein/raft'
+   *
+   * declare const raft: Raft<string, number>
+   *
+   * declare const state: { total: number } // what your state machine's apply changes
+   *
+   * console.log(await raft.read(() => state.total))
    */
   async read<T>(look: () => T, { consistency = 'linearizable', ...wait }: ReadOptions = {}): Promise<T> {
     if (consistency !== 'linearizable' && consistency !== 'lease' && consistency !== 'stale') {
@@ -233,7 +248,20 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#change('addVoter', id, o)
   }
 
-  /** Adds a learner: a member that replicates the log but does not vote. Resolves with the new configuration. */
+  /**
+   * Adds a learner: a member that replicates the log but does not vote. Resolves with the new configuration.
+   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, ERR_SKEIN_CONF_CHANGE (such as another change in progress), ERR_SKEIN_REMOVED (the
+   *   id is a former member), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN, ERR_SKEIN_BUSY,
+   *   ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE
+   * @example
+   * import type { Raft } from 'skein/raft'
+   *
+   * declare const raft: Raft<string, number>
+   *
+   * const { learners } = await raft.addLearner(4)
+   * // Later, once member 4 has caught up:
+   * await raft.promote(4)
+   */
   addLearner(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('addLearner', id, o)
   }

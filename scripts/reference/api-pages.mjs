@@ -1,10 +1,11 @@
 // The index of the API, and one page for each area.
 import ts from 'typescript'
-import { mainCalls } from './areas.mjs'
+import { callsWithExample } from './areas.mjs'
 import { allAreas, referencesIn } from './catalogue.mjs'
 import { codeOf } from './examples.mjs'
 import { generatedNote, linkTo, pageOf, prose, table } from './markdown.mjs'
-import { commentOf, entries, nodesIn } from './program.mjs'
+import { innerMembersOf, membersOf, nameOf } from './members.mjs'
+import { commentOf, entries } from './program.mjs'
 
 const tagTitles = { throws: 'Throws', param: 'Parameter', returns: 'Returns', see: 'See', deprecated: 'Deprecated' }
 
@@ -13,13 +14,13 @@ export function apiPages(program, items, complain) {
   const examples = new Map()
   const pages = allAreas.map((area) => {
     const from = `api/${area.page}.md`
-    const page = { checker: program.getTypeChecker(), items, from, complain, examples }
+    const page = { checker: program.getTypeChecker(), items, from, examples }
     const own = [...items.values()].filter((item) => item.area === area).sort(inOrderOf(area))
     const intro = `This page describes ${area.roots ? 'a part of ' : ''}\`${area.entry}\`. The [index](../api.md) lists all exports.`
     const contents = own.filter(({ exports }) => exports.length > 0).map((item) => linkTo(item, item.name, from))
     return [from, pageOf([`# ${area.title}`, generatedNote, intro, contents.join(', '), own.map((item) => section(item, page))])]
   })
-  for (const name of mainCalls) if (!examples.has(name)) complain(`${name} is a main call, and has no @example`)
+  for (const name of callsWithExample) if (!examples.has(name)) complain(`${name} has no @example`)
   return [['api.md', indexPage([...items.values()], examples)], ...pages]
 }
 
@@ -58,17 +59,15 @@ function section(item, page) {
   const { name, kind, heading, declarations, exports } = item
   const as = (each) => `\`${each.entry}\`${each.name === name ? '' : ` as \`${each.name}\``}`
   const origin = exports.length > 0 ? `Exported by ${exports.map(as).join(' and ')}.` : 'Not exported by name.'
-  if (exports.length > 0) demandDescription(name, declarations, page)
   if (kind !== 'interface' && kind !== 'class') return [`## ${heading}`, declared(name, item, declarations, page), origin]
 
-  const members = declarations.flatMap((each) => [...each.members]).filter(isPublic)
+  const members = membersOf(declarations)
   const bases = declarations.flatMap((each) => each.heritageClauses ?? []).flatMap(({ types }) => types)
   const parameters = declarations[0].typeParameters?.map((each) => typeText(each, page))
   const rows = name === 'ErrorDetail' ? [] : members.filter((each) => !isCall(each)).flatMap((each) => rowsOf(each, '', page))
   const calls = [...new Set(members.filter(isCall).map(nameOf))].map((call) => {
     const overloads = members.filter((each) => nameOf(each) === call)
     const path = `${name}.${call}`
-    if (item.area.entry === 'skein' && call !== 'constructor' && !call.startsWith('[')) demandDescription(path, overloads, page)
     return [`### ${path}`, declared(path, { area: item.area, heading: path }, overloads, page)]
   })
   return [
@@ -85,10 +84,6 @@ function section(item, page) {
     rows.length > 0 && table(['member', 'type', 'meaning'], rows),
     calls,
   ]
-}
-
-function demandDescription(name, declarations, { complain }) {
-  if (declarations.every((each) => commentOf(each).text === '')) complain(`${name} has no description`)
 }
 
 /** The signatures, their comments, and links to the types in them. */
@@ -113,7 +108,8 @@ function described(name, place, declaration, { from, examples }) {
 }
 
 function noteOf({ name, text }, from) {
-  const words = name === 'param' ? text.replace(/^\w+/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
+  const words = name === 'param' ? text.replace(/^\w+(\.\w+)*/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
+  if (name === 'throws' && /^Never\b/.test(text)) return prose(text.replace('Never', 'Never throws'), from)
   const continued = name === 'throws' ? words.replace(/^[A-Z](?=[a-z]+\b)/, (first) => first.toLowerCase()) : words
   return `${tagTitles[name]} ${prose(continued, from)}`
 }
@@ -123,13 +119,10 @@ function rowsOf(member, prefix, page) {
   const { text, tags } = commentOf(member)
   const meaning = [prose(text, page.from), ...tags.filter(({ name }) => name in tagTitles).map((tag) => noteOf(tag, page.from))]
   const path = `${prefix}${nameOf(member)}`
-  const inner = nodesIn(member).filter(
-    (node) => node !== member && ts.isTypeElement(node) && ts.findAncestor(node.parent, isMember) === member,
-  )
-  const hasComments = inner.some((each) => nodesIn(each).some((node) => node.jsDoc !== undefined))
-  const type = hasComments && ts.isTypeLiteralNode(member.type) ? 'object' : typeText(member.type ?? member.initializer, page)
+  const inner = innerMembersOf(member)
+  const type = inner.length > 0 && ts.isTypeLiteralNode(member.type) ? 'object' : typeText(member.type ?? member.initializer, page)
   const row = [`\`${path}${member.questionToken ? '?' : ''}\``, type, meaning.join(' ')]
-  return [row, ...(hasComments ? inner.flatMap((each) => rowsOf(each, `${path}.`, page)) : [])]
+  return [row, ...inner.flatMap((each) => rowsOf(each, `${path}.`, page))]
 }
 
 /** A type on one line, in which the names of other types are links. */
@@ -167,21 +160,6 @@ function plain(text) {
 
 function oneLine(text) {
   return plain(text).replace(/\s+/g, ' ').replace(/; \}/g, ' }')
-}
-
-function nameOf(member) {
-  if (ts.isIndexSignatureDeclaration(member)) return `[${member.parameters[0].getText()}]`
-  return member.name?.getText() ?? (ts.isCallSignatureDeclaration(member) ? 'call' : 'constructor')
-}
-
-function isMember(node) {
-  return ts.isTypeElement(node) || ts.isClassElement(node)
-}
-
-function isPublic(member) {
-  return (
-    !nameOf(member).startsWith('#') && !(ts.getCombinedModifierFlags(member) & ts.ModifierFlags.NonPublicAccessibilityModifier)
-  )
 }
 
 /** Calls get a heading of their own, and so does a property with an example. */

@@ -50,11 +50,24 @@ export const titles = {
   'skein/testing': 'Test suites for your own implementations',
 }
 
+/** The entries in which every public member must have a description. */
+export const completeEntries = ['skein', 'skein/queue', 'skein/cache', 'skein/raft', 'skein/drivers']
+
+/** The calls of those entries that users meet first. Each must have an `@example`, and name its errors in `@throws`. */
 export const mainCalls = `
-  createPeer connect makeFoundingToken isSkeinError writeBackup restoreBackup Cluster.watch Cluster.events Cluster.backup
-  Services.create Services.ensure Services.update Services.scale Services.converge Services.logs Tasks.exec Jobs.run Stacks.deploy
-  KV.get KV.put KV.list KV.watch KV.transaction KV.increment Locks.acquire Locks.tryAcquire Peer.onLeader Coordination.singleton Coordination.cron
-  Topics.broadcast Topics.subscribe Replication.replicate Secrets.create Nodes.drain
-  Raft.open RawNode dockerDriver inlineDriver loadStack parseStack runCoordinator simulate checkHistory testDriver`
+  createPeer connect makeFoundingToken isSkeinError writeBackup restoreBackup Peer.stop Peer.onLeader
+  Cluster.watch Cluster.events Cluster.invite Nodes.list Nodes.drain Secrets.create
+  Services.create Services.ensure Services.get Services.list Services.update Services.scale Services.remove
+  Services.converge Services.logs Tasks.list Tasks.exec Jobs.run Stacks.deploy Stacks.remove
+  KV.get KV.put KV.delete KV.list KV.watch KV.transaction KV.increment
+  Locks.acquire Locks.with Coordination.singleton Coordination.cron Topics.broadcast Topics.subscribe Replication.replicate
+  createQueue Queue.add Queue.addMany Queue.work Queue.result Queue.schedule
+  createCache Cache.get Cache.set Cache.getOrSet Cache.delete
+  Raft.open Raft.apply Raft.read Raft.addLearner
+  dockerDriver processDriver inlineDriver`
   .trim()
   .split(/\s+/)
+
+/** Further calls that must have an example. */
+export const callsWithExample =
+  'Cluster.backup Locks.tryAcquire RawNode loadStack parseStack runCoordinator simulate checkHistory testDriver'.split(' ')

@@ -30,7 +30,7 @@ const sharedByWorld = new WeakMap<BatcherWorld, Shared>()
 const writeOptions = ['ttlMs']
 
 /**
- * Makes an object for the cache with this name. Sends nothing.
+ * Returns a handle for the cache with this name. It makes no network call.
  * @param cluster A peer, a client, or one of their namespaces
  * @param name 1 to 128 letters, digits and `_.:@-`
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION

@@ -27,7 +27,17 @@ export interface CacheWriteOptions extends CacheCall, CacheDefaults {}
 export interface Cache<Value = unknown> {
   /** The name that was given to `createCache`. */
   readonly name: string
-  /** Resolves with undefined for a miss, also if no leader responds. `Value` is not checked. */
+  /**
+   * Reads a value. Resolves with undefined on a miss, and also if no leader responds. The type `Value` is not checked.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (the key), ERR_SKEIN_FORBIDDEN, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED.
+   *   An unavailable leader is a miss, not an error
+   * @example
+   * import { createCache } from 'skein/cache'
+   *
+   * const users = createCache<{ name: string }>(cluster, 'users')
+   * const user = await users.get('42')
+   * console.log(user?.name ?? 'not cached')
+   */
   get(key: string, o?: CacheCall): Promise<Value | undefined>
   /** Like `get`, with one result for each of at most 10,000 keys. */
   getMany(keys: readonly string[], o?: CacheCall): Promise<(Value | undefined)[]>
@@ -35,13 +45,21 @@ export interface Cache<Value = unknown> {
    * Replaces the key's value. Resolves with false if the old value was only deleted: the new one is undefined or over 1 MiB, or
    * the response to the first attempt was lost.
    * @param value JSON values, dates and bytes. A class instance is stored as its fields, or as its `toJSON()`.
-   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN, ERR_SKEIN_BUSY. The old value may then still be readable.
+   * @throws ERR_SKEIN_INVALID_OPTION (such as a value that cannot be stored), ERR_SKEIN_TOO_LARGE (the key), ERR_SKEIN_ABORTED
+   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN, ERR_SKEIN_TIMEOUT, ERR_SKEIN_BUSY. The old value may then still be
+   *   readable.
+   * @example
+   * import { createCache } from 'skein/cache'
+   *
+   * const users = createCache<{ name: string }>(cluster, 'users')
+   * await users.set('42', { name: 'Ada' }, { ttlMs: 60_000 })
    */
   set(key: string, value: Value, o?: CacheWriteOptions): Promise<boolean>
   /**
    * Returns the cached value, or calls `load` and caches its result. Concurrent callers in one process share a load. If the key is
    * written or deleted meanwhile, the result is not cached, and later callers start a new load. Undefined is never cached.
-   * @throws what `load` throws
+   * @throws Whatever `load` throws, ERR_SKEIN_INVALID_OPTION (such as a result that cannot be stored), ERR_SKEIN_TOO_LARGE (the
+   *   key), ERR_SKEIN_ABORTED. If the leader is unavailable, `load` runs and its result is returned
    * @example
    * import { createCache } from 'skein/cache'
    *
@@ -51,7 +69,14 @@ export interface Cache<Value = unknown> {
   getOrSet(key: string, load: () => Value | PromiseLike<Value>, o?: CacheWriteOptions): Promise<Value>
   /**
    * Removes a key. Resolves with true if the leader found a value.
-   * @throws as `set`
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE (the key), ERR_SKEIN_ABORTED
+   * @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN, ERR_SKEIN_TIMEOUT, ERR_SKEIN_BUSY. The old value may then still be
+   *   readable.
+   * @example
+   * import { createCache } from 'skein/cache'
+   *
+   * const users = createCache(cluster, 'users')
+   * await users.delete('42') // after changing the user in your database
    */
   delete(key: string, o?: CacheCall): Promise<boolean>
   /** Like `delete`, for at most 10,000 keys. Resolves with the number of values found. It is not atomic. */

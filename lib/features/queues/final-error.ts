@@ -5,7 +5,7 @@ const mark = Symbol.for('skein.FinalError')
 
 /** A handler throws this, or a subclass, when a retry would not help. The job is dead at once. */
 export class FinalError extends Error {
-  /** A subclass may have its own. */
+  /** `FinalError`, unless a subclass sets its own name. */
   override name = 'FinalError'
 
   static {

@@ -40,7 +40,7 @@ const manyOptions = ['checks', 'writes', ...sharedOptions]
 const itemOptions = ['data', ...jobOptions]
 
 /**
- * Makes an object for the queue with this name. Sends nothing: a queue exists from its first job on.
+ * Returns a handle for the queue with this name. It makes no network call, because a queue is created with its first job.
  * @param cluster A peer, a client, or one of their namespaces
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  * @example

@@ -14,7 +14,7 @@ import type {
 import type { SubscribeOptions, Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call } from '../../protocol/contract/call.js'
 
-/** As `Call`. */
+/** The abort signal, timeout and request id of a call that adds jobs. */
 export interface QueueCall {
   /** Ends the call with ERR_SKEIN_ABORTED. A job that was sent may still be added. */
   readonly signal?: AbortSignal | undefined
@@ -24,17 +24,17 @@ export interface QueueCall {
   readonly requestId?: string | undefined
 }
 
-/** What a queue object gives to each job that it adds, unless the job says otherwise. */
+/** Default options for the jobs that a queue object adds. Each job can override them. */
 export interface JobDefaults {
   /** Among the waiting jobs, a higher priority runs first. May be negative. Default 0. */
   readonly priority?: number | undefined
   /** The job is dead after this many failed attempts. Default 5. */
   readonly attemptsMax?: number | undefined
-  /** The wait before the first retry. It doubles with each failure. Default 1,000. */
+  /** Milliseconds before the first retry. Later retries use exponential backoff. Default 1,000. */
   readonly backoffMs?: number | undefined
-  /** The longest wait before a retry. Default: an hour, or `backoffMs` if that is longer. */
+  /** The longest delay before a retry, in milliseconds. Default: an hour, or `backoffMs` if that is longer. */
   readonly backoffMaxMs?: number | undefined
-  /** An attempt that takes longer is aborted, and has failed. Default: no limit. */
+  /** Milliseconds after which an attempt is aborted and counts as failed. Default: no limit. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -50,7 +50,7 @@ export interface JobOptions extends JobDefaults {
   readonly group?: string | undefined
 }
 
-/** A write of `kv.transaction`, or the sum of `kv.increment`. */
+/** A put, increment or delete in the key-value store that commits atomically with a job. */
 export type JobWrite =
   | { readonly key: string; readonly value: Uint8Array | string; readonly ttlMs?: number | undefined }
   | { readonly key: string; readonly increment: number; readonly ttlMs?: number | undefined }
@@ -58,16 +58,16 @@ export type JobWrite =
 
 /** Changes of `kv` that commit together with adding. They are skipped if the call adds no new job. */
 export interface JobKeys {
-  /** If one fails, nothing is added or written. */
+  /** Conditions on keys. If one fails, nothing is added or written. */
   readonly checks?: readonly KeyCheck[] | undefined
-  /** Applied in order. */
+  /** Writes to the key-value store, applied in order. */
   readonly writes?: readonly JobWrite[] | undefined
 }
 
 /** All that `Queue.add` takes: the job's settings, the keys that go with it, and the limits of the call. */
 export interface AddOptions extends JobOptions, JobKeys, QueueCall {}
 
-/** Ends the wait for a job's result. The job itself goes on. */
+/** Limits the wait for a job's result. The job itself is not affected. */
 export interface ResultOptions {
   /** Ends the wait with ERR_SKEIN_ABORTED. The job goes on. */
   readonly signal?: AbortSignal | undefined
@@ -77,11 +77,11 @@ export interface ResultOptions {
 
 /** The id of a job that a queue has accepted, and a way to wait for its result. */
 export interface AddedJob<Result = unknown> {
-  /** The given id, or the one that was made. */
+  /** The job's id: the one that you passed, or a generated one. */
   readonly id: string
-  /** False if a job with this id was already kept, and stays. */
+  /** False if a job with this id already existed, in which case that job is unchanged. */
   readonly isNew: boolean
-  /** As `Queue.result`. */
+  /** Waits until this job has finished, and resolves with what its handler returned. See `Queue.result` for the errors. */
   result(o?: ResultOptions): Promise<Result>
 }
 
@@ -101,7 +101,7 @@ export interface ScheduleOptions extends Call {
 
 /** A schedule that a queue has stored. */
 export interface AddedSchedule {
-  /** The given id. */
+  /** The id that you passed to `schedule`. */
   readonly id: string
   /** False if a schedule with this id was updated. */
   readonly isNew: boolean
@@ -135,11 +135,11 @@ export interface AttemptTrace extends Pick<Job, 'id' | 'data' | 'attempt' | 'gro
 export interface Job<Data = unknown> {
   /** The same in every attempt, so it serves as an idempotency key for other systems. */
   readonly id: string
-  /** As it was added. */
+  /** The data that was passed to `add`. */
   readonly data: Data
-  /** Counts from 1. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number
-  /** Undefined if the job has none. */
+  /** The job's group. Undefined if it has none. */
   readonly group: string | undefined
   /** Aborts when the job is cancelled or replaced, and before it can go to another worker. A handler that sees this completes nothing. */
   readonly signal: AbortSignal
@@ -148,7 +148,10 @@ export interface Job<Data = unknown> {
    * then, the attempt has failed. Several calls add up.
    */
   readonly commit: (checks: readonly KeyCheck[], writes: readonly JobWrite[]) => void
-  /** Reports how far the attempt has come, as a value of at most 4 KiB. Another value is dropped with a warning. Needs level 8. */
+  /**
+   * Reports the attempt's progress, as a value of at most 4 KiB. Any other value is dropped with a warning. Needs feature level
+   * 8.
+   */
   readonly progress: (value: unknown) => void
   /** Adds a line to the job's log, which keeps its newest 16 KiB. Needs level 8. */
   readonly log: (line: string) => void
@@ -164,9 +167,12 @@ export interface FailedJob<Data = unknown> extends Pick<Job<Data>, 'id' | 'data'
 export interface WorkOptions<Data = unknown> {
   /** The most jobs that this worker runs at once. Default 1. */
   readonly concurrency?: number | undefined
-  /** A worker that is silent for this long loses its jobs. Default 10,000, and longer after a handler has blocked the event loop. */
+  /**
+   * Milliseconds after which an unresponsive worker loses its jobs. Default 10,000, and longer after a handler has blocked the
+   * event loop.
+   */
   readonly leaseMs?: number | undefined
-  /** How long a stop lets running jobs finish, also the stop of the peer or client. Default 30,000. */
+  /** Milliseconds that running jobs get to finish when the worker, the peer or the client stops. Default 30,000. */
   readonly stopMs?: number | undefined
   /** Called after each attempt of this worker that threw, ran out of time, or had its commit refused. A stop awaits it. */
   readonly onFailed?: ((error: Error, job: FailedJob<Data>) => unknown) | undefined
@@ -186,8 +192,10 @@ export interface Queue<Data = unknown, Result = unknown> {
   /** The same name means the same queue on every peer and client of a namespace. */
   readonly name: string
   /**
-   * Resolves once a majority of managers has the job. The jobs of one queue object are added in the order of the calls.
-   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_VERSION_CONFLICT if a check fails, ERR_SKEIN_NO_QUORUM
+   * Adds a job, and resolves once a majority of managers has stored it. Jobs added through one queue object keep the order of the
+   * calls.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_VERSION_CONFLICT if one of `checks` fails, and the common errors
+   *   listed under `Call`
    * @example
    * import { createQueue } from 'skein/queue'
    *
@@ -195,24 +203,52 @@ export interface Queue<Data = unknown, Result = unknown> {
    * await mail.add({ to: 'user@example.com' }, { id: 'welcome/42', delayMs: 60_000 })
    */
   add(data: Data, o?: AddOptions): Promise<AddedJob<Result>>
-  /** Adds up to 1,000 jobs and 1.25 MiB atomically. A longer list is added in such parts, and cannot have checks or writes. */
+  /**
+   * Adds up to 1,000 jobs and 1.25 MiB atomically. A longer list is split into batches of that size, and cannot have `checks` or
+   * `writes`. If a batch fails, the earlier batches stay in the queue.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_VERSION_CONFLICT if one of `checks` fails, and the common errors
+   *   listed under `Call`
+   * @example
+   * import { createQueue } from 'skein/queue'
+   *
+   * const mail = createQueue<{ to: string }>(cluster, 'mail')
+   * await mail.addMany([{ data: { to: 'ada@example.com' } }, { data: { to: 'bob@example.com' }, priority: 1 }])
+   */
   addMany(jobs: readonly (JobOptions & { readonly data: Data })[], o?: JobKeys & QueueCall): Promise<AddedJob<Result>[]>
   /**
    * Waits until the job has finished, and resolves with what its handler returned.
-   * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_JOB_CANCELLED, ERR_SKEIN_NOT_FOUND if it is not kept
+   * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_JOB_CANCELLED, ERR_SKEIN_NOT_FOUND if it does not exist or is no
+   *   longer retained, ERR_SKEIN_PRECONDITION if it completed but its result was not stored, ERR_SKEIN_TIMEOUT after `timeoutMs`,
+   *   ERR_SKEIN_ABORTED, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
+   * @example
+   * import { createQueue } from 'skein/queue'
+   *
+   * const reports = createQueue<{ month: string }, string>(cluster, 'reports')
+   * const { id } = await reports.add({ month: '2026-12' })
+   * console.log(await reports.result(id, { timeoutMs: 60_000 }))
    */
   result(id: string, o?: ResultOptions): Promise<Result>
-  /** Runs jobs in this process until the worker, the peer or the client stops. A handler that throws has failed its attempt. */
+  /**
+   * Starts a worker that runs jobs in this process until the worker, the peer or the client stops. If the handler throws, the
+   * attempt fails and the job is retried, up to `attemptsMax` attempts.
+   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED. The handler's errors go to `onFailed` instead
+   * @example
+   * import { createQueue } from 'skein/queue'
+   *
+   * const pings = createQueue<{ url: string }, number>(cluster, 'pings')
+   * const worker = pings.work(async ({ data, signal }) => (await fetch(data.url, { signal })).status, { concurrency: 10 })
+   * process.once('SIGTERM', () => worker.stop())
+   */
   work(handler: (job: Job<Data>) => Result | Promise<Result>, o?: WorkOptions<Data>): QueueWorker
-  /** The counts and the settings. */
+  /** Reads the queue's job counts and settings. */
   status(o?: Call): Promise<QueueStatus>
-  /** Resolves with undefined if the job is not kept. */
+  /** Reads a job with its data and result. Resolves with undefined if it does not exist or is no longer retained. */
   get(id: string, o?: Call): Promise<QueueJob<Data, Result> | undefined>
   /** Lists a page of jobs, without their data. */
   list(o?: Call & QueueJobFilter): Promise<QueueJobPage>
   /**
-   * Ends a job for good, and aborts its handler if it runs. Resolves with false if the job has finished, or is not kept. With
-   * `force`, its group goes on although the handler may still run.
+   * Cancels a job, and aborts its handler if it is running. Resolves with false if the job has finished or does not exist. With
+   * `force`, the next job of its group may start while the handler is still running.
    */
   cancel(id: string, o?: Call & { readonly force?: boolean | undefined }): Promise<boolean>
   /**
@@ -220,22 +256,23 @@ export interface Queue<Data = unknown, Result = unknown> {
    * false if the job has no delay left, is reserved for a blocked worker, or is not kept. Needs level 8.
    */
   promote(id: string, o?: Call): Promise<boolean>
-  /** Deletes a job, which frees its id. Resolves with false if it is active, or not kept. */
+  /** Deletes a job, which frees its id. Resolves with false if the job is active or does not exist. */
   remove(id: string, o?: Call): Promise<boolean>
-  /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
+  /** Requeues dead jobs with a fresh set of attempts, by default all of them. Resolves with the number of jobs. */
   retry(o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
-  /** Removes jobs, by default the finished ones. Resolves with their number. */
+  /** Deletes jobs, by default the finished ones. Resolves with the number of jobs. */
   purge(o?: Call & QueuePurge): Promise<number>
-  /** Starts no further job on any worker. Active jobs go on. */
+  /** Pauses the queue on all workers. Active jobs continue, and jobs can still be added. */
   pause(o?: Call): Promise<void>
-  /** Ends a pause. */
+  /** Resumes a paused queue. */
   resume(o?: Call): Promise<void>
   /** Changes the given settings for the whole cluster. */
   configure(settings: QueueSettings, o?: Call): Promise<void>
   /**
    * Stores a schedule, which adds a job with this data at each of its times until it is removed. Repeating the call updates the
    * schedule, and keeps its next time unless the timing has changed. Needs level 8.
-   * @throws ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA
+   * @throws ERR_SKEIN_INVALID_OPTION (such as a bad cron expression), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA,
+   *   ERR_SKEIN_PRECONDITION (below feature level 8), and the common errors listed under `Call`
    * @example
    * import { createQueue } from 'skein/queue'
    *

@@ -6,7 +6,7 @@ export const jobControlLevel = 6
 
 /** The states of a job in a queue. */
 export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
-/** A `blocked` job stands behind another job of its group. A `dead` job has failed for good. */
+/** The state of a job. A `blocked` job waits for an earlier job of its group. A `dead` job has failed permanently. */
 export type QueueJobState = (typeof jobStates)[number]
 
 /** Counts since the queue was last empty and without settings. */

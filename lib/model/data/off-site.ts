@@ -15,13 +15,16 @@ export interface S3Access {
   readonly endpoint?: string | undefined
 }
 
-/** The complete runs that a schedule keeps. A run stays if any rule keeps it. */
+/** Which complete backups a schedule retains. A backup is kept if any rule keeps it. */
 export interface Retention {
-  /** The newest runs, at least 1. Default 3. */
+  /** How many of the newest backups to keep, at least 1. Default 3. */
   readonly last: number
-  /** The newest run of each of the latest days that have one. Default 7. */
+  /** For how many days to keep the day's newest backup. Days without a backup do not count. Default 7. */
   readonly daily: number
-  /** The newest run of each of the latest weeks that have one. A week begins on Monday. Default 4. */
+  /**
+   * For how many weeks to keep the week's newest backup. Weeks begin on Monday, and those without a backup do not count. Default
+   * 4.
+   */
   readonly weekly: number
 }
 

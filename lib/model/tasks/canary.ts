@@ -1,5 +1,9 @@
 /** A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and are judged by it. Pure. */
 
+/**
+ * A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and their error rate
+ * decides whether it continues.
+ */
 export interface CanaryPolicy {
   /** Tasks of the new version that run until the promotion, at most one for each slot. Default 1. */
   readonly replicas?: number | 'all'

@@ -22,7 +22,7 @@ export interface RebalancePlan {
 
 /** A task that a rebalance would replace on another node. */
 export interface PlannedMove {
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly task: string
   /** The name of the node that the task leaves. */
   readonly from: string

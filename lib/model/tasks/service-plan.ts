@@ -34,7 +34,7 @@ export interface DrainedService extends Pick<ServicePlan, 'name' | 'steps' | 'is
   readonly data?: readonly DataFate[]
 }
 
-/** The values of environment variables are left out, because they may be secret. */
+/** A change to one field of a spec. The values of environment variables are left out, because they may be secret. */
 export interface FieldChange {
   /** Such as `task.env.LOG_LEVEL`. */
   readonly path: string
@@ -52,7 +52,7 @@ export interface PlannedStep {
   readonly wave: number
   /** `move` replaces a task by one on another node. */
   readonly action: 'start' | 'stop' | 'replace' | 'move'
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly task: string
   /** The number of the task's slot. */
   readonly slot: number

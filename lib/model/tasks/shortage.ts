@@ -2,7 +2,7 @@
 import { memory } from '../../base/text/size-text.js'
 import { tasksText } from './rebalance.js'
 
-/** The amounts are sums over the waiting tasks. Divide by `tasks` for what must fit on one node. */
+/** The capacity that pending tasks need. The amounts are totals; divide by `tasks` for what must fit on one node. */
 export interface Shortage {
   /** The tasks that wait for a node. */
   readonly tasks: number

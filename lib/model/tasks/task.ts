@@ -28,7 +28,7 @@ export const taskStates = [
 /** A state in the lifecycle of a task. States only advance. */
 export type TaskState = (typeof taskStates)[number]
 
-/** The desired state `ready` means: prepare the task, but do not start it. */
+/** The state that the cluster wants a task to reach. `ready` means that the task is prepared but not started. */
 export type DesiredState = 'ready' | 'running' | 'shutdown' | 'remove'
 
 const rankOf = new Map<TaskState, number>(taskStates.map((state, rank) => [state, rank]))

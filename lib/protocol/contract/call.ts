@@ -9,13 +9,20 @@ export const deadlineMsMax = 3_600_000
 export const requestIdCharsMax = 128
 
 /**
- * Options of one call. Unknown options are refused with ERR_SKEIN_INVALID_OPTION. `deadlineMs` counts from now (default 10,000,
- * at most an hour). A write that misses its deadline may still have been applied.
+ * The options that most calls accept. An unknown option is rejected. A write that misses its deadline may still have been
+ * applied.
+ *
+ * Besides the errors that it lists, a call to the cluster can reject with these common errors:
+ * - ERR_SKEIN_INVALID_OPTION for a bad argument, and ERR_SKEIN_FORBIDDEN if the caller's role does not allow the call.
+ * - ERR_SKEIN_NO_QUORUM, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_BUSY or ERR_SKEIN_TIMEOUT if the cluster cannot serve it in time.
+ * - ERR_SKEIN_OUTCOME_UNKNOWN if a write may have been applied. Retry it with the same `requestId`.
+ * - ERR_SKEIN_ABORTED if `signal` aborts, and ERR_SKEIN_STOPPED if the peer or client has stopped.
+ * - ERR_SKEIN_NOT_FOUND if the namespace does not exist, and ERR_SKEIN_BAD_ACCESS_KEY if the key is revoked or expired.
  */
 export interface Call {
-  /** Ends the call with ERR_SKEIN_ABORTED. A write that was sent may still be applied. */
+  /** Cancels the call with ERR_SKEIN_ABORTED. A write that was already sent may still be applied. */
   readonly signal?: AbortSignal | undefined
-  /** Milliseconds from now that the call may take, at most an hour. Default 10,000. */
+  /** The call's timeout in milliseconds, at most an hour. Default 10,000. */
   readonly deadlineMs?: number | undefined
   /**
    * Makes a write safe to repeat: the same id, method and target give the first outcome. From feature level 7, a call with another
@@ -36,8 +43,9 @@ export interface Call {
 export interface WaitingCall extends Call {
   /**
    * Returns when the change is done, not when it is recorded. Default false.
-   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED past the deadline,
-   * ERR_SKEIN_VERSION_CONFLICT with `detail.isApplied` if a newer change follows before this one is done
+   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED if a task cannot start,
+   *   ERR_SKEIN_NOT_CONVERGED past the deadline, ERR_SKEIN_VERSION_CONFLICT with `detail.isApplied` if a newer change follows
+   *   before this one is done
    */
   readonly wait?: boolean | undefined
 }

@@ -51,9 +51,9 @@ import { type Tasks, taskVerbs } from './tasks.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
 import { type ChangeOf, type Followed, type FollowOptions, type Goal, type Kind, type WatchOptions, watchVerbs } from './watch.js'
 
-/** The cluster, from any peer or client; followers forward to the leader. */
+/** The cluster's API, available on every peer and client. Followers forward calls to the leader. */
 export interface Cluster extends Topics, Coordination {
-  /** Creates, changes and follows what should run. */
+  /** Creates, updates and monitors services. */
   readonly services: Services
   /** Deploys and removes the services of Compose files. */
   readonly stacks: Stacks
@@ -77,7 +77,7 @@ export interface Cluster extends Topics, Coordination {
   readonly networks: Networks
   /** Builds images, and resolves their tags. */
   readonly images: Images
-  /** Bytes that travel to the nodes, such as the files of a service. */
+  /** Content that is distributed to the nodes, such as the files of a service. */
   readonly blobs: Blobs
   /** The cluster's logins to image registries. */
   readonly registries: Registries
@@ -104,6 +104,7 @@ export interface Cluster extends Topics, Coordination {
   /**
    * Yields changes from now on, or after `since`. Switches managers if the current manager is lost or cut off from the leader,
    * and waits indefinitely if none is available. Ends when `signal` aborts or the peer or client stops.
+   * @throws ERR_SKEIN_INVALID_OPTION for an unknown kind or option, ERR_SKEIN_FORBIDDEN if the caller's role may not watch
    * @example
    * const { items, version } = await cluster.services.list()
    * console.log(`${items.length} services`)
@@ -124,7 +125,8 @@ export interface Cluster extends Topics, Coordination {
    */
   follow(goals: readonly Goal[], o?: FollowOptions): AsyncIterable<Followed>
   /**
-   * Follows several goals to their ends, so that one failure does not hide another. Outcomes are in the order of the goals.
+   * Waits until each of several goals is reached or has failed, so that one failure does not hide another. Outcomes are in the
+   * order of the goals.
    * @example
    * const node = await cluster.nodes.drain('w1')
    * await cluster.waitFor([{ name: node.name, goal: { type: 'drained', node: node.id } }])
@@ -132,7 +134,7 @@ export interface Cluster extends Topics, Coordination {
    */
   waitFor(goals: readonly NamedGoal[], o?: LongCall<WaitEvent>): Promise<readonly GoalOutcome[]>
   /**
-   * Finds out whether a peer may be stopped now, for an upgrade or for good, and what else needs attention.
+   * Checks whether a peer can be stopped safely now, for an upgrade or permanently, and what else needs attention.
    * @example
    * const { safe, findings } = await cluster.doctor({ node: 'm1' })
    * @throws ERR_SKEIN_NOT_FOUND
@@ -145,6 +147,8 @@ export interface Cluster extends Topics, Coordination {
   bugReport(o?: BugReportOptions): Promise<BugReport>
   /**
    * Yields what has happened in the cluster, oldest first. A bounded number of events is kept.
+   * @throws ERR_SKEIN_INVALID_OPTION if `since` is not a valid date. Without `follow`, also ERR_SKEIN_NO_QUORUM if a manager
+   *   without quorum has no events to return, and the common errors listed under `Call`
    * @example
    * for await (const { at, text } of cluster.events({ follow: true, signal })) console.log(at.toISOString(), text)
    */
@@ -164,17 +168,24 @@ export interface Cluster extends Topics, Coordination {
    * for (const { severity, title, remedy } of items) console.log(`${severity}: ${title}; ${remedy}`)
    */
   problems(o?: Call): Promise<ProblemList>
-  /** The URL that learns when a problem begins and ends. */
+  /** The URL that is notified when a problem begins or resolves. */
   readonly webhook: Webhooks
   /** The cluster's status as seen by the contacted peer. */
   clusterStatus(o?: Call): Promise<Status>
-  /** The join string for the next host. */
+  /**
+   * Resolves with the join string with which another peer joins in this role. Keep it secret, like a password.
+   * @throws ERR_SKEIN_PRECONDITION while the cluster is still bootstrapping, and the common errors listed under `Call`
+   * @example
+   * import { createPeer } from 'skein'
+   *
+   * const worker = await createPeer({ join: await cluster.invite('worker') })
+   */
   invite(role: NodeRole, o?: Call): Promise<string>
   /** The feature level, which an upgrade raises. */
   readonly level: Level
-  /** Replaces the tokens in join strings. */
+  /** Rotates the tokens in join strings. */
   readonly tokens: Tokens
-  /** Brings data back from off-site runs, and controls a rehearsal. */
+  /** Restores data from off-site backups, and controls a disaster recovery rehearsal. */
   readonly rebuild: Rebuilds
   /** The cluster's certificate authority. */
   readonly ca: Authority
@@ -193,7 +204,9 @@ export interface Cluster extends Topics, Coordination {
   readonly backups: Backups
 }
 
-/** What `connect` gives: a `Cluster` to work with, over a link of its own. */
+/**
+ * A connection to a cluster from a process that is not a member. `connect` returns it, and it has all the methods of `Cluster`.
+ */
 export interface Client extends Cluster, Replication, AsyncDisposable {
   /** Closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>

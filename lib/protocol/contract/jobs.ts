@@ -75,7 +75,9 @@ export interface JobRun extends AsyncIterable<JobEvent> {
 export interface Jobs {
   /**
    * Starts a job that is removed after its end. Iterate over the result, or await it for the created job.
-   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_ABORTED; ERR_SKEIN_NOT_FOUND if the job is removed meanwhile
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_ALREADY_EXISTS (the name is taken), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NOT_ALLOWED,
+   *   ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_NOT_FOUND (something in the spec is missing, or the job is removed meanwhile), and the
+   *   common errors listed under `Call`
    * @example
    * for await (const event of cluster.jobs.run({ task: { image: 'alpine', command: ['echo', 'hello'] } })) {
    *   console.log(event.type === 'output' ? event.text : `exit code ${event.exitCode}`)

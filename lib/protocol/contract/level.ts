@@ -16,7 +16,7 @@ export interface LevelStatus {
 export interface Level {
   /** The cluster's level, and the managers that keep it from rising. */
   show(o?: Call): Promise<LevelStatus>
-  /** Keeps the cluster at its level, so that the release before can be put back. */
+  /** Keeps the cluster at its current feature level, so that you can still downgrade to the previous release. */
   hold(o?: Call): Promise<LevelStatus>
   /** Lets the level rise as soon as all managers understand the next one. Older releases are refused from then on. */
   release(o?: Call): Promise<LevelStatus>

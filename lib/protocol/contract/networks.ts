@@ -56,7 +56,7 @@ export interface Networks {
 export interface Endpoint {
   /** Task id. */
   readonly task: string
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly name: string
   /** The service's id. */
   readonly service: string

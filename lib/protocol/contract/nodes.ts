@@ -93,7 +93,13 @@ export interface ReportedLoad extends NodeLoad {
 export interface Nodes {
   /** Looks up by name, id or unique id prefix of at least six characters. */
   get(ref: string, o?: Call): Promise<Node>
-  /** Lists all nodes, including those that are down. */
+  /**
+   * Lists all nodes, including those that are down.
+   * @throws Only the common errors listed under `Call`, such as ERR_SKEIN_UNREACHABLE
+   * @example
+   * const { items } = await cluster.nodes.list()
+   * for (const { name, role, state } of items) console.log(name, role, state)
+   */
   list(o?: Call): Promise<List<Node>>
   /**
    * Tests rights, firewall and name resolution on each ready node with an engine, or on `node` only. Each starts two containers
@@ -102,6 +108,9 @@ export interface Nodes {
   checkHosts(o?: Call & { readonly node?: string | undefined }): Promise<readonly HostReport[]>
   /**
    * Moves the node's tasks elsewhere and assigns it no new tasks. With `wait`, returns once its processes have ended.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_PRECONDITION (a service would fall below
+   *   `availability.minRunning`, or a volume move failed), ERR_SKEIN_NOT_CONVERGED (with `wait`, a task did not exit in time),
+   *   and the common errors listed under `Call`
    * @example
    * await cluster.nodes.drain('h2', { wait: true })
    * // Once the host's maintenance is done:

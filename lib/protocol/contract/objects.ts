@@ -19,7 +19,7 @@ export interface Meta {
   readonly stale?: boolean
 }
 
-/** `stale` is true if a manager without quorum answered. The items may then be out of date. */
+/** The result of a list call: the items, and the version at which they were read. */
 export interface List<T> {
   /** The objects that were found. */
   readonly items: readonly T[]

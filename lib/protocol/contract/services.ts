@@ -58,10 +58,15 @@ export interface SendOptions {
   readonly onProgress?: ((event: SendProgress) => void) | undefined
 }
 
-/** `cluster.services`: creates, changes and follows what should run. */
+/** `cluster.services`: creates, updates and monitors services. */
 export interface Services extends ServiceRollouts {
   /**
    * Creates a service. Resolves once it is recorded, or with `wait: true` once its tasks run.
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_NOT_FOUND (a secret, config or network in the spec), ERR_SKEIN_INVALID_SPEC,
+   *   ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE,
+   *   ERR_SKEIN_TOO_LARGE, and the common errors listed under `Call`
+   * @throws With `wait`: ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_UPDATE_PAUSED (a dependency or the
+   *   pre-deploy command failed), ERR_SKEIN_NOT_CONVERGED, or ERR_SKEIN_VERSION_CONFLICT if a newer change supersedes this one
    * @example
    * await cluster.services.create(
    *   { name: 'web', mode: { replicas: 3 }, task: { image: 'nginx:1.28' }, ports: ['8080:80'] },
@@ -72,7 +77,12 @@ export interface Services extends ServiceRollouts {
   /**
    * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
    * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
-   * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change
+   * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change. Also ERR_SKEIN_NOT_FOUND (a secret,
+   *   config or network in the spec), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_INVALID_SPEC,
+   *   ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE,
+   *   ERR_SKEIN_TOO_LARGE, and the common errors listed under `Call`
+   * @throws With `wait`: ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED,
+   *   ERR_SKEIN_NOT_CONVERGED, or ERR_SKEIN_VERSION_CONFLICT if a newer change supersedes this one
    * @example
    * await cluster.services.ensure({ name: 'cache', task: { image: 'redis:7' } }, { wait: true })
    */
@@ -86,14 +96,41 @@ export interface Services extends ServiceRollouts {
    * await cluster.services.create(await cluster.services.sendFiles(spec, { onProgress: (event) => console.log(event.doneBytes) }))
    */
   sendFiles(spec: ServiceSpec, o?: SendOptions): Promise<ServiceSpec>
-  /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
+  /**
+   * Looks up a service by name, id or unique id prefix of at least six characters.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, and the common errors listed under `Call`
+   * @example
+   * const { running, desired } = await cluster.services.get('web')
+   * console.log(`${running} of ${desired} replicas are running`)
+   */
   get(ref: string, o?: Call): Promise<Service>
-  /** Lists the services by name. */
+  /**
+   * Lists the services that match the filter, sorted by name.
+   * @throws ERR_SKEIN_INVALID_OPTION if the filter has a key other than `name` and `labels`, and the common errors listed under
+   *   `Call`
+   * @example
+   * const { items } = await cluster.services.list({ labels: { team: 'shop' } })
+   * for (const { name, running, desired } of items) console.log(name, `${running}/${desired}`)
+   */
   list(filter?: Filter, o?: Call): Promise<List<Service>>
-  /** Removes the service and stops its tasks. With `wait: true`, resolves once they have ended. Named volumes stay. */
+  /**
+   * Removes the service and stops its tasks. With `wait: true`, resolves once they have ended. Named volumes stay.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_CONVERGED (with `wait`, a task did not exit in time), and the
+   *   common errors listed under `Call`
+   * @example
+   * await cluster.services.remove('web', { wait: true })
+   */
   remove(ref: string, o?: WaitingCall): Promise<void>
   /**
-   * Reads the spec, calls `change` and writes the result. Retries if the spec was changed concurrently.
+   * Reads the service's spec, calls `change` with it, and writes the result. If the service was changed concurrently, `change` is
+   * called again with the newer spec, so it should have no side effects.
+   * @throws ERR_SKEIN_NOT_FOUND (the service, or a secret, config or network in the spec), ERR_SKEIN_AMBIGUOUS,
+   *   ERR_SKEIN_VERSION_CONFLICT (after ten concurrent changes), ERR_SKEIN_PRECONDITION (the service is stopped, or its new image
+   *   cannot be resolved), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting),
+   *   ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_TOO_LARGE, whatever `change` throws, and the common errors listed
+   *   under `Call`
+   * @throws With `wait`: ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED,
+   *   ERR_SKEIN_NOT_CONVERGED, or ERR_SKEIN_VERSION_CONFLICT if a newer change supersedes this one
    * @example
    * await cluster.services.update('web', (spec) => ({ ...spec, task: { ...spec.task, image: 'nginx:1.29' } }), { wait: true })
    */
@@ -102,7 +139,9 @@ export interface Services extends ServiceRollouts {
   replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
   /**
    * Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes.
-   * @throws ERR_SKEIN_PRECONDITION if the service has `autoscale`
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_INVALID_SPEC (a global service), ERR_SKEIN_PRECONDITION (the
+   *   service has `autoscale`), ERR_SKEIN_OVER_QUOTA, and the common errors listed under `Call`
+   * @throws With `wait`: ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED, ERR_SKEIN_NOT_CONVERGED
    * @example
    * await cluster.services.scale('web', 5, { wait: true })
    */
@@ -119,14 +158,18 @@ export interface Services extends ServiceRollouts {
   stop(ref: string, o?: WaitingCall): Promise<Service>
   /** Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs. It needs feature level 8. */
   start(ref: string, o?: WaitingCall): Promise<Service>
-  /** Keeps new requests and connections waiting at every node's proxy for `forMs`: at most 30,000, the default. */
+  /**
+   * Pauses the service's traffic: every node's proxy queues new requests and connections for `forMs`. The default and maximum is
+   * 30,000.
+   */
   hold(ref: string, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
-  /** Ends a hold early. */
+  /** Resumes traffic that `hold` has paused. */
   release(ref: string, o?: Call): Promise<Hold>
   /**
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
    * `Cluster.follow` does the same for several services at once.
-   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_NOT_CONVERGED after `timeoutMs`
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED (it cannot start, as
+   *   with a missing image), ERR_SKEIN_NOT_CONVERGED after `timeoutMs`, ERR_SKEIN_ABORTED
    * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
    * @example
    * for await (const { phase, running, desired } of cluster.services.converge('web')) console.log(phase, `${running}/${desired}`)
@@ -155,6 +198,8 @@ export interface Services extends ServiceRollouts {
   addresses(service: string | Service, o?: Call): Promise<readonly string[]>
   /**
    * Yields the output of the service's tasks from all nodes, also of tasks that are gone. The nodes do the searching.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_PRECONDITION (an
+   *   option needs a higher feature level)
    * @example
    * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
    */

@@ -14,7 +14,7 @@ import { byRef, ref } from './schemas.js'
 
 /** One attempt to run a replica of a service. A restart makes a new task. */
 export interface Task extends Meta {
-  /** `web.1` */
+  /** The service's name and the slot, such as `web.1`. */
   readonly name: string
   /** The service's id. */
   readonly service: string
@@ -102,13 +102,21 @@ export interface TaskAddresses {
 export interface Tasks {
   /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>
-  /** Lists the tasks, including those that have ended and are kept as history. */
+  /**
+   * Lists the tasks, including those that have ended and are kept as history.
+   * @throws ERR_SKEIN_NOT_FOUND or ERR_SKEIN_AMBIGUOUS for the filter's service or node, and the common errors listed under
+   *   `Call`
+   * @example
+   * const { items } = await cluster.tasks.list({ service: 'web' })
+   * for (const { name, nodeName, observed } of items) console.log(name, nodeName, observed)
+   */
   list(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<List<Task>>
   /** Explains a task's state. For a pending task, it says why no node suits it. */
   why(ref: string, o?: Call): Promise<Why>
   /**
    * Runs a command in a running task and resolves with its exit code. A service's name stands for its first running task.
-   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the task is not running, or its driver cannot run commands),
+   *   ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN (a worker's key), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
    * @example
    * const exitCode = await cluster.tasks.exec('web.1', ['nginx', '-t'], { onOutput: (stream, data) => process[stream].write(data) })
    */

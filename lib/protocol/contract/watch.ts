@@ -112,7 +112,7 @@ export interface Progress {
 export interface TaskRest {
   /** Task id. */
   readonly task: string
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly name: string
   /** Name of its node. */
   readonly node: string

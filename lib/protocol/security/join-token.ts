@@ -46,8 +46,9 @@ export function makeSecret(random: Random): string {
 }
 
 /**
- * Creates a founding token: `SKN-F1-<seed><checksum>`. The holder may found the cluster, and may join as a manager until the
- * manager token is rotated.
+ * Creates a bootstrap token: `SKN-F1-<seed><checksum>`. Its holder may bootstrap the cluster, and may join as a manager until the
+ * manager token is rotated. Omit `seed` to get a random token.
+ * @throws Never, if `seed` is omitted.
  * @example
  * import { makeFoundingToken } from 'skein'
  *

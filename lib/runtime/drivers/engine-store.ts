@@ -51,7 +51,7 @@ export interface DataFinding {
 export interface SlotVolume {
   /** The volume's name in the engine. */
   readonly name: string
-  /** The service to which the slot belongs. */
+  /** The id of the service to which the slot belongs. */
   readonly service: string
   /** The slot's number. 0 for a global service. */
   readonly slot: number

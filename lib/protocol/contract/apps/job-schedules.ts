@@ -12,13 +12,13 @@ export interface QueueSchedule<Data = unknown> {
   readonly id: string
   /** The data of each job. */
   readonly data: Data
-  /** Absent with `everyMs`. */
+  /** The cron expression. Absent if the schedule uses `everyMs`. */
   readonly cron?: string
-  /** Absent with `everyMs`. */
+  /** The time zone of `cron`. Absent if the schedule uses `everyMs`. */
   readonly timezone?: string
-  /** Absent with `cron`. */
+  /** The interval in milliseconds. Absent if the schedule uses `cron`. */
   readonly everyMs?: number
-  /** Absent if there is no limit. */
+  /** The number of jobs after which the schedule finishes. Absent if there is no limit. */
   readonly runsMax?: number
   /** The options of each job, in the form that `schedule` takes. */
   readonly job: {

@@ -91,7 +91,7 @@ export interface KV {
   /**
    * Reads a key, and resolves with undefined if it does not exist. With `stale`, returns the contacted manager's local value,
    * however old.
-   * @throws ERR_SKEIN_NO_QUORUM unless `stale` is set
+   * @throws ERR_SKEIN_NO_QUORUM unless `stale` is set, and the common errors listed under `Call`
    * @example
    * const entry = await cluster.kv.get('colour')
    * if (entry !== undefined) console.log(Buffer.from(entry.value).toString())
@@ -115,7 +115,8 @@ export interface KV {
   read(key: string, o?: Call): Promise<KeyReading>
   /**
    * Sets a key, and resolves with its new version once a majority of managers has it. Text is stored as UTF-8.
-   * @throws ERR_SKEIN_VERSION_CONFLICT when `ifVersion` does not hold
+   * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, ERR_SKEIN_TOO_LARGE (a key over 512 bytes, a value over 1
+   *   MiB, or a full store), ERR_SKEIN_OVER_QUOTA, and the common errors listed under `Call`
    * @example
    * const version = await cluster.kv.put('colour', 'green')
    * await cluster.kv.put('colour', 'blue', { ifVersion: version }) // fails if another write came between
@@ -128,7 +129,7 @@ export interface KV {
   ): Promise<Version>
   /**
    * Like `put`, with the value as `JSON.stringify` writes it.
-   * @throws ERR_SKEIN_INVALID_OPTION if the value has no JSON form, such as undefined, a bigint or a circle
+   * @throws ERR_SKEIN_INVALID_OPTION if the value has no JSON form, such as undefined, a bigint or a circular structure
    */
   putJson(
     key: string,
@@ -136,25 +137,32 @@ export interface KV {
     o?: Call & KeyLifetime & { readonly ifVersion?: Version | 'absent' | undefined },
   ): Promise<Version>
   /**
-   * Lets a key live for `ttlMs` from now. Its value and version stay. Resolves with false if the key does not exist. Needs level 5.
+   * Resets a key's time to live to `ttlMs` from now, without changing its value or version. Resolves with false if the key does
+   * not exist. Needs feature level 5.
    * @example
    * if (!(await cluster.kv.touch('session/42', { ttlMs: 60_000 }))) console.log('the session has ended')
    */
   touch(key: string, o: Call & { readonly ttlMs: number }): Promise<boolean>
   /**
    * Removes a key. Without `ifVersion`, a key that does not exist is no error.
-   * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists
+   * @throws ERR_SKEIN_VERSION_CONFLICT if `ifVersion` does not match, including when the key no longer exists, and the common
+   *   errors listed under `Call`
+   * @example
+   * await cluster.kv.delete('session/42')
    */
   delete(key: string, o?: Call & { readonly ifVersion?: Version | undefined }): Promise<void>
   /**
    * Lists entries in key order. More than 1 MiB takes several reads, so the result is not a snapshot. Each value is at least as
    * new as the call. `deadlineMs` applies to each read.
+   * @throws ERR_SKEIN_INVALID_OPTION for a bad prefix or option. While you iterate, the common errors listed under `Call`
    * @example
    * for await (const { key, value } of cluster.kv.list('session/')) console.log(key, Buffer.from(value).toString())
    */
   list(prefix: string, o?: KeyListOptions): KeyList
   /**
    * Yields the changes of keys with this prefix, after `since` or from the first read. Ends on abort or stop.
+   * @throws ERR_SKEIN_INVALID_OPTION if the prefix is not a string or an option is unknown. A lost connection is no error: the
+   *   watch yields `stale`, and resumes
    * @example
    * for await (const change of cluster.kv.watch('settings/', { signal })) {
    *   if (change.type === 'set') console.log(change.key, Buffer.from(change.value).toString())
@@ -171,7 +179,8 @@ export interface KV {
   onLost(listener: (reason: SkeinError<'ERR_SKEIN_LEASE_LOST'>) => unknown): Disposable
   /**
    * Applies all writes in order if all checks hold, and otherwise none. Resolves with the version of the written keys.
-   * @throws ERR_SKEIN_VERSION_CONFLICT naming the first check that failed, ERR_SKEIN_TOO_LARGE
+   * @throws ERR_SKEIN_VERSION_CONFLICT naming the first check that failed, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, and the
+   *   common errors listed under `Call`
    * @example
    * await cluster.kv.transaction(
    *   [{ key: 'seat/12', version: 'absent' }],
@@ -182,7 +191,8 @@ export interface KV {
   /**
    * Adds `by` (default 1) to a counter, which is stored as decimal text, and resolves with the sum. An absent key counts as 0.
    * `ttlMs` applies only when the key is created.
-   * @throws ERR_SKEIN_PRECONDITION if the value or the sum is not a safe integer
+   * @throws ERR_SKEIN_PRECONDITION if the value or the sum is not a safe integer, ERR_SKEIN_TOO_LARGE (the key),
+   *   ERR_SKEIN_OVER_QUOTA, and the common errors listed under `Call`
    * @example
    * const calls = await cluster.kv.increment('calls/10.0.0.9', 1, { ttlMs: 60_000 })
    * if (calls > 100) console.log('over the limit for this minute')

@@ -15,11 +15,14 @@ import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { count, nothing } from '../schemas.js'
 
-/** The right to do some work, which one process has at a time. */
+/** A process's exclusive right to run a singleton, a cron job or the leader's work. */
 export interface Turn {
   /** Aborts before the same work can begin in another process. */
   readonly signal: AbortSignal
-  /** Rises with each turn, for the life of the cluster. Store it with your data and refuse smaller fences. */
+  /**
+   * A fencing token that increases with each turn, for the life of the cluster. Store it with your data, and reject writes with a
+   * smaller one.
+   */
   readonly fence: bigint
   /** This peer's node id. A client has a generated id. */
   readonly node: string
@@ -31,9 +34,12 @@ export interface ScheduledTurn extends Turn {
   readonly scheduledFor: Date
 }
 
-/** How long the cluster waits for a silent holder before another may take over. */
+/** How long the cluster waits for an unresponsive holder before another process may take over. */
 export interface LeaseOptions {
-  /** How long the cluster waits for a silent holder. The lease renews itself. Default 10,000, and 5,000 for `onLeader`. */
+  /**
+   * Milliseconds after which an unresponsive holder loses its lease. The lease is renewed automatically. Default 10,000, and
+   * 5,000 for `onLeader`.
+   */
   readonly leaseMs?: number | undefined
 }
 
@@ -55,13 +61,13 @@ export interface CronOptions extends LeaseOptions {
 
 /** An exclusive hold on a name. Its signal aborts when the hold is lost. */
 export interface Lock extends AsyncDisposable {
-  /** The name that was asked for. */
+  /** The lock's name. */
   readonly name: string
-  /** See `Turn.fence`. */
+  /** A fencing token that increases with each holder. Store it with your data, and reject writes with a smaller one. */
   readonly fence: bigint
   /** Aborts when the lock is lost or released, before another process can get it. At `stop()`, release the lock within 5 s. */
   readonly signal: AbortSignal
-  /** Never rejects. If the cluster is unreachable, the lock ends with its lease. Idempotent. */
+  /** Releases the lock. If the cluster is unreachable, the lock expires with its lease instead. Never rejects. Idempotent. */
   release(): Promise<void>
 }
 
@@ -87,7 +93,7 @@ export interface DutyRun<Fence = bigint> {
   readonly node: string
   /** The name of that peer or client. */
   readonly nodeName: string
-  /** See `Turn.fence`. */
+  /** The run's fencing token. See `Turn.fence`. */
   readonly fence: Fence
   /**
    * `stopped`: handed over in order. `lost`: the lease ended first, or a scheduled run was interrupted.
@@ -126,12 +132,13 @@ export interface Duty<Fence = bigint> {
   readonly schedule?: { readonly expression: string; readonly timezone: string; readonly missed: 'skip' | 'run-once' }
 }
 
-/** `cluster.locks`: mutual exclusion between processes, with fencing numbers. */
+/** `cluster.locks`: distributed locks with fencing tokens. */
 export interface Locks {
   /**
-   * Waits for the lock, in order of asking. `signal` cancels only the wait. Locks are not reentrant.
-   * @throws ERR_SKEIN_TIMEOUT (`detail.reason` is `held` or `no-answer`), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a duty has the name),
-   * ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
+   * Waits for the lock. Waiters get it in the order in which they asked. `signal` cancels only the wait. Locks are not reentrant.
+   * @throws ERR_SKEIN_TIMEOUT (`detail.reason` is `held` or `no-answer`), ERR_SKEIN_ABORTED, ERR_SKEIN_ALREADY_EXISTS (a
+   *   singleton or cron job has the name), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA,
+   *   ERR_SKEIN_NO_QUORUM, ERR_SKEIN_STOPPED
    * @example
    * const lock = await cluster.locks.acquire('invoice:42', { waitMs: 5_000 })
    * try {
@@ -151,7 +158,8 @@ export interface Locks {
   tryAcquire(name: string, o?: LockOptions): Promise<Lock | undefined>
   /**
    * Acquires the lock, calls `work`, and releases the lock when the work has settled. Resolves or rejects as the work does.
-   * @throws as `acquire`
+   * @throws Whatever `work` throws, and the errors of `acquire`, such as ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED and
+   *   ERR_SKEIN_NO_QUORUM
    * @example
    * await cluster.locks.with('invoice:42', ({ fence, signal }) =>
    *   fetch(`https://billing.example.com/invoices/42?fence=${fence}`, { method: 'POST', signal }),
@@ -162,7 +170,7 @@ export interface Locks {
   list(o?: Call): Promise<List<Duty>>
 }
 
-/** `cluster.duties`: shows and steers the singletons and schedules of all processes. */
+/** `cluster.duties`: lists and controls the singletons and cron jobs of all processes. */
 export interface Duties {
   /** Leader work, singletons, schedules and locks, by name. */
   list(o?: Call): Promise<List<Duty>>
@@ -203,7 +211,8 @@ export interface Coordination {
   singleton(name: string, work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
   /**
    * Starts `work` at most once in the cluster for each time of the cron expression. Runs do not overlap.
-   * @throws as `singleton`
+   * @throws ERR_SKEIN_INVALID_OPTION (such as a bad expression or time zone), ERR_SKEIN_ALREADY_EXISTS (this process uses the
+   *   name), ERR_SKEIN_STOPPED
    * @example
    * cluster.cron('report', '0 3 * * *', ({ scheduledFor }) => console.log('report of', scheduledFor), { timezone: 'Europe/Rome' })
    */

@@ -68,17 +68,17 @@ export interface QueueStatus {
   readonly schedules?: number
   /** A paused queue accepts jobs, and starts none. */
   readonly isPaused: boolean
-  /** Absent if there is no limit. */
+  /** The most jobs that may run at once, on all workers together. Absent if there is no limit. */
   readonly concurrencyMax?: number
-  /** Absent if there is no limit. */
+  /** The most attempts that may start within `rateWindowMs`. Absent if there is no limit. */
   readonly rateMax?: number
-  /** Absent unless it was set. */
+  /** The window of `rateMax` in milliseconds. Absent unless it was set. */
   readonly rateWindowMs?: number
-  /** As in `QueueSettings`. */
+  /** How many completed and cancelled jobs are retained. */
   readonly keepCompleted: number
-  /** As in `QueueSettings`. */
+  /** How many dead jobs are retained. */
   readonly keepDead: number
-  /** As in `QueueSettings`. */
+  /** How long a completed or cancelled job is retained at most, in milliseconds. */
   readonly keepMs: number
   /** What has happened in the queue so far. */
   readonly totals: QueueTotals
@@ -86,7 +86,7 @@ export interface QueueStatus {
 
 /** When, where and why one attempt at a job failed. */
 export interface QueueJobError {
-  /** Counts from 1. */
+  /** The number of the attempt, starting at 1. */
   readonly attempt: number
   /** When the attempt ended. */
   readonly at: Date
@@ -94,7 +94,7 @@ export interface QueueJobError {
   readonly node: string
   /** `commit`: a check or a write was refused. `lost`: the worker was lost. `result`: the handler's value could not be stored. */
   readonly reason: 'failed' | 'timeout' | 'commit' | 'lost' | 'result'
-  /** At most 500 characters. */
+  /** The error message, at most 500 characters. */
   readonly message: string
   /** Where the handler threw, with the error's causes, in at most 2,000 characters. A list leaves it out. */
   readonly stack?: string
@@ -104,11 +104,11 @@ export interface QueueJobError {
 export interface QueueJobSummary {
   /** Unique among the kept jobs of its queue. */
   readonly id: string
-  /** Where the job stands. */
+  /** The job's current state. */
   readonly state: QueueJobState
   /** Higher runs first. */
   readonly priority: number
-  /** Absent if the job has none. */
+  /** The job's group. Absent if it has none. */
   readonly group?: string
   /** How often the job was started. */
   readonly attempts: number
@@ -130,7 +130,7 @@ export interface QueueJobSummary {
 
 /** A job with its data and its result, as `queues.job` returns it. */
 export interface QueueJob<Data = unknown, Result = unknown> extends QueueJobSummary {
-  /** As it was added. */
+  /** The data that was passed to `add`. */
   readonly data: Data
   /** What the handler of a completed job returned. */
   readonly result: Result | undefined
@@ -154,9 +154,9 @@ export interface QueueJobPage {
 
 /** Chooses the state and the page that `queues.jobs` lists. */
 export interface QueueJobFilter {
-  /** Default: all states. */
+  /** Lists only jobs in this state. Default: all states. */
   readonly state?: QueueJobState | undefined
-  /** From 1 to 500. Default 100. */
+  /** The page size, from 1 to 500. Default 100. */
   readonly limit?: number | undefined
   /** The `next` of the previous page. */
   readonly after?: string | undefined
@@ -174,23 +174,26 @@ export interface QueuePurge {
 export interface Queues {
   /** Lists the queues that have a job, a schedule or a setting. */
   list(o?: Call): Promise<List<QueueStatus>>
-  /** An unknown queue counts as empty. */
+  /** Reads a queue's job counts and settings. An unknown queue counts as empty. */
   get(name: string, o?: Call): Promise<QueueStatus>
   /** Lists a page of jobs, without their data. */
   jobs(name: string, o?: Call & QueueJobFilter): Promise<QueueJobPage>
-  /** Resolves with undefined if the job is not kept. */
+  /** Reads a job with its data and result. Resolves with undefined if it does not exist or is no longer retained. */
   job(name: string, id: string, o?: Call): Promise<QueueJob | undefined>
-  /** Gives dead jobs their attempts again, by default all of them. Resolves with their number. */
+  /** Requeues dead jobs with a fresh set of attempts, by default all of them. Resolves with the number of jobs. */
   retry(name: string, o?: Call & { readonly ids?: readonly string[] | undefined }): Promise<number>
-  /** Ends up to 1,000 unfinished jobs for good, and aborts those that run. `force` frees their groups at once. Resolves with their number. */
+  /**
+   * Cancels up to 1,000 unfinished jobs, and aborts those that are running. `force` unblocks their groups at once. Resolves with
+   * the number of jobs.
+   */
   cancel(name: string, ids: readonly string[], o?: Call & { readonly force?: boolean | undefined }): Promise<number>
   /** Ends the delay or the backoff of up to 1,000 jobs. Groups, pauses and limits still apply. Resolves with their number. */
   promote(name: string, ids: readonly string[], o?: Call): Promise<number>
   /** Removes jobs, and resolves with their number. */
   purge(name: string, o?: Call & QueuePurge): Promise<number>
-  /** Starts no further job on any worker. Active jobs go on. */
+  /** Pauses the queue on all workers. Active jobs continue, and jobs can still be added. */
   pause(name: string, o?: Call): Promise<void>
-  /** Ends a pause. */
+  /** Resumes a paused queue. */
   resume(name: string, o?: Call): Promise<void>
   /** Changes the given settings, and leaves the others. */
   configure(name: string, settings: QueueSettings, o?: Call): Promise<void>

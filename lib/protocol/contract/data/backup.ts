@@ -5,6 +5,7 @@ import { passphraseSaltBytes, sealKeyBytes } from '../../security/index.js'
 import { returns, verb } from '../define.js'
 import { bytes } from '../schemas.js'
 
+/** The options of `cluster.backup`. */
 export interface BackupOptions {
   /** Must not be empty. The backup cannot be restored without this passphrase. */
   readonly passphrase: string

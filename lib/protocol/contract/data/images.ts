@@ -81,7 +81,7 @@ export interface LoginSpec {
   readonly password: string
 }
 
-/** A login, without its password. */
+/** Stored registry credentials, without the password. */
 export interface Registry {
   /** The login's namespace. Absent in `default`. */
   readonly namespace?: string
@@ -93,7 +93,7 @@ export interface Registry {
   readonly updatedAt: Date
 }
 
-/** `cluster.registries`: the logins with which nodes pull private images. */
+/** `cluster.registries`: the credentials with which nodes pull private images. */
 export interface Registries {
   /**
    * Stores a login for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.

@@ -17,9 +17,9 @@ export interface BackupTarget {
   readonly s3?: S3Access | undefined
 }
 
-/** A target, and the passphrase that encrypts its runs. */
+/** A backup target, and the passphrase that encrypts its backups. */
 export interface SealedTarget extends BackupTarget {
-  /** Must not be empty. It never leaves this process, and nothing opens a run without it. */
+  /** Must not be empty. It never leaves this process, and no backup can be restored without it. */
   readonly passphrase: string
 }
 
@@ -55,7 +55,7 @@ export interface LeftOut {
   readonly mount: string
   /** What kind of mount it is. */
   readonly why: string
-  /** How to get its data backed up. */
+  /** What to change so that backups include the data. */
   readonly cure: string
 }
 
@@ -137,16 +137,19 @@ export interface BackupStatus {
   readonly stale: boolean
 }
 
-/** `cluster.backups`: encrypted runs with the state and all bound volumes. Only `status` is open to others than the cluster's admin. */
+/**
+ * `cluster.backups`: encrypted off-site backups of the cluster's state and all bound volumes. All methods but `status` need the
+ * cluster's admin.
+ */
 export interface Backups {
   /**
-   * Writes one run from this process, and removes no other.
+   * Writes one backup from this process. It deletes no earlier backup.
    * @throws ERR_SKEIN_STORAGE (the target failed), ERR_SKEIN_PRECONDITION (the run lacks a volume, or the level is below 6)
    * @example
    * await cluster.backups.run({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
    */
   run(target: SealedTarget, o?: BackupRunOptions): Promise<BackupRun>
-  /** Says what a run would save, pause and leave out. */
+  /** Previews what a backup would save, pause and leave out. */
   plan(o?: Call): Promise<BackupPlan>
   /**
    * Sets or changes the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
@@ -161,7 +164,7 @@ export interface Backups {
   unschedule(o?: Call): Promise<void>
   /** Has the leader list the runs on the schedule's target, newest first. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
   list(o?: Call): Promise<readonly StoredRun[]>
-  /** The schedule and the last good run. */
+  /** Reads the backup schedule and the last good backup. */
   status(o?: Call): Promise<BackupStatus>
 }
 

@@ -37,7 +37,8 @@ export type ConfigSpec = PayloadSpec
 export interface Secrets {
   /**
    * Stores a secret, encrypted. A service reads it by naming it in `task.secrets`.
-   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a worker's key)
+   * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_FORBIDDEN (a
+   *   worker's key), and the common errors listed under `Call`
    * @example
    * await cluster.secrets.create({ name: 'db-password', data: 'a long password' })
    * const env = { POSTGRES_PASSWORD_FILE: '/run/secrets/db-password' }

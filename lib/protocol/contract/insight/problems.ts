@@ -78,7 +78,7 @@ export interface WebhookSpec {
   readonly secret?: string | undefined
 }
 
-/** The URL that learns of problems, and why deliveries fail if they do. It never shows the secret. */
+/** The URL that is notified of problems, and why deliveries fail if they do. It never includes the secret. */
 export interface Webhook {
   /** The URL, with `***` in place of a password. */
   readonly url: string

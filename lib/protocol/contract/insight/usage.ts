@@ -6,11 +6,11 @@ import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { ref } from '../schemas.js'
 
-/** A figure that cannot be measured is absent, never 0. */
+/** CPU, memory and request metrics. A metric that cannot be measured is absent, never 0. */
 export interface UsageFigures {
-  /** The processor use of the tasks; 1 is one core. */
+  /** The CPU usage of the tasks, where 1 is one core. */
   readonly cpus?: number
-  /** The memory of the tasks. */
+  /** The memory that the tasks use, in bytes. */
   readonly memoryBytes?: number
   /** The requests that proxies pass on. A TCP connection or a UDP session counts as one request. */
   readonly requestsPerSecond?: number
@@ -18,7 +18,7 @@ export interface UsageFigures {
   readonly errorsPerSecond?: number
   /** The mean duration of HTTP requests. Absent while none has ended. */
   readonly latencyMs?: number
-  /** The duration that 95 % of HTTP requests stay below, to within a fifth. */
+  /** The 95th percentile of HTTP request durations, accurate to about 20%. */
   readonly latencyP95Ms?: number
 }
 
@@ -74,7 +74,7 @@ export interface NodeUsage extends LiveUsage, HostUsage {
 export interface TaskUsage extends UsageFigures, GaugeUsage {
   /** The task's id. */
   readonly id: string
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly name: string
   /** Absent in `default`. */
   readonly namespace?: string
@@ -88,9 +88,9 @@ export interface TaskUsage extends UsageFigures, GaugeUsage {
 
 /** What each service and node uses now, and which nodes have not reported. */
 export interface ClusterUsage {
-  /** By name. */
+  /** The usage of each service, sorted by name. */
   readonly services: readonly ServiceUsage[]
-  /** By name. For a key of one namespace, they count only that namespace. */
+  /** The usage of each node, sorted by name. For a key that is limited to one namespace, only that namespace is counted. */
   readonly nodes: readonly NodeUsage[]
   /** The names of the nodes that are not down and have no fresh figures. The sums lack their part. */
   readonly unreported: readonly string[]

@@ -48,6 +48,7 @@ const abandonedCode = 137
  * Runs each task as a function of the host process: no isolation, no limits, and nothing that can be killed. A function that ignores
  * its signal is abandoned after the grace (exit code 137): the task counts as ended, whatever the function does later is ignored.
  * The driver holds 512 KiB of each task's lines in memory, and 64 MiB of all that have ended. The node keeps more: see docs/guides/logs.md.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for an unknown option
  * @example
  * import { once } from 'node:events'
  * import { createPeer, inlineDriver } from 'skein'

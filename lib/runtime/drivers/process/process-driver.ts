@@ -53,8 +53,12 @@ export interface ProcessDriverOptions {
  * found only on Linux and only if they kept their environment, so commands should stay in the foreground.
  *
  * `resources.limit` is NOT enforced. `resources.reserve` counts for placement only.
- *
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
+ * @example
+ * import { createPeer, processDriver } from 'skein'
+ *
+ * const peer = await createPeer({ drivers: [processDriver({ logBytesMax: 10 * 1024 ** 2 })] })
+ * await peer.services.create({ name: 'api', task: { command: ['node', 'server.mjs'], workingDir: '/srv/api' } })
  */
 export function processDriver(options: ProcessDriverOptions = {}): RuntimeDriver {
   refuseUnknown('processDriver', options, ['dir', 'logBytesMax', 'logFilesMax', 'endedLogsBytesMax'])
