@@ -69,7 +69,7 @@ export interface PeerOptions extends ThreadOptions {
    * directory can read the keys.
    */
   readonly passphrase?: string | (() => Promise<string>) | undefined
-  /** Unique in the cluster, from 1 to 63 of [a-zA-Z0-9._-]. Default: the hostname with a random suffix. */
+  /** The node's name: 1 to 63 of [a-zA-Z0-9._-], unique in the cluster. Default: the hostname with a random suffix. */
   readonly name?: string | undefined
   /** Node labels for placement constraints, at most 4 KiB in total when joining. An operator may add more later. */
   readonly labels?: Readonly<Record<string, string>> | undefined
@@ -102,7 +102,10 @@ export interface PeerOptions extends ThreadOptions {
    * `bytesMax` is from 1 MiB, by default 100 MiB. See docs/guides/logs.md.
    */
   readonly logs?: { readonly keepMs?: number | undefined; readonly bytesMax?: number | undefined } | undefined
-  /** Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything to `DEBUG=skein:*`. */
+  /**
+   * Receives the peer's log messages. Default: warnings and errors go to stderr, at most ten lines in ten seconds, and everything
+   * to `DEBUG=skein:*`.
+   */
   readonly logger?: Logger | undefined
   /** Serves the dashboard; sign in with `peer.dashboard.link()` or an access key. */
   readonly dashboard?: DashboardOptions | undefined

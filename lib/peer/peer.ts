@@ -65,9 +65,13 @@ import { awaitVote, settleRole, startAgent, startControlFileEarly, startRoles } 
 /**
  * Starts a peer: it restarts from `dir`, joins through `join`, or bootstraps a new cluster. Resolves when the peer is usable,
  * which means that a leader is known and the peer has a session with it.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT,
- * ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_WIRE_VERSION,
- * ERR_SKEIN_REMOVED, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_ABORTED
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_ABORTED
+ * @throws {SkeinError} for the data directory: ERR_SKEIN_DIR_IN_USE, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED
+ *   (the passphrase is missing or wrong)
+ * @throws {SkeinError} when joining: ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_BAD_JOIN_SECRET, ERR_SKEIN_UNREACHABLE,
+ *   ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BAD_CERTIFICATE, ERR_SKEIN_REMOVED, ERR_SKEIN_ALREADY_EXISTS (the
+ *   name is taken)
+ * @throws {SkeinError} with `thread`: ERR_SKEIN_MODULE_MISSING, ERR_SKEIN_THREAD_FAILED
  * @example
  * import { createPeer } from 'skein'
  *

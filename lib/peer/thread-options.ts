@@ -8,8 +8,8 @@ export interface ThreadOptions {
    */
   readonly thread?: boolean | undefined
   /**
-   * With `thread`, an app whose event loop is blocked for this long loses its leases and announcements, and fails /livez.
-   * From 1,000 to a day. Default 60,000.
+   * With `thread`, an app whose event loop is blocked for this many milliseconds loses its leases and announcements, and fails
+   * /livez. From 1,000 to a day. Default 60,000.
    */
   readonly hangMs?: number | undefined
 }

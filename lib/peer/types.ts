@@ -18,7 +18,7 @@ export interface PeerEvents {
    * So `leading` is true in the listener, and false again at the next event. An exception in a listener becomes a process warning.
    */
   leader: [{ readonly leader: string | undefined; readonly term: number }]
-  /** This peer was promoted or demoted. */
+  /** This peer was promoted to manager or demoted to worker. */
   role: [{ readonly role: NodeRole; readonly was: NodeRole }]
   /** The failure detector's view of another peer has changed. `left` is an orderly stop; `gone` is a failure or a removal. */
   member: [{ readonly node: string; readonly state: 'alive' | 'suspect' | 'gone' | 'left' }]
@@ -84,9 +84,10 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
    */
   stop(o?: StopOptions): Promise<void>
   /**
-   * Stops this peer and removes its node from the cluster for good. A later start on its directory fails with ERR_SKEIN_REMOVED.
+   * Stops this peer and removes its node from the cluster permanently. A later start on its directory fails with
+   * ERR_SKEIN_REMOVED.
    * @throws ERR_SKEIN_NO_QUORUM or ERR_SKEIN_PRECONDITION (the cluster needs this manager), and the peer keeps running;
-   * ERR_SKEIN_PRECONDITION with `what: 'not removed'` if it stopped but no leader confirmed the removal; ERR_SKEIN_STOPPED
+   *   ERR_SKEIN_PRECONDITION with `what: 'not removed'` if it stopped but no leader confirmed the removal; ERR_SKEIN_STOPPED
    */
   leave(o?: LeaveOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */

@@ -38,9 +38,9 @@ export interface RaftPeerOptions<C, R> extends Inherited {
   readonly bootstrap?: readonly RaftId[] | undefined
   /** Maintains the desired number of live voters while this peer leads. Use the same value on every peer. Default: off. */
   readonly autopilot?: AutopilotOptions | undefined
-  /** Default: the process's clock. */
+  /** The source of time and timers, for tests. Default: the process's clock. */
   readonly clock?: Clock | undefined
-  /** Default: the process's source of randomness. */
+  /** The source of randomness for election timeouts, for tests. Default: the process's own. */
   readonly random?: Random | undefined
 }
 

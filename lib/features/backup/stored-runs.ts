@@ -4,7 +4,7 @@ import { refuseUnknown } from '../../model/options.js'
 import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protocol/contract/data/off-site.js'
 
 /**
- * Lists the runs of all clusters on a target, newest first. It needs no passphrase.
+ * Lists the backups of all clusters on a target, newest first. It needs no passphrase.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STORAGE
  * @example
  * import { listBackups } from 'skein'
@@ -18,7 +18,7 @@ export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal
 }
 
 /**
- * Reads a run back and checks every byte. A damaged run is marked on the target, and then no longer counts as good.
+ * Reads a backup and verifies every byte. A damaged backup is marked on the target, and no longer counts as good.
  * @throws {SkeinError} ERR_SKEIN_CORRUPT (`detail.file` names the object), ERR_SKEIN_LOCKED (another passphrase),
  * ERR_SKEIN_PRECONDITION (it lacks a volume), ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_STORAGE
  * @example

@@ -153,7 +153,7 @@ export interface Job<Data = unknown> {
    * 8.
    */
   readonly progress: (value: unknown) => void
-  /** Adds a line to the job's log, which keeps its newest 16 KiB. Needs level 8. */
+  /** Adds a line to the job's log, which keeps its newest 16 KiB. Needs feature level 8. */
   readonly log: (line: string) => void
 }
 
@@ -253,7 +253,7 @@ export interface Queue<Data = unknown, Result = unknown> {
   cancel(id: string, o?: Call & { readonly force?: boolean | undefined }): Promise<boolean>
   /**
    * Ends a job's delay or backoff, so that it starts as soon as its group, a pause and the queue's limits allow. Resolves with
-   * false if the job has no delay left, is reserved for a blocked worker, or is not kept. Needs level 8.
+   * false if the job has no delay left, is reserved for a blocked worker, or is not kept. Needs feature level 8.
    */
   promote(id: string, o?: Call): Promise<boolean>
   /** Deletes a job, which frees its id. Resolves with false if the job is active or does not exist. */
@@ -270,7 +270,7 @@ export interface Queue<Data = unknown, Result = unknown> {
   configure(settings: QueueSettings, o?: Call): Promise<void>
   /**
    * Stores a schedule, which adds a job with this data at each of its times until it is removed. Repeating the call updates the
-   * schedule, and keeps its next time unless the timing has changed. Needs level 8.
+   * schedule, and keeps its next time unless the timing has changed. Needs feature level 8.
    * @throws ERR_SKEIN_INVALID_OPTION (such as a bad cron expression), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA,
    *   ERR_SKEIN_PRECONDITION (below feature level 8), and the common errors listed under `Call`
    * @example
@@ -284,6 +284,9 @@ export interface Queue<Data = unknown, Result = unknown> {
   unschedule(id: string, o?: Call): Promise<boolean>
   /** Lists a page of schedules. */
   schedules(o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage<Data>>
-  /** Yields what happens to the queue's jobs, from when `ready` resolves. Events can be lost, so wait for a job with `result`. Needs level 8. */
+  /**
+   * Yields what happens to the queue's jobs, from when `ready` resolves. Events can be lost, so wait for a job with `result`.
+   * Needs feature level 8.
+   */
   events(o?: SubscribeOptions): Subscription<QueueEvent>
 }

@@ -19,7 +19,7 @@ export interface QueueTotals {
   readonly failed: number
   /** Attempts whose worker was lost. */
   readonly lost: number
-  /** Jobs that failed for good. */
+  /** Jobs that failed permanently. */
   readonly dead: number
 }
 

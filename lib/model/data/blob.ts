@@ -36,7 +36,7 @@ export interface StoredBlob extends InNamespace {
 
 /** The platform and the layers of a stored image. */
 export interface ImageFacts {
-  /** Such as `linux/amd64`. */
+  /** The image's platform, such as `linux/amd64`. */
   readonly platform: string
   /** The digests of the uncompressed layers, lowest first. Each is a blob. */
   readonly layers: readonly string[]

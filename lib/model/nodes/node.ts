@@ -14,7 +14,7 @@ export type NodeRole = 'manager' | 'worker'
 export type Availability = 'active' | 'pause' | 'drain'
 /**
  * - `ready`: the node accepts tasks.
- * - `degraded`: the node is silent or paused and may return soon. It keeps its tasks but gets no new ones.
+ * - `degraded`: the node is unresponsive or paused and may return soon. It keeps its tasks but gets no new ones.
  * - `unknown`: the node has not contacted a new leader yet. It is treated as degraded.
  * - `down`: the node's tasks are replaced.
  */
@@ -39,11 +39,11 @@ export interface DriverStatus {
   readonly namesObstacle?: string
 }
 
-/** A peer's release, and the highest cluster level that it supports. */
+/** A peer's release, and the highest feature level that it supports. */
 export interface Software {
   /** The release of skein, such as `0.5.0`. */
   readonly version: string
-  /** The highest cluster level that the release supports. */
+  /** The highest feature level that the release supports. */
   readonly level: number
 }
 
@@ -53,19 +53,19 @@ export interface NodeDescription {
   readonly hostname: string
   /** The operating system, such as `linux`. */
   readonly os: string
-  /** The architecture of the processors. */
+  /** The architecture of the CPUs. */
   readonly arch: string
   /** The id of the peer's process. */
   readonly pid: number
   /** What the node offers to tasks. */
   readonly resources: Resources
-  /** How many generic resources, such as GPUs, the node has of each kind. Recorded from level 5 on. */
+  /** How many generic resources, such as GPUs, the node has of each kind. Recorded from feature level 5 on. */
   readonly generic?: Readonly<Record<string, number>>
   /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]
-  /** By driver name, for the drivers that report a status. Recorded from level 3 on. */
+  /** By driver name, for the drivers that report a status. Recorded from feature level 3 on. */
   readonly driverStatus?: Readonly<Record<string, DriverStatus>>
-  /** By driver name, what the drivers declare. Built-in drivers need no entry. Recorded from level 5 on. */
+  /** By driver name, what the drivers declare. Built-in drivers need no entry. Recorded from feature level 5 on. */
   readonly driverAbilities?: Declarations
   /** Absent if the peer, or the manager that recorded the description, runs release 0.1.0. */
   readonly software?: Software | undefined

@@ -1,6 +1,6 @@
 /** Amounts in integers, so that sums are exact: 1 CPU is 1e9 cpuNanos. */
 export interface Resources {
-  /** Billionths of a processor. */
+  /** Billionths of a CPU. */
   readonly cpuNanos: number
   /** Bytes of memory. */
   readonly memoryBytes: number

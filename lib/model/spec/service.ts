@@ -153,7 +153,7 @@ export interface RestartPolicy {
 export interface ServiceSpec {
   /** Unique in the cluster: 1 to 63 letters, digits, `-` and `_`, with a letter or digit first and last. */
   readonly name: string
-  /** Your own notes on the service, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>>
   /**
    * Up to 262,144 characters that a client keeps with this version of the spec. skein never reads them, and a change replaces no

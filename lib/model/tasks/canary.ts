@@ -71,7 +71,7 @@ function countedFromMs({ rollout, unobserved }: WithCanary): number {
 export interface RequestCount {
   /** Requests that have ended. */
   readonly requests: number
-  /** Requests that ended with a 5xx answer. */
+  /** Requests that ended with a 5xx response. */
   readonly errors: number
   /** Requests that a canary has got, and has not begun to answer. Absent if there are none. */
   readonly unanswered?: number | undefined

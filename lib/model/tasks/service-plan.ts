@@ -14,7 +14,7 @@ export interface ServicePlan {
   readonly version: number
   /** The spec that `services.apply` would write. */
   readonly spec: ServiceSpec
-  /** The fields that differ from the present spec. */
+  /** The fields that differ from the current spec. */
   readonly changes: readonly FieldChange[]
   /** In the order in which they begin. */
   readonly steps: readonly PlannedStep[]
@@ -40,7 +40,7 @@ export interface FieldChange {
   readonly path: string
   /** What happens to the field. */
   readonly type: 'added' | 'removed' | 'changed'
-  /** The present value. */
+  /** The current value. */
   readonly from?: unknown
   /** The new value. */
   readonly to?: unknown
@@ -70,6 +70,6 @@ export interface Unplaced {
   readonly count: number
   /** Why no node suits them. */
   readonly why: string
-  /** A single change that would make room, if one was found. */
+  /** A single change that would free enough capacity, if one was found. */
   readonly remedy?: string
 }

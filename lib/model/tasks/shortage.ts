@@ -8,7 +8,7 @@ export interface Shortage {
   readonly tasks: number
   /** The fewest new nodes, however large. It exceeds 1 if a node can take only some of the tasks, as with `maxPerNode`. */
   readonly nodes: number
-  /** The processors that they reserve. */
+  /** The CPUs that they reserve. */
   readonly cpus: number
   /** The memory that they reserve. */
   readonly memoryBytes: number

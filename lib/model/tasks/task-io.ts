@@ -38,9 +38,9 @@ export interface ExecOptions {
   readonly user?: string | undefined
 }
 
-/** One measurement of a running task's processor use, memory and traffic. */
+/** One measurement of a running task's CPU usage, memory and traffic. */
 export interface UnitStats {
-  /** Processor use over about a second; 1 is one core. */
+  /** CPU usage over about a second; 1 is one core. */
   readonly cpus: number
   /** Memory in use, in bytes, without file cache that the kernel can reclaim. */
   readonly memoryBytes: number
@@ -66,7 +66,7 @@ export interface LogOptions {
   readonly tail?: number | undefined
   /** Leaves out older lines. */
   readonly since?: Date | undefined
-  /** Default: both. */
+  /** The output streams to include. Default: both. */
   readonly streams?: readonly ('stdout' | 'stderr')[] | undefined
   /** Stops the reading. */
   readonly signal?: AbortSignal | undefined
@@ -78,7 +78,7 @@ export interface UnitLogLine {
   readonly stream: 'stdout' | 'stderr'
   /** When the line was written. */
   readonly at: Date
-  /** Without its newline. */
+  /** The line without its line break. */
   readonly text: string
   /** The raw line. Present only if it is not valid UTF-8; `text` then has U+FFFD in place of the invalid bytes. */
   readonly bytes?: Uint8Array

@@ -22,11 +22,11 @@ import { type SettingGroup, settingGroups } from './tenant.js'
 
 /** The resources of a task whose spec leaves them out. */
 export interface ResourceDefaults {
-  /** Processors to reserve. Default under a quota for processors: 0.1. */
+  /** CPUs to reserve. Default under a quota for CPUs: 0.1. */
   readonly reserveCpus?: number
   /** Memory to reserve. Default under a quota for memory: 128 MiB. */
   readonly reserveMemoryBytes?: number
-  /** The most processors. Default: 1 under the quota `limitCpus`, or else the quota `cpus`. */
+  /** The most CPUs. Default: 1 under the quota `limitCpus`, or else the quota `cpus`. */
   readonly limitCpus?: number
   /** The most memory. Default: 512 MiB under the quota `limitMemoryBytes`, or else the quota `memoryBytes`. */
   readonly limitMemoryBytes?: number

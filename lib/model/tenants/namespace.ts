@@ -17,7 +17,7 @@ const nameSchema = text(namespaceForm, namespaceWords)
 
 /** A record that belongs to a namespace. */
 export interface InNamespace {
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
 }
 

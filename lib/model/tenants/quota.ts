@@ -1,10 +1,10 @@
 /** The most that one namespace may use of each thing. The defaults are in docs/reference/limits.md. */
 export interface Quota {
-  /** Processors that all tasks reserve, such as 2.5. */
+  /** CPUs that all tasks reserve, such as 2.5. */
   readonly cpus?: number
   /** Memory that all tasks reserve. */
   readonly memoryBytes?: number
-  /** The processor limits of all tasks together. */
+  /** The CPU limits of all tasks together. */
   readonly limitCpus?: number
   /** The memory limits of all tasks together. */
   readonly limitMemoryBytes?: number
@@ -22,7 +22,7 @@ export interface Quota {
   readonly networks?: number
   /** Volumes and paths that are bound to a node. */
   readonly volumes?: number
-  /** The measured data in all volumes. Above it, the services whose volumes grow are stopped. Needs level 6. */
+  /** The measured data in all volumes. Above it, the services whose volumes grow are stopped. Needs feature level 6. */
   readonly volumeBytes?: number
   /** Orders of ACME certificates within three hours, failed ones too. */
   readonly acmeOrders?: number
@@ -74,7 +74,7 @@ export interface Quota {
 
 export type QuotaName = keyof Quota
 
-/** One quota of a namespace, beside its use. */
+/** One quota of a namespace, with its current usage. */
 export interface QuotaUse {
   /** What the numbers measure. */
   readonly unit: 'count' | 'bytes' | 'cpus'

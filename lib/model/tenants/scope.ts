@@ -8,7 +8,7 @@ import type { InNamespace } from './namespace.js'
 
 /** A task, or anything else that acts for a namespace on a node. */
 export interface Scoped extends InNamespace {
-  /** Absent in `default`. */
+  /** The id of the namespace. Absent in `default`. */
   readonly namespaceId?: string
 }
 

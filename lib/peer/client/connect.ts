@@ -17,7 +17,7 @@ export interface ClientOptions {
   readonly signal?: AbortSignal | undefined
   /** Also uses managers that the URL does not name: after a failure, and to reach the leader directly. */
   readonly discover?: boolean | undefined
-  /** Default: warnings go to stderr. */
+  /** Receives the client's log messages. Default: warnings go to stderr. */
   readonly logger?: Logger | undefined
   /** Asked for the current URL before each new link, as for a control file. If it rejects, the last URL stays. */
   readonly reread?: (() => Promise<string>) | undefined

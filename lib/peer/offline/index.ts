@@ -9,10 +9,11 @@ import type { RestoredCluster, RestoreRunOptions } from './restore.js'
 export { type RestoredCluster, type RestoreOptions, type RestoreRunOptions, restoreBackup } from './restore.js'
 
 /**
- * Creates the directory of a new cluster's first manager from an off-site run. Start the peer on it, and call
+ * Creates the directory of a new cluster's first manager from an off-site backup. Start the peer on it, and call
  * `rebuild.restoreVolumes`. Until its data is back, a task waits.
- * @returns undefined if an earlier call has founded this directory; the target is not asked then
- * @throws {SkeinError} the errors of `restoreBackup`, ERR_SKEIN_NOT_FOUND (no such run), ERR_SKEIN_AMBIGUOUS (several clusters)
+ * @returns undefined if an earlier call has bootstrapped this directory; the target is not asked then
+ * @throws {SkeinError} the errors of `restoreBackup`, ERR_SKEIN_NOT_FOUND (no such backup), ERR_SKEIN_AMBIGUOUS (several
+ *   clusters)
  * @example
  * import { createPeer, restoreRun } from 'skein'
  *

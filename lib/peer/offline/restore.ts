@@ -25,11 +25,11 @@ export interface RestoreOptions {
   readonly name?: string | undefined
 }
 
-/** The run from which `restoreRun` founds a cluster, and the first manager. */
+/** The backup from which `restoreRun` bootstraps a cluster, and the first manager. */
 export interface RestoreRunOptions extends RunSource, Omit<RestoreOptions, 'passphrase'> {
   /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
   readonly rehearse?: boolean | undefined
-  /** Called with what the run lacks, and with each newer run that was passed over. */
+  /** Called with what the backup lacks, and with each newer backup that was passed over. */
   readonly onWarning?: ((text: string) => void) | undefined
 }
 

@@ -6,7 +6,10 @@ import { sharedOptions } from '../../protocol/contract/call-options.js'
 export interface StopOptions {
   /** Moves this node's tasks elsewhere first. */
   readonly drain?: boolean | undefined
-  /** Bounds the drain, and the waits for jobs and open connections. Default 30,000, or the longest `drainMs` of a service. */
+  /**
+   * Milliseconds allowed for the drain, and for running jobs and open connections to finish. Default 30,000, or the longest
+   * `drainMs` of a service.
+   */
   readonly timeoutMs?: number | undefined
   /** `keep` leaves containers running for the next start, for which the cluster waits 60 s. Other tasks always stop. Default 'stop'. */
   readonly tasks?: 'stop' | 'keep' | undefined

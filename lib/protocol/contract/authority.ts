@@ -9,7 +9,7 @@ import { nodeRole, nothing } from './schemas.js'
 
 /** The cluster's root certificates. */
 export interface CertificateAuthority {
-  /** Set if a manager without a quorum answered. */
+  /** Set if the response came from a manager without quorum. */
   readonly stale?: boolean
   /** Newest first. The newest root issues new certificates. */
   readonly roots: readonly {
@@ -40,7 +40,7 @@ export interface Authority {
   show(o?: Call & { readonly certificates?: boolean | undefined }): Promise<CertificateAuthority>
   /**
    * Creates a new root certificate. Nodes renew automatically, and the old root is retired once all live nodes have renewed. The
-   * manager join string (or founding token) and all operator clients, including this client, lose access at once. Get the new
+   * manager join string (or bootstrap token) and all operator clients, including this client, lose access at once. Get the new
    * string on a manager, with `peer.invite('manager')` or `skein invite manager`.
    * @throws ERR_SKEIN_PRECONDITION while a rotation is under way
    */

@@ -33,7 +33,7 @@ export interface Call {
 
 /**
  * Options of a call that changes what runs. It returns as soon as the change is recorded, or with `wait: true` once the change is
- * done: every slot runs the present spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes
+ * done: every slot runs the current spec and has done so for 5 s, and every process that was to stop has ended. Tasks on nodes
  * that are down are not waited for.
  *
  * With `wait`, `deadlineMs` covers both the write and the wait. By default a rollout is followed to its end. Any other wait

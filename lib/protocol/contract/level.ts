@@ -8,7 +8,7 @@ export interface LevelStatus {
   readonly level: number
   /** The managers that keep the level from rising. */
   readonly waitsFor: readonly LevelObstacle[]
-  /** True if a manager without quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale?: boolean
 }
 

@@ -15,7 +15,7 @@ import { byFilter, count, labelChange, labels, shortText, spec } from './schemas
 export interface Namespace extends Meta, NamespaceSettings {
   /** Unique in the cluster. */
   readonly name: string
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
   /** A purge has begun. The namespace takes nothing new, and goes once it is empty. */
   readonly isPurging?: true
@@ -23,7 +23,7 @@ export interface Namespace extends Meta, NamespaceSettings {
 
 /** A namespace, and how much of each quota it uses. */
 export interface NamespaceDetail extends Namespace {
-  /** Each quota that holds, beside its use. */
+  /** Each quota that holds, with its current usage. */
   readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
   /** From `create` only: what earlier namespaces of this name have left on the nodes. The new namespace gets none of it. */
   readonly earlier?: readonly EarlierData[]
@@ -43,9 +43,9 @@ export interface EarlierData {
 export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
-  /** The id of an earlier namespace of this name, whose volumes and copies the new one gets. Needs level 6. */
+  /** The id of an earlier namespace of this name, whose volumes and copies the new one gets. Needs feature level 6. */
   readonly adopt?: string | undefined
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
 }
 
@@ -83,7 +83,7 @@ export interface SizedPayload {
 
 /** A setting, host or port that the namespace may not use. */
 export interface ClosedSetting {
-  /** The sort of object that has the setting. */
+  /** The kind of object that has the setting. */
   readonly kind: 'service' | 'network' | 'build'
   /** The object's name, or the build's image. */
   readonly name: string

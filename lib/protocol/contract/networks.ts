@@ -13,7 +13,7 @@ import { byFilter, byRef, labels } from './schemas.js'
 export interface Network extends Meta {
   /** The name by which specs refer to the network. */
   readonly name: string
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
   /** The note that was given at creation. */
   readonly note?: string
@@ -27,9 +27,9 @@ export interface NetworkSpec {
   readonly name: string
   /** Applies to containers only. */
   readonly engine?: EngineNetwork | undefined
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
-  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs cluster level 5. */
+  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs feature level 5. */
   readonly note?: string | undefined
 }
 

@@ -23,7 +23,10 @@ export interface Node extends Meta {
   readonly becoming: NodeRole | undefined
   /** Whether the node takes new tasks, and keeps those that it has. */
   readonly availability: Availability
-  /** Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of room or time, such as `web.1` or `shop/web.1`. */
+  /**
+   * Set on a drained node. `stopped` names the first 100 tasks that were stopped for lack of capacity or time, such as `web.1` or
+   * `shop/web.1`.
+   */
   readonly drain?: { readonly until: Date; readonly stopped: readonly string[] }
   /** Whether the leader is in contact with the node. */
   readonly state: NodeState
@@ -91,7 +94,7 @@ export interface ReportedLoad extends NodeLoad {
 
 /** `cluster.nodes`: lists the peers, and changes their availability, labels and roles. */
 export interface Nodes {
-  /** Looks up by name, id or unique id prefix of at least six characters. */
+  /** Looks up a node by name, id or unique id prefix of at least six characters. */
   get(ref: string, o?: Call): Promise<Node>
   /**
    * Lists all nodes, including those that are down.
@@ -118,7 +121,7 @@ export interface Nodes {
    */
   drain(ref: string, o?: DrainCall): Promise<Node>
   /**
-   * Works out where `drain` would move the node's tasks, and which tasks no other node can take. Changes nothing.
+   * Previews where `drain` would move the node's tasks, and which tasks no other node can take. Changes nothing.
    * @throws ERR_SKEIN_PRECONDITION if the drain would be refused
    */
   planDrain(ref: string, o?: Call): Promise<readonly DrainedService[]>

@@ -15,7 +15,7 @@ export interface Meta {
   readonly createdAt: Date
   /** When the object was last written. */
   readonly updatedAt: Date
-  /** True if a manager without quorum answered. The data may be out of date. */
+  /** True if the response came from a manager without quorum. The data may be out of date. */
   readonly stale?: boolean
 }
 
@@ -25,7 +25,7 @@ export interface List<T> {
   readonly items: readonly T[]
   /** The version of the store that was read. Pass it to `watch` as `since`. */
   readonly version: Version
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale: boolean
 }
 

@@ -10,7 +10,7 @@ import { count, shortText, spec } from './schemas.js'
 
 /** One change of one object, by its name in the cluster. */
 export interface StackChange {
-  /** The sort of object that changes. */
+  /** The kind of object that changes. */
   readonly kind: 'service' | 'network' | 'secret' | 'config'
   /** What happens to the object. */
   readonly action: 'create' | 'update' | 'remove'
@@ -22,7 +22,7 @@ export interface StackChange {
 export interface StackRelease {
   /** The stack's name. */
   readonly stack: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** Counts the stack's releases from 1. Pass it to `stacks.rollback` as `to`. */
   readonly number: number

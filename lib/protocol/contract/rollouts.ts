@@ -31,9 +31,11 @@ export interface ServiceVersion {
   readonly changes?: readonly FieldChange[]
   /** With the option `changes`: what a rollback to the version would change now. Absent for the current version. */
   readonly changesOnRollback?: readonly FieldChange[]
-  /** With the option `changes`: a line for each guard of a route that this rollback would take off or alter. Absent if none. */
+  /**
+   * With the option `changes`: a line for each access rule of a route that this rollback would remove or change. Absent if none.
+   */
   readonly warningsOnRollback?: readonly string[]
-  /** Set if a manager without a quorum answered. */
+  /** Set if the response came from a manager without quorum. */
   readonly stale?: boolean
 }
 
@@ -42,7 +44,7 @@ export interface ServiceRollouts {
   /**
    * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
    * good version that differs from the current spec. Settings that were changed apart from a version stay.
-   * The result has the replaced spec in `previous`, and guards that came off in `rollout.warnings`.
+   * The result has the replaced spec in `previous`, and access rules that were removed in `rollout.warnings`.
    * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
@@ -78,7 +80,7 @@ export interface ServiceRollouts {
   ): Promise<readonly ServicePlan[]>
   /**
    * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
-   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs cluster level 5.
+   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs feature level 5.
    * @throws ERR_SKEIN_PRECONDITION during a rollout, while tasks start or stop, or if the budget allows no move
    * @throws ERR_SKEIN_NOT_CONVERGED with `wait`, if a move fails or the deadline passes
    * @example

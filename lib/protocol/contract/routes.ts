@@ -8,7 +8,7 @@ import { returns, verb } from './define.js'
 import type { List } from './objects.js'
 import { nothing } from './schemas.js'
 
-/** The answer to holding or releasing a service's requests. It names the nodes that have not confirmed. */
+/** The result of pausing or resuming a service's traffic. It names the nodes that have not confirmed. */
 export interface Hold {
   /** The service's name. */
   readonly service: string
@@ -38,7 +38,7 @@ export interface UrlWhy {
   readonly steps: readonly PathStep[]
   /** The first broken step. Absent if the URL should answer. */
   readonly broken?: PathStep
-  /** Set if a manager without a quorum answered. */
+  /** Set if the response came from a manager without quorum. */
   readonly stale?: boolean
 }
 

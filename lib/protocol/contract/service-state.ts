@@ -99,7 +99,7 @@ export interface Rollout {
   readonly failedTask?: string
   /** Set for a rollback: the abandoned and the restored spec version. */
   readonly rollback?: { readonly from: number; readonly to: number; readonly isAutomatic: boolean }
-  /** A line for each guard of a route that the rollback took off or altered. Absent if none, and after the next write. */
+  /** A line for each access rule of a route that the rollback removed or changed. Absent if none, and after the next write. */
   readonly warnings?: readonly string[]
   /** Set if the rollout began with a canary. The phase stays `updating` until the rollout has ended. */
   readonly canary?: Canary

@@ -30,7 +30,7 @@ export interface ReplaceOptions extends WaitingCall {
 
 /** Chooses lines from the output of a service's tasks, or from its access log. */
 export interface ServiceLogOptions extends LogSearchOptions {
-  /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs cluster level 5. Default false. */
+  /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs feature level 5. Default false. */
   readonly access?: boolean | undefined
 }
 
@@ -149,8 +149,8 @@ export interface Services extends ServiceRollouts {
   /** Replaces every task as in a rolling update. Also restarts finished and exhausted slots, and starts a stopped service. */
   restart(ref: string, o?: WaitingCall): Promise<Service>
   /**
-   * Ends the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
-   * resolves once the tasks have ended. It needs feature level 8.
+   * Stops the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
+   * resolves once the tasks have exited. Needs feature level 8.
    * @throws ERR_SKEIN_PRECONDITION if it waits, and a task's node is offline. The stop is stored all the same.
    * @example
    * await cluster.services.stop('web', { wait: true })
@@ -168,8 +168,9 @@ export interface Services extends ServiceRollouts {
   /**
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
    * `Cluster.follow` does the same for several services at once.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED (it cannot start, as
-   *   with a missing image), ERR_SKEIN_NOT_CONVERGED after `timeoutMs`, ERR_SKEIN_ABORTED
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED (a task cannot start,
+   *   as with a missing image), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_NOT_CONVERGED after `timeoutMs`,
+   *   ERR_SKEIN_ABORTED
    * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
    * @example
    * for await (const { phase, running, desired } of cluster.services.converge('web')) console.log(phase, `${running}/${desired}`)

@@ -21,6 +21,12 @@ export interface Stacks {
   /**
    * Creates and updates what the stack defines, and waits until its services run. A deploy writes only what differs, so after a
    * failure or a crash the same call goes on from where the last one stopped.
+   * @throws before anything is changed: ERR_SKEIN_INVALID_STACK with `detail.problems`, ERR_SKEIN_INVALID_OPTION,
+   *   ERR_SKEIN_ALREADY_EXISTS (a name belongs to something outside the stack), ERR_SKEIN_NOT_FOUND (something external is
+   *   missing), ERR_SKEIN_PRECONDITION (a build failed, or the feature level is too low), ERR_SKEIN_VERSION_CONFLICT
+   *   (`ifVersion`), ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TIMEOUT
+   * @throws later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_TASK_REJECTED,
+   *   ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED. The event `failed` then says what became of each service.
    * @example
    * const { created, services } = await cluster.stacks.deploy({ name: 'shop', file: 'compose.yaml', env: process.env })
    * @example
@@ -28,16 +34,10 @@ export interface Stacks {
    *   { name: 'blog', text: 'services: { web: { image: "nginx:${TAG}" } }', env: { TAG: '1.27' } },
    *   { prune: true, onProgress: (event) => console.log(event.type) },
    * )
-   * @throws Before anything is changed: ERR_SKEIN_INVALID_STACK with `detail.problems`, ERR_SKEIN_INVALID_OPTION,
-   * ERR_SKEIN_ALREADY_EXISTS (a name belongs to something outside the stack), ERR_SKEIN_NOT_FOUND (something `external` is
-   * missing), ERR_SKEIN_PRECONDITION (a build failed, or the cluster's level is too low), ERR_SKEIN_VERSION_CONFLICT (`ifVersion`),
-   * ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TIMEOUT
-   * @throws Later: ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED, ERR_SKEIN_TASKS_EXHAUSTED, ERR_SKEIN_NOT_CONVERGED,
-   * ERR_SKEIN_ABORTED. The event `failed` then says what became of each service.
    */
   deploy(source: StackSource, o?: DeployOptions): Promise<DeployResult>
   /**
-   * Works out what `deploy` would do, and changes nothing. It refuses what a deploy would refuse before its first write.
+   * Previews what `deploy` would do, and changes nothing. It refuses what a deploy would refuse before its first write.
    * @example
    * const source = { name: 'shop', file: 'compose.yaml' }
    * const plan = await cluster.stacks.plan(source)
@@ -83,7 +83,7 @@ export interface Stacks {
    * ERR_SKEIN_NOT_FOUND (the stack, or something that the release needs and that was removed by hand), and as `deploy`
    */
   rollback(name: string, o?: StackRollbackOptions): Promise<DeployResult>
-  /** Works out what `rollback` would do, and changes nothing. */
+  /** Previews what `rollback` would do, and changes nothing. */
   planRollback(name: string, o?: RollbackPlanOptions): Promise<StackPlan>
   /**
    * Stops services, each after those that depend on it, and waits until their tasks have ended. Specs, data and routes stay. A
@@ -156,12 +156,12 @@ export interface Stacks {
   /**
    * Removes the services, secrets, configs, networks and history of one stack or several, and waits until their processes have
    * ended. Volumes stay unless you ask, and so does a network that another stack uses.
+   * @throws ERR_SKEIN_NOT_FOUND before anything is removed, ERR_SKEIN_ABORTED (`confirm` declined), ERR_SKEIN_PRECONDITION (a
+   *   volume is busy or its node offline), ERR_SKEIN_NOT_CONVERGED, and the common errors listed under `Call`
    * @example
    * await cluster.stacks.remove('shop')
    * @example
    * await cluster.stacks.remove('shop', { services: ['db'], volumes: true })
-   * @throws ERR_SKEIN_NOT_FOUND before anything is removed, ERR_SKEIN_PRECONDITION (a volume is busy or its node offline),
-   * ERR_SKEIN_NOT_CONVERGED
    */
   remove(name: string | readonly string[], o?: RemoveStackOptions): Promise<RemovedStack>
 }
@@ -169,7 +169,7 @@ export interface Stacks {
 /** Where a stack comes from: files on this host, a text, or the result of `loadStack` or `loadStackText` of `skein/compose`. */
 export type StackSource = StackFromFiles | StackFromText | { readonly loaded: LoadedStack }
 
-/** Files that you trust. They may name any other file that this process can read. */
+/** A stack given as files that you trust. They may refer to any other file that this process can read. */
 export interface StackFromFiles {
   /** A stack file, or several: a later file adds to the earlier ones, and wins. Relative paths in them start at the first one. */
   readonly file: string | readonly string[]
@@ -185,7 +185,7 @@ export interface StackFromFiles {
   readonly cwd?: string | undefined
 }
 
-/** A text, perhaps a stranger's. It can read no file and no variable, except those in `files` and `env`. */
+/** A stack given as text, which may be untrusted. It can read no file and no variable, except those in `files` and `env`. */
 export interface StackFromText {
   /** Services are called `NAME_service`. Letters, digits, `-` and `_`, at most 63. The text cannot choose another name. */
   readonly name: string
@@ -230,7 +230,7 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly anonymousVolumes?: 'keep' | 'renew' | undefined
 }
 
-/** The options of a plan, the conditions under which `stacks.deploy` writes, and whether it waits. */
+/** The options of `stacks.deploy`. */
 export interface DeployOptions extends PlanOptions {
   /** With false, resolves once everything is written. A deploy that prunes still waits for the new services. Default true. */
   readonly wait?: boolean | undefined
@@ -324,7 +324,7 @@ export interface StackServicesResult {
   readonly services: readonly Service[]
 }
 
-/** What the reader of the stack's files has to say, each note with its line. */
+/** The notes and warnings from reading the stack's files, each with its line. */
 export interface StackNotes {
   /** Keys of the Compose specification that have no effect. */
   readonly notHonoured: readonly Note[]
@@ -358,7 +358,7 @@ export interface StackDiff extends StackNotes {
   readonly remove: readonly Service[]
   /** The images to build. Whether such a service changes is known only after its build. */
   readonly builds: readonly { readonly service: string; readonly context: string }[]
-  /** The files and folders that travel with the deploy, and those that exist beside the stack file but stay. */
+  /** The files and folders that are uploaded with the deploy, and those that exist beside the stack file but stay. */
   readonly files: readonly PlannedFiles[]
   /** The networks, secrets and configs to create, and those whose labels change. */
   readonly definitions: readonly StackChange[]
@@ -390,7 +390,7 @@ export interface StackPlan extends StackDiff {
 export interface DeployResult extends StackNotes {
   /** The stack's name. */
   readonly stack: string
-  /** The number of the new release. Absent if nothing has changed, and below level 5. */
+  /** The number of the new release. Absent if nothing has changed, and below feature level 5. */
   readonly release?: number
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
@@ -488,6 +488,6 @@ export interface StackDetails extends StackSummary {
   readonly configs: readonly Config[]
   /** The networks that the stack has created. */
   readonly networks: readonly Network[]
-  /** True if a manager without quorum answered. The data may then be out of date. */
+  /** True if the response came from a manager without quorum. The data may then be out of date. */
   readonly stale: boolean
 }

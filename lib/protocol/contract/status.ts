@@ -8,7 +8,7 @@ import { nothing } from './schemas.js'
 export interface Status {
   /** The cluster's id. */
   readonly cluster: string
-  /** The id of the peer that answered. */
+  /** The id of the peer that responded. */
   readonly node: string
   /** The name of that peer. */
   readonly name: string
@@ -26,7 +26,7 @@ export interface Status {
   readonly commitIndex: number
   /** The last entry of the log that has been applied. */
   readonly appliedIndex: number
-  /** How many managers vote, how many of them answer, and how many more may fail before writes stop. */
+  /** How many managers vote, how many of them respond, and how many more may fail before writes stop. */
   readonly quorum: {
     /** The number of managers that vote in Raft. */
     readonly voters: number

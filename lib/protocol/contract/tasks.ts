@@ -49,8 +49,8 @@ export interface Task extends Meta {
   /** The task completed, and its restart policy requires no further run. */
   readonly finished: boolean
   /**
-   * The task's node is down, or is silent while there is no leader. `observed` is then the last known state. The task continues if
-   * the node returns before a replacement runs.
+   * The task's node is down, or is unresponsive while there is no leader. `observed` is then the last known state. The task
+   * continues if the node returns before a replacement runs.
    */
   readonly away: boolean
   /** The task belongs to a global service, and its node takes no tasks now. Its slot is neither restarted nor updated. */
@@ -74,7 +74,7 @@ export interface Why {
   }
   /** Earlier attempts in the slot, newest first. */
   readonly history: readonly Task[]
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale?: boolean
 }
 
@@ -94,13 +94,13 @@ export interface TaskAddresses {
   readonly addresses: Readonly<Record<string, string>>
   /** Why running tasks got no address. */
   readonly obstacle?: string
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale?: boolean
 }
 
 /** `cluster.tasks`: the states and output of replicas, and commands inside them. */
 export interface Tasks {
-  /** Looks up by id, id prefix or `service.slot`, which means the slot's newest task. */
+  /** Looks up a task by id, id prefix or `service.slot`, which means the slot's newest task. */
   get(ref: string, o?: Call): Promise<Task>
   /**
    * Lists the tasks, including those that have ended and are kept as history.

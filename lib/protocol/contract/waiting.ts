@@ -25,9 +25,9 @@ export interface NamedGoal {
   readonly goal: Goal
 }
 
-/** The end of waiting for one goal. */
+/** The result of waiting for one goal. */
 export interface GoalOutcome extends NamedGoal {
-  /** Undefined if the goal was reached. */
+  /** Why the goal failed. Undefined if it was reached. */
   readonly error: Error | undefined
   /** The slots that have a running task. */
   readonly running: number
@@ -35,9 +35,9 @@ export interface GoalOutcome extends NamedGoal {
   readonly desired: number
   /** Names of tasks that should stop, but whose state is unknown because their nodes are down. */
   readonly away: readonly string[]
-  /** Why each slot that has no node has none. */
+  /** For each slot that could not be scheduled, the reason. */
   readonly unplaced: readonly string[]
-  /** How long the wait for this goal took. */
+  /** How long the wait for this goal took, in milliseconds. */
   readonly tookMs: number
 }
 
@@ -56,7 +56,7 @@ export interface ServiceOutcome {
 
 /** A message for the person who made the change. A `warning` needs attention, and a `note` explains what happens. */
 export interface Remark {
-  /** A warning may need an answer from you; a note does not. */
+  /** A `warning` may need action from you. A `note` is only information. */
   readonly type: 'note' | 'warning'
   /** The subject, by which a program can sort remarks. */
   readonly about:
@@ -85,7 +85,7 @@ export type WaitEvent =
   | { readonly type: 'progress'; readonly name: string; readonly progress: Progress }
   /** `open` are the goals that had not ended when the wait was aborted. */
   | { readonly type: 'waited'; readonly outcomes: readonly GoalOutcome[]; readonly open: readonly NamedGoal[] }
-  /** Goals have failed for good. `errors` has the gravest first, and the call will reject with that one. */
+  /** Goals have failed permanently. `errors` has the most severe first, and the call will reject with that one. */
   | { readonly type: 'unmet'; readonly outcomes: readonly GoalOutcome[]; readonly errors: readonly Error[] }
   | Remark
 

@@ -12,7 +12,7 @@ import { key } from './schemas.js'
 import type { Service } from './service-state.js'
 import type { Task } from './tasks.js'
 
-/** The sorts of objects whose changes `watch` can yield. */
+/** The kinds of objects whose changes `watch` can yield. */
 export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
 /** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */

@@ -10,7 +10,10 @@ import type { RaftTransport } from './wire/outbox.js'
 
 /** The disk, transport, clock and state machine that a runner connects to the core. */
 export interface RaftRunnerOptions {
-  /** This peer: an integer from 1 to 2^48 - 1, never used before by anyone. A peer that lost its disk comes back under a new one. */
+  /**
+   * This peer's Raft id: an integer from 1 to 2^48 - 1 that no peer has used before. A peer that has lost its disk must rejoin
+   * under a new id.
+   */
   readonly id: RaftId
   /** The same on all peers of a group. Frames and logs of another group are refused. */
   readonly clusterId: string

@@ -3,7 +3,7 @@ import type { Applier } from './requests/applier.js'
 import { type RaftRole, roleOf } from './role-events.js'
 import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
 
-/** How many voters there are, and which of them answer. */
+/** How many voters there are, and which of them respond. */
 export interface QuorumStatus {
   /** The number of members that vote. */
   readonly voters: number
@@ -15,11 +15,11 @@ export interface QuorumStatus {
 
 /** The status of one peer, for operators and for membership management. */
 export interface RaftRunnerStatus {
-  /** This peer. */
+  /** This peer's Raft id. */
   readonly id: RaftId
   /** The latest term that this peer has seen. */
   readonly term: number
-  /** 0: unknown. */
+  /** The leader's Raft id, or 0 if it is unknown. */
   readonly leader: RaftId | 0
   /** This peer's role in that term. */
   readonly role: RaftRole

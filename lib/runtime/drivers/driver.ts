@@ -65,12 +65,9 @@ export interface DriverHost {
   statusChanged(): void
 }
 
-/** The processors, memory and platform that a driver offers to the scheduler. */
+/** The CPUs, memory and platform that a driver offers to the scheduler. */
 export interface DriverDescription {
-  /**
-   * The number of CPUs that tasks may use. It can be a fraction. Only a driver with the ability `remote` sets the node's
-   * capacity.
-   */
+  /** The number of CPUs that tasks may use, which can be a fraction. It sets the node's capacity only for a `remote` driver. */
   readonly cpus: number
   /** The memory that tasks may use, in bytes. As with `cpus`, it sets the node's capacity only for a `remote` driver. */
   readonly memoryBytes: number
@@ -166,9 +163,9 @@ export interface UnitFiles {
 /** Takes whole records in the format of `TaskLog`. The caller awaits a returned promise before it writes more. @internal */
 export type RecordSink = (records: Uint8Array) => Promise<void> | undefined
 
-/** A figure that the driver cannot measure is left out. */
+/** The resource counters of a running task. A value that the driver cannot measure is absent. */
 export interface UnitUsage {
-  /** The processor time that the task has used so far. */
+  /** The CPU time that the task has used so far. */
   readonly cpuSeconds?: number
   /** The memory that the task uses now. */
   readonly memoryBytes?: number

@@ -10,7 +10,7 @@ export interface DataPlace {
   readonly source: string
   /** For a snapshot, the index of the copied volume or path within it. Absent for live data. */
   readonly part?: number
-  /** Only this folder of the volume is meant. From level 7 it also applies to a path. */
+  /** Only this folder of the volume is meant. From feature level 7 it also applies to a path. */
   readonly folder?: string
   /** The image volumes that are mounted inside this volume or path, and are copied with it. */
   readonly inner?: readonly InnerVolume[]
@@ -42,7 +42,7 @@ export interface DataOffer {
   readonly ticket: string
 }
 
-/** What a pass demands of the containers that write the data: nothing, that none runs, or that they are paused meanwhile. */
+/** The state in which a copy pass needs the containers that write the data: running, stopped, or paused during the pass. */
 export type Stillness = 'running' | 'stopped' | 'paused'
 
 /** The progress of one copy pass of a volume transfer. */
@@ -91,14 +91,16 @@ interface Work {
 export interface DataCalls {
   /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
   lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
-  /** Gets the image of a task that is about to come. With `withVolumes`, a node of level 6 answers with its VOLUME paths. */
+  /**
+   * Gets the image of a task that is about to come. With `withVolumes`, a node of feature level 6 answers with its VOLUME paths.
+   */
   fetchImage: [
     { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
     readonly string[] | null,
   ]
-  /** Walks all files of the places. From level 6. */
+  /** Measures the volumes and paths by walking all their files. From feature level 6. */
   surveyData: [Pick<Work, 'places'>, DataSurvey]
-  /** Reads all of a copy, and answers why it does not match its checksum, or null. From level 6. */
+  /** Reads all of a copy, and answers why it does not match its checksum, or null. From feature level 6. */
   checkCopy: [Pick<Work, 'places'>, string | null]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
@@ -109,7 +111,7 @@ export interface DataCalls {
   ]
   /** Waits up to a second for the end of the pass. */
   readPass: [{ readonly id: string; readonly pass: number }, PassReport]
-  /** Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional, and from level 7. */
+  /** Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional, and from feature level 7. */
   readPause: [{ readonly id: string }, number]
   /** Reading the offer gives the inventory, and writing it takes the changes. */
   offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]

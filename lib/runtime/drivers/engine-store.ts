@@ -55,7 +55,7 @@ export interface SlotVolume {
   readonly service: string
   /** The slot's number. 0 for a global service. */
   readonly slot: number
-  /** The image's VOLUME. Nodes below level 6 do not say it. */
+  /** The image's VOLUME. Nodes below feature level 6 do not say it. */
   readonly path?: string
 }
 

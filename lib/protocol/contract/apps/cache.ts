@@ -16,7 +16,7 @@ import { ttlSchema } from './kv.js'
 
 /** The caches of one namespace together. The counts begin at zero with each new leader. */
 export interface CacheUsage {
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The number of entries, including loads in progress, and expired entries that have not been removed yet. */
   readonly entries: number
@@ -26,7 +26,7 @@ export interface CacheUsage {
   readonly hits: number
   /** Reads that reached the leader and found no value. */
   readonly misses: number
-  /** Entries that were removed to make room. */
+  /** Entries that were removed to free memory. */
   readonly evictions: number
 }
 

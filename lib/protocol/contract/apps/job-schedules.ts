@@ -41,7 +41,7 @@ export interface QueueSchedule<Data = unknown> {
   readonly lastJob?: string
 }
 
-/** One answer of `queues.schedules`. Pass `next` as `after` to read on. */
+/** One page of `queues.schedules`. Pass `next` as `after` to read on. */
 export interface QueueSchedulePage<Data = unknown> {
   /** Ordered by id. */
   readonly items: readonly QueueSchedule<Data>[]

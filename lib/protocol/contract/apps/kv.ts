@@ -14,7 +14,7 @@ import { key } from './key.js'
 export interface KeyEntry {
   /** The whole key, with its prefix. */
   readonly key: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The stored bytes. */
   readonly value: Uint8Array

@@ -45,7 +45,7 @@ export interface LeaseOptions {
 
 /** How long to wait for a lock that is held, and the lease under which to hold it. */
 export interface LockOptions extends Call, LeaseOptions {
-  /** How long to wait for other holders. 0 tries once. Default: no limit. */
+  /** Milliseconds to wait for other holders. 0 tries once. Default: no limit. */
   readonly waitMs?: number | undefined
 }
 
@@ -118,7 +118,7 @@ export interface Duty<Fence = bigint> {
    * The name that was passed to `locks.acquire`, `singleton` or `cron`. Work registered with `onLeader` is listed as `(leader)`.
    */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** Which call uses the name. */
   readonly kind: 'lock' | 'singleton' | 'schedule' | 'leader'
@@ -150,7 +150,7 @@ export interface Locks {
   acquire(name: string, o?: LockOptions): Promise<Lock>
   /**
    * Like `acquire`, but resolves to undefined if the lock is held. `waitMs` is 0 by default.
-   * @throws as `acquire`; ERR_SKEIN_TIMEOUT only if the cluster did not answer
+   * @throws as `acquire`; ERR_SKEIN_TIMEOUT only if the cluster did not respond
    * @example
    * const lock = await cluster.locks.tryAcquire('cleanup')
    * if (lock !== undefined) await cluster.kv.delete('scratch').finally(() => lock.release())
@@ -166,17 +166,17 @@ export interface Locks {
    * )
    */
   with<T>(name: string, work: (lock: Lock) => T | PromiseLike<T>, o?: LockOptions): Promise<T>
-  /** The held locks, with the processes that wait for them. */
+  /** Lists the locks that are held, with the processes that wait for them. */
   list(o?: Call): Promise<List<Duty>>
 }
 
 /** `cluster.duties`: lists and controls the singletons and cron jobs of all processes. */
 export interface Duties {
-  /** Leader work, singletons, schedules and locks, by name. */
+  /** Lists the singletons, cron jobs, locks and leader work, sorted by name. */
   list(o?: Call): Promise<List<Duty>>
   /**
-   * Has the holder of a schedule run it now, or after the run that is under way. Resolves when the cluster has stored the request.
-   * Requests that wait together share one run. The schedule's own times stay. Needs level 5.
+   * Triggers a cron job now, or after its current run. Resolves when the cluster has stored the request. Requests that wait
+   * together share one run, and the regular schedule is not affected. Needs feature level 5.
    * @throws ERR_SKEIN_NOT_FOUND if no process offers a schedule with this name
    * @example await cluster.duties.run('report')
    */

@@ -22,7 +22,7 @@ export interface Codec<C> {
   decode(bytes: Uint8Array, version?: number): C
 }
 
-/** An app's state in memory. Every manager applies the same commands `C` in the same order to its own copy. */
+/** An app's in-memory state. Every manager applies the same commands `C` in the same order to its own instance. */
 export interface StateMachine<C, R, Q = unknown, A = unknown, Snapshot extends AnySnapshot = SnapshotChunks> {
   /** Turns commands into the bytes of the log, and back. */
   readonly codec: Codec<C>
@@ -80,7 +80,7 @@ export interface Replicated<C, R, Q = unknown, A = unknown> {
 export interface MachineInfo {
   /** The name under which the machine is replicated. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The log index of the last command. */
   readonly index: number
@@ -98,7 +98,7 @@ export interface MachineInfo {
   readonly faults?: readonly CopyFault[]
 }
 
-/** What is wrong with one manager's copy of a state machine. */
+/** What is wrong with one manager's instance of a state machine. */
 export interface CopyFault {
   /** The manager's name. */
   readonly manager: string

@@ -54,7 +54,7 @@ export interface QueueSettings {
 export interface QueueStatus {
   /** The name that `createQueue` was given. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The number of jobs in each state. A cancelled or replaced job counts as active until its handler has stopped. */
   readonly counts: Readonly<Record<QueueJobState, number>>
@@ -62,7 +62,7 @@ export interface QueueStatus {
   readonly oldestWaitingMs: number
   /** The size of its jobs, with their results and errors. */
   readonly sizeBytes: number
-  /** The calls of `work` that are connected to the leader. 0 in a stale answer. */
+  /** The calls of `work` that are connected to the leader. 0 in a stale response. */
   readonly workers: number
   /** The number of its schedules. Absent if it has none. */
   readonly schedules?: number
@@ -144,7 +144,7 @@ export type QueueEvent =
   | { readonly type: 'failed'; readonly id: string; readonly error: string }
   | { readonly type: 'progress'; readonly id: string; readonly progress: unknown }
 
-/** One answer of `queues.jobs`. Pass `next` as `after` to read on. */
+/** One page of `queues.jobs`. Pass `next` as `after` to read on. */
 export interface QueueJobPage {
   /** By state, and within a state by `at`. */
   readonly items: readonly QueueJobSummary[]
@@ -197,9 +197,9 @@ export interface Queues {
   resume(name: string, o?: Call): Promise<void>
   /** Changes the given settings, and leaves the others. */
   configure(name: string, settings: QueueSettings, o?: Call): Promise<void>
-  /** Lists a page of the queue's schedules. Needs level 8. */
+  /** Lists a page of the queue's schedules. Needs feature level 8. */
   schedules(name: string, o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage>
-  /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. Needs level 8. */
+  /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. Needs feature level 8. */
   unschedule(name: string, id: string, o?: Call): Promise<boolean>
 }
 

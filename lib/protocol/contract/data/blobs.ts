@@ -11,7 +11,7 @@ import { bytes, count, nothing, shortText } from '../schemas.js'
 export interface TransferOptions {
   /** Stops the transfer. A repeat goes on where it stopped. */
   readonly signal?: AbortSignal | undefined
-  /** Is called as bytes arrive in the cluster. The sizes leave out what the cluster has already. */
+  /** Called as bytes arrive in the cluster. The sizes leave out what the cluster has already. */
   readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
 }
 
@@ -21,7 +21,7 @@ export interface PutBlobOptions extends TransferOptions {
   readonly what?: string | undefined
 }
 
-/** The digest under which `blobs.put` stored the bytes, and how many of them had to travel. */
+/** The digest under which `blobs.put` stored the bytes, and how many of them had to be uploaded. */
 export interface SentBlob {
   /** `sha256:` and the hash of the bytes. A spec names the blob by it. */
   readonly digest: string
@@ -34,10 +34,10 @@ export interface SentBlob {
 /** `cluster.blobs`: stores bytes under their digest, so that nodes can fetch them. */
 export interface Blobs {
   /**
-   * Stores a file, given by its path, or bytes. Resolves when two nodes hold them, if there are two. A blob that no service
-   * uses is collected after an hour.
-   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_PRECONDITION (below
-   * level 5, or the file changed meanwhile), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ABORTED
+   * Stores a file, given by its path, or bytes. Resolves when two nodes hold them, if there are two. A blob that no service uses
+   * is collected after an hour.
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_PRECONDITION (below feature
+   *   level 5, or the file changed meanwhile), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ABORTED
    */
   put(source: string | Uint8Array, o?: PutBlobOptions): Promise<SentBlob>
   /** Those of the digests that `put` would have to send. */

@@ -24,7 +24,7 @@ export interface BuildOptions {
   readonly signal?: AbortSignal | undefined
   /** Receives each line that the builder prints. */
   readonly onOutput?: ((line: string) => void) | undefined
-  /** Is called while the cluster takes in an image that goes to no outside registry. */
+  /** Called while the cluster takes in an image that goes to no outside registry. */
   readonly onProgress?: ((doneBytes: number, sizeBytes: number) => void) | undefined
 }
 
@@ -57,9 +57,9 @@ export interface Images {
    */
   build(spec: BuildSpec, o?: BuildOptions): Promise<BuiltImage>
   /**
-   * Sends an image of this host's Docker engine to the built-in registry. Only missing layers travel.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, no engine, or below level 5), ERR_SKEIN_STORAGE (a
-   * full disk), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_ABORTED
+   * Sends an image of this host's Docker engine to the built-in registry. Only missing layers are uploaded.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, no engine, or below feature level 5),
+   *   ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_ABORTED
    */
   push(image: string, o?: PushOptions): Promise<StoredImage & { readonly sentBytes: number }>
   /** Lists the names in the built-in registry. */
@@ -83,29 +83,29 @@ export interface LoginSpec {
 
 /** Stored registry credentials, without the password. */
 export interface Registry {
-  /** The login's namespace. Absent in `default`. */
+  /** The namespace of the credentials. Absent in `default`. */
   readonly namespace?: string
   /** The registry's host. */
   readonly registry: string
   /** The account at the registry. */
   readonly username: string
-  /** When the login was last stored. */
+  /** When the credentials were last stored. */
   readonly updatedAt: Date
 }
 
 /** `cluster.registries`: the credentials with which nodes pull private images. */
 export interface Registries {
   /**
-   * Stores a login for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.
+   * Stores credentials for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.
    * @throws ERR_SKEIN_PRECONDITION (the registry refuses the password), ERR_SKEIN_INVALID_SPEC
    */
   login(spec: LoginSpec, o?: Call): Promise<Registry & { readonly unchecked?: string }>
   /**
-   * Deletes the login for a registry's host.
+   * Deletes the credentials for a registry's host.
    * @throws ERR_SKEIN_NOT_FOUND
    */
   logout(registry: string, o?: Call): Promise<void>
-  /** Lists the logins, without their passwords. */
+  /** Lists the stored credentials, without their passwords. */
   list(o?: Call): Promise<List<Registry>>
 }
 

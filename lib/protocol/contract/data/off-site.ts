@@ -9,7 +9,7 @@ import { count, nothing, shortText } from '../schemas.js'
 import type { LongCall } from '../waiting.js'
 import { backupKey } from './backup.js'
 
-/** Where runs are stored. */
+/** Where backups are stored. */
 export interface BackupTarget {
   /** `s3://bucket/prefix` or `file:///path`. */
   readonly url: string
@@ -23,23 +23,23 @@ export interface SealedTarget extends BackupTarget {
   readonly passphrase: string
 }
 
-/** Names a run that is to be read. */
+/** Selects a backup to read from a target. */
 export interface RunSource extends SealedTarget {
-  /** The run's name. Default: the newest run that holds all volumes. */
+  /** The backup's name. Default: the newest backup that holds all volumes. */
   readonly run?: string | undefined
   /** Stops the reading with ERR_SKEIN_ABORTED. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** A run, as the names and sizes of its objects show it. */
+/** A backup on a target, as the names and sizes of its objects describe it. */
 export interface StoredRun {
   /** Unique on its target, and sorts by time. */
   readonly name: string
   /** The id of the cluster that wrote it. */
   readonly cluster: string
-  /** The run holds every write that was acknowledged before this time. */
+  /** The backup holds every write that was acknowledged before this time. */
   readonly startedAt: Date
-  /** The room that it takes on the target. */
+  /** The disk space that it takes on the target. */
   readonly sizeBytes: number
   /** `incomplete`: it lacks a volume. `unfinished`: it has no manifest. `damaged`: an object is gone, or a verification has failed. */
   readonly state: 'complete' | 'incomplete' | 'unfinished' | 'damaged'
@@ -47,7 +47,7 @@ export interface StoredRun {
 
 /** A mount, a VOLUME of the image or a process's folder whose data no backup holds. */
 export interface LeftOut {
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The service's name. */
   readonly service: string
@@ -59,7 +59,7 @@ export interface LeftOut {
   readonly cure: string
 }
 
-/** What a run would do now. Volumes and services of a namespace are named `namespace/name`. */
+/** What a backup would do now. Volumes and services of a namespace are named `namespace/name`. */
 export interface BackupPlan {
   /** The bound volumes and directories that it saves. */
   readonly volumes: readonly string[]
@@ -73,9 +73,9 @@ export interface BackupPlan {
   readonly skipped?: readonly string[]
 }
 
-/** What a complete run holds. */
+/** What a complete backup contains. */
 export interface BackupRun extends Omit<StoredRun, 'state'>, Omit<BackupPlan, 'pauses'> {
-  /** What else the run lacks, such as ACLs, a lost image, or a volume that was removed meanwhile. */
+  /** What else the backup lacks, such as ACLs, a lost image, or a volume that was removed meanwhile. */
   readonly warnings: readonly string[]
 }
 
@@ -91,13 +91,13 @@ export interface BackupRunOptions extends LongCall<BackupEvent> {
   readonly onRetry?: ((error: SkeinError) => void) | undefined
 }
 
-/** When the leader writes runs, and which it keeps. A setting that is left out stays as it is, or begins with its default. */
+/** When the leader writes backups, and which it keeps. A setting that is left out stays as it is, or begins with its default. */
 export interface BackupScheduleSpec extends SealedTarget {
   /** Five fields like `30 3 * * *`, six with seconds first, or a name like `@daily`. Default `0 3 * * *`. */
   readonly cron?: string | undefined
   /** The time zone of `cron`, and of the days and weeks of `keep`. Default 'UTC'. */
   readonly timezone?: string | undefined
-  /** The runs that stay. Only this cluster's runs are ever removed. */
+  /** The backups that stay. Only this cluster's backups are ever removed. */
   readonly keep?: { readonly [Rule in keyof Retention]?: number | undefined } | undefined
   /** `false` turns retention off, for credentials that may not delete. Default true. */
   readonly prune?: boolean | undefined
@@ -107,21 +107,21 @@ export interface BackupScheduleSpec extends SealedTarget {
 export interface BackupSchedule {
   /** The target. Only the cluster's admin sees it. */
   readonly url?: string
-  /** When runs begin. */
+  /** When backups begin. */
   readonly cron: string
   /** The time zone of `cron`. */
   readonly timezone: string
-  /** The runs that stay. */
+  /** The backups that stay. */
   readonly keep: Retention
   /** `false` if retention is off, so that `keep` has no effect. Otherwise absent. */
   readonly prune?: boolean
-  /** `paused`: it was restored from a backup, and waits for `resume`. `failed`: the last run, or its check, has failed. */
+  /** `paused`: it was restored from a backup, and waits for `resume`. `failed`: the last backup, or its check, has failed. */
   readonly state: 'waiting' | 'running' | 'overdue' | 'failed' | 'paused'
-  /** When the next run begins. Absent during a run, and while the schedule is paused. */
+  /** When the next backup begins. Absent during a backup, and while the schedule is paused. */
   readonly nextAt?: Date
-  /** Why the last run has failed. Only the cluster's admin sees it. */
+  /** Why the last backup has failed. Only the cluster's admin sees it. */
   readonly failure?: string
-  /** When the leader last read a run back and found it intact. */
+  /** When the leader last read a backup back and found it intact. */
   readonly verifiedAt?: Date
 }
 
@@ -129,11 +129,11 @@ export interface BackupSchedule {
 export interface BackupStatus {
   /** Absent if there is none. */
   readonly schedule?: BackupSchedule
-  /** The newest complete run, scheduled or not, that is not known to be damaged. */
+  /** The newest complete backup, scheduled or not, that is not known to be damaged. */
   readonly lastGood?: Pick<StoredRun, 'name' | 'startedAt' | 'sizeBytes'>
   /** Names the data that no known backup holds. Only the cluster's admin sees it. */
   readonly unsaved?: readonly string[]
-  /** True if the manager that answered has no quorum. */
+  /** True if the manager that responded has no quorum. */
   readonly stale: boolean
 }
 
@@ -144,7 +144,7 @@ export interface BackupStatus {
 export interface Backups {
   /**
    * Writes one backup from this process. It deletes no earlier backup.
-   * @throws ERR_SKEIN_STORAGE (the target failed), ERR_SKEIN_PRECONDITION (the run lacks a volume, or the level is below 6)
+   * @throws ERR_SKEIN_STORAGE (the target failed), ERR_SKEIN_PRECONDITION (the backup lacks a volume, or the level is below 6)
    * @example
    * await cluster.backups.run({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
    */
@@ -152,17 +152,24 @@ export interface Backups {
   /** Previews what a backup would save, pause and leave out. */
   plan(o?: Call): Promise<BackupPlan>
   /**
-   * Sets or changes the schedule, after the leader has written to the target. The cluster stores the credentials and a key that is
-   * derived from the passphrase. `warnings` name a session token, and a passphrase that does not open the last run.
+   * Sets or changes the schedule, after the leader has written to the target. The cluster stores the credentials and a key that
+   * is derived from the passphrase. `warnings` name a session token, and a passphrase that does not open the last backup.
    * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory, or another call has removed or
-   * moved the schedule meanwhile)
+   *   moved the schedule meanwhile)
    */
   schedule(spec: BackupScheduleSpec, o?: Call): Promise<BackupSchedule & { readonly warnings: readonly string[] }>
-  /** Starts a schedule that a restore has paused. It never removes the old cluster's runs. @throws ERR_SKEIN_NOT_FOUND, and as `schedule` */
+  /**
+   * Resumes a schedule that a restore has paused. It never deletes the old cluster's backups.
+   * @throws ERR_SKEIN_NOT_FOUND, and as
+   * `schedule`
+   */
   resume(o?: Call): Promise<BackupSchedule>
-  /** Removes the schedule with its credentials. The runs stay. @throws ERR_SKEIN_NOT_FOUND */
+  /** Removes the schedule with its credentials. The backups stay. @throws ERR_SKEIN_NOT_FOUND */
   unschedule(o?: Call): Promise<void>
-  /** Has the leader list the runs on the schedule's target, newest first. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
+  /**
+   * Lists the backups on the schedule's target, newest first. The leader reads the target.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE
+   */
   list(o?: Call): Promise<readonly StoredRun[]>
   /** Reads the backup schedule and the last good backup. */
   status(o?: Call): Promise<BackupStatus>

@@ -10,7 +10,7 @@ import { byFilter, byRef, bytes, labelChange, labels, ref } from '../schemas.js'
 export interface Secret extends Meta {
   /** The name by which specs refer to the secret. */
   readonly name: string
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
   /** The note that was given at creation. */
   readonly note?: string
@@ -22,9 +22,9 @@ export interface PayloadSpec {
   readonly name: string
   /** 1 byte to 500 KiB (a secret) or 1,000 KiB (a config); a text is taken as UTF-8. */
   readonly data: Uint8Array | string
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
-  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs cluster level 5. */
+  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs feature level 5. */
   readonly note?: string | undefined
 }
 
@@ -54,7 +54,7 @@ export interface Secrets {
   /** Sets labels; null removes a label. The value is immutable, so a new value needs a new secret. */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Secret>
   /**
-   * Deletes a secret for good.
+   * Deletes a secret permanently.
    * @throws ERR_SKEIN_PRECONDITION while services use it, naming them
    */
   remove(ref: string, o?: Call): Promise<void>
@@ -64,7 +64,7 @@ export interface Secrets {
 export interface Config extends Meta {
   /** The name by which specs refer to the config. */
   readonly name: string
-  /** Your own notes, by which lists can be filtered. */
+  /** Key-value labels, by which lists can be filtered. */
   readonly labels: Readonly<Record<string, string>>
   /** The note that was given at creation. */
   readonly note?: string
@@ -98,7 +98,7 @@ export interface Configs {
    */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Config>
   /**
-   * Deletes a config for good.
+   * Deletes a config permanently.
    * @throws ERR_SKEIN_PRECONDITION while services use it, naming them; ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN
    */
   remove(ref: string, o?: Call): Promise<void>

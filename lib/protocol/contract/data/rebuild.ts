@@ -7,9 +7,9 @@ import { nothing, shortText } from '../schemas.js'
 import type { RunSource } from './off-site.js'
 import type { ImportCall, VolumeTransfer } from './transfers.js'
 
-/** The state of a cluster that `restoreRun` has founded. */
+/** The state of a cluster that `restoreRun` has bootstrapped. */
 export interface RebuildStatus {
-  /** The name of the run. */
+  /** The name of the backup. */
   readonly run: string
   /** The number of volumes and bound paths whose data has not returned yet, and of stacks that lack their node or files. */
   readonly waiting: number
@@ -21,7 +21,7 @@ export interface RebuildStatus {
 export interface VolumePlacement {
   /** As `volumes.get` takes it in its namespace. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The name of the old cluster's node that had it. */
   readonly from: string
@@ -29,7 +29,7 @@ export interface VolumePlacement {
   readonly to?: string
   /** Set for sent files that no task had changed. The slot shares the copy that `to` has already. */
   readonly isShared?: boolean
-  /** Set for a removed slot's directory that fits no node. It stays in the run, and does not fail the rebuild. */
+  /** Set for a removed slot's directory that fits no node. It stays in the backup, and does not fail the rebuild. */
   readonly isLeftOver?: boolean
   /** Why it waits, with the remedy. */
   readonly why?: string
@@ -60,7 +60,7 @@ export type RebuildEvent =
   | { readonly type: 'restored'; readonly volume: VolumePlacement }
   | { readonly type: 'failed'; readonly volume: VolumePlacement; readonly error: Error }
 
-/** The target of `rebuild.restoreVolumes`, and how it waits. The cluster knows the run. */
+/** The target of `rebuild.restoreVolumes`, and how it waits. The cluster knows the backup. */
 export interface RestoreVolumesOptions extends Omit<RunSource, 'run'> {
   /** Waits for fitting nodes and repeats failed imports, until all data is back. Default false. */
   readonly wait?: boolean | undefined
@@ -72,7 +72,7 @@ export interface RestoreVolumesOptions extends Omit<RunSource, 'run'> {
 
 /** The calls of `cluster.rebuild`. Only `restoreVolume` is open to others than the cluster's admin. */
 export interface Rebuilds {
-  /** Null unless `restoreRun` has founded this cluster. */
+  /** Null unless `restoreRun` has bootstrapped this cluster. */
   status(o?: Call): Promise<RebuildStatus | null>
   /**
    * Places and imports the data that has not returned yet, in all namespaces. A repeated call goes on, and leaves returned data alone.
@@ -84,9 +84,9 @@ export interface Rebuilds {
    */
   restoreVolumes(o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]>
   /**
-   * Imports one volume or bound path of a run into any cluster. The replaced data is kept as an `undo` copy. A stack in Compose
-   * mode that has lost its node follows, with its project files. The path of a project file restores it if it is missing.
-   * @throws ERR_SKEIN_NOT_FOUND (the run lacks it), ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED, and the errors of `volumes.import`
+   * Imports one volume or bound path of a backup into any cluster. The replaced data is kept as an `undo` copy. A stack in
+   * Compose mode that has lost its node follows, with its project files. The path of a project file restores it if it is missing.
+   * @throws ERR_SKEIN_NOT_FOUND (the backup lacks it), ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED, and the errors of `volumes.import`
    */
   restoreVolume(name: string, source: RunSource, o?: Omit<ImportCall, 'outsideLinks'>): Promise<VolumeTransfer>
   /** Lets one service run during a rehearsal. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no rehearsal) */

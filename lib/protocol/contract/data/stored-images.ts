@@ -8,17 +8,17 @@ import { blobDigest, type TransferOptions, writeBytesMax } from './blobs.js'
 
 /** A name in the built-in registry. */
 export interface StoredImage {
-  /** With its tag, such as `web:latest`. */
+  /** The image's name with its tag, such as `web:latest`. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The digest of the image's configuration. It is the same for both image stores. */
   readonly digest: string
-  /** Such as `linux/amd64`. */
+  /** The image's platform, such as `linux/amd64`. */
   readonly platform: string
-  /** All layers, uncompressed. */
+  /** The uncompressed size of all layers, in bytes. */
   readonly sizeBytes: number
-  /** How many nodes that are up hold its rarest layer. With 0, push the image again. */
+  /** The number of live nodes that hold a replica of the image's least replicated layer. If it is 0, push the image again. */
   readonly copies: number
   /** The services that run the image under this name. */
   readonly services: readonly string[]

@@ -12,11 +12,11 @@ import { nothing, shortText } from '../schemas.js'
 export interface VolumeTransfer {
   /** Also the id of the copy that it takes. */
   readonly id: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** `return` takes a move back. An import ends with a `restore`. */
   readonly kind: TransferKind
-  /** The volumes and bound paths that travel together. */
+  /** The volumes and bound paths that are transferred together. */
   readonly volumes: readonly string[]
   /** The name of the node that sends. */
   readonly from: string
@@ -52,11 +52,11 @@ export interface VolumeTransfer {
   readonly startedAt: Date
 }
 
-/** Data on a node that no task runs on. */
+/** A snapshot, or other volume data on a node that no task is using. */
 export interface SpareCopy {
   /** Names it in `restore`, `export` and `discard`. */
   readonly id: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** `source`: kept by a move until its tasks are healthy. `replaced`: left by a restore, or a directory that has moved. `upload`: of an unfinished import. `undo`: overwritten by a restore. */
   readonly kind: 'copy' | 'source' | 'replaced' | 'upload' | 'undo'
@@ -64,7 +64,7 @@ export interface SpareCopy {
   readonly volumes: readonly string[]
   /** The name of the node that has it. */
   readonly nodeName: string
-  /** Without holes. */
+  /** The size of the data in bytes, not counting holes in sparse files. */
   readonly sizeBytes: number
   /** When the data was in this state. */
   readonly takenAt: Date
@@ -89,7 +89,7 @@ export interface TransferCall extends Call {
 export interface RestoreCall extends TransferCall {
   /** The node that gets the data. Default: the volume's node if it can run the tasks, or else another. */
   readonly to?: string | undefined
-  /** Replaces data that is intact, and keeps it as an `undo` copy if there is room. */
+  /** Replaces data that is intact, and keeps it as an `undo` copy if there is disk space. */
   readonly force?: boolean | undefined
 }
 
@@ -109,7 +109,7 @@ export interface ImportCall extends Omit<RestoreCall, 'wait'> {
 export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> {
   /** Exports the copy with this id, or the `newest`, and leaves the tasks alone. */
   readonly copy?: string | undefined
-  /** Reads the files while tasks write them. This needs no room for a copy, but may tear a database. */
+  /** Reads the files while tasks write them. This needs no disk space for a snapshot, but may tear a database. */
   readonly live?: boolean | undefined
   /** Called with the bytes that have been read, and the size of the data. */
   readonly onBytes?: ((doneBytes: number, totalBytes: number) => void) | undefined
@@ -126,15 +126,21 @@ export interface VolumeTransfers {
   move(name: string, node: string, o?: TransferCall): Promise<VolumeTransfer>
   /** Binds the data to the source that a move has kept. What the tasks have written since stays on the other node. */
   moveBack(name: string, o?: TransferCall): Promise<VolumeTransfer>
-  /** Ends the volume's transfer before its switch. A restore puts back what it has overwritten. @throws ERR_SKEIN_PRECONDITION */
+  /**
+   * Cancels a volume's transfer before the tasks switch to the new data. A cancelled restore reverts what it has overwritten.
+   * @throws ERR_SKEIN_PRECONDITION
+   */
   cancel(name: string, o?: Call): Promise<VolumeTransfer>
   /** Lists the transfers under way, and the last of each volume. */
   transfers(o?: Call): Promise<List<VolumeTransfer>>
-  /** Takes a copy now, as a service's `backup` does. */
+  /** Takes a snapshot of a volume now, as a service's `backup` schedule does. */
   copy(name: string, o?: TransferCall & { readonly to?: string | undefined }): Promise<VolumeTransfer>
-  /** Lists the spare copies, newest first. With `retired`, lists the retired volumes instead. */
+  /** Lists the snapshots and other unused volume data, newest first. With `retired`, lists the retired volumes instead. */
   copies(o?: Call & { readonly retired?: boolean | undefined }): Promise<List<SpareCopy>>
-  /** Deletes a spare copy, as soon as its node answers. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (it is being restored) */
+  /**
+   * Deletes a snapshot or other unused volume data, as soon as its node responds.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (it is being restored)
+   */
   discard(id: string, o?: Call): Promise<void>
   /**
    * Starts the tasks on the newest copy, or on the one with the id `copy`. The copy's other volumes return too if they are lost,

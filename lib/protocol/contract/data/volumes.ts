@@ -24,7 +24,7 @@ export interface Volume {
   readonly nodeName: string | undefined
   /** The names of the services that mount the volume. */
   readonly services: readonly string[]
-  /** The volume in each engine that answered and has it. */
+  /** The volume in each engine that responded and has it. */
   readonly copies: readonly VolumeCopy[]
   /** Set for a copy of sent files that no task has changed. Its slot does not wait for a lost node. */
   readonly isUnchanged?: boolean
@@ -33,7 +33,9 @@ export interface Volume {
    * task of a `database` waits for its node. Backups hold neither.
    */
   readonly binding?: 'loose' | 'database'
-  /** The room that the data took at its last measurement. Absent until then, for network storage, and below level 6. */
+  /**
+   * The disk space that the data took at its last measurement. Absent until then, for network storage, and below feature level 6.
+   */
   readonly sizeBytes?: number
   /** When the newest copy was taken whose node is not down. */
   readonly copiedAt?: Date
@@ -72,7 +74,7 @@ export interface Volumes extends VolumeTransfers {
   /** Lists the volumes and bound paths, with their nodes and services. `loose` adds the slots' own volumes that hold no task. */
   list(o?: Call & { readonly loose?: boolean | undefined }): Promise<List<Volume>>
   /**
-   * Says what an operation would do to the data of running services, except for data that it keeps. Needs feature level 8.
+   * Previews what an operation would do to the data of running services, except for data that it keeps. Needs feature level 8.
    * @throws ERR_SKEIN_NOT_FOUND
    */
   plan(operation: DataOperation, o?: DataPlanCall): Promise<readonly DataFate[]>
@@ -93,8 +95,9 @@ export interface Volumes extends VolumeTransfers {
    */
   reserve(specs: readonly ServiceSpec[], o?: Call): Promise<void>
   /**
-   * Deletes a volume with its data. A directory is only forgotten. With `force`, a volume whose node is down or gone is forgotten, even if a service mounts it.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not answer)
+   * Deletes a volume with its data. A directory is only forgotten. With `force`, a volume whose node is down or gone is
+   * forgotten, even if a service mounts it.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not respond)
    */
   remove(name: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
 }

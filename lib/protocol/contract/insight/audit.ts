@@ -17,7 +17,7 @@ export interface AuditEntry extends AuditFacts {
   readonly outcome: 'allowed' | 'refused'
   /** The entry as one line, without its time. */
   readonly text: string
-  /** True if a manager without quorum answered. Later entries may be missing. */
+  /** True if the response came from a manager without quorum. Later entries may be missing. */
   readonly stale?: boolean
 }
 

@@ -16,7 +16,7 @@ export interface ClusterEvent extends EventFacts {
   readonly by?: string
   /** The event as one line, without its time. */
   readonly text: string
-  /** True if a manager without quorum answered. Later events may be missing. */
+  /** True if the response came from a manager without quorum. Later events may be missing. */
   readonly stale?: boolean
 }
 

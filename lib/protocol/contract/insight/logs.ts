@@ -28,7 +28,7 @@ export interface LogLine {
   readonly unfinished?: true
   /**
    * The line is from skein, and says why the answer is incomplete. Its `task` is ''.
-   * - `unanswered`: `node` did not answer, or runs a release that cannot search. If `node` is '', no manager answered.
+   * - `unanswered`: `node` did not respond, or runs a release that cannot search. If `node` is '', no manager responded.
    * - `cut`: lines were left out, because the answer reached its limit of size or time.
    * - `deleted`: the asked time begins before the lines that `node` still keeps.
    * - `tailed`: there are more lines than `tail` or `head` asked for. Only with `coverage`.
@@ -38,13 +38,13 @@ export interface LogLine {
 
 /** With `grep`, `until` or `head`, the call is a search: it yields the newest 10,000 matches, and `tail` counts over all tasks together. */
 export interface LogSearchOptions extends LogOptions {
-  /** Only lines that contain this text, of at most 256 characters. It is no regular expression. Needs cluster level 5. */
+  /** Only lines that contain this text, of at most 256 characters. It is no regular expression. Needs feature level 5. */
   readonly grep?: string | undefined
   /** `grep` matches upper and lower case alike. Default false. */
   readonly ignoreCase?: boolean | undefined
-  /** Leaves out newer lines. It does not go with `follow`. Needs cluster level 5. */
+  /** Leaves out newer lines. It does not go with `follow`. Needs feature level 5. */
   readonly until?: Date | undefined
-  /** The number of oldest lines to return. It does not go with `tail`, `follow` or `access`. Needs cluster level 6. */
+  /** The number of oldest lines to return. It does not go with `tail`, `follow` or `access`. Needs feature level 6. */
   readonly head?: number | undefined
   /** A match of `grep` brings the whole stack trace that it begins or is part of. Default false. */
   readonly traces?: boolean | undefined

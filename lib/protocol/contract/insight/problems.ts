@@ -9,7 +9,7 @@ import { nothing } from '../schemas.js'
 export interface Problem {
   /** The same for as long as the problem lasts, on every manager, such as `quorum` or `node/NODE-ID`. */
   readonly id: string
-  /** What is affected. `host` is a finding of `doctor` about a node. `unreachable`: no manager answered. */
+  /** What is affected. `host` is a finding of `doctor` about a node. `unreachable`: no manager responded. */
   readonly kind:
     | 'unreachable'
     | 'quorum'

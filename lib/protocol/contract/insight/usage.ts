@@ -52,7 +52,7 @@ export interface ServiceUsage extends LiveUsage, GaugeUsage {
   readonly id: string
   /** The service's name. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The running tasks. */
   readonly tasks: number
@@ -76,7 +76,7 @@ export interface TaskUsage extends UsageFigures, GaugeUsage {
   readonly id: string
   /** The task's name, such as `web.1`. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The service's id. */
   readonly service: string
@@ -94,13 +94,13 @@ export interface ClusterUsage {
   readonly nodes: readonly NodeUsage[]
   /** The names of the nodes that are not down and have no fresh figures. The sums lack their part. */
   readonly unreported: readonly string[]
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale: boolean
 }
 
 /** What each task uses now, and which nodes have not reported. */
 export interface TaskUsageList extends List<TaskUsage> {
-  /** The names of the nodes that were asked and did not answer. */
+  /** The names of the nodes that were asked and did not respond. */
   readonly unreported: readonly string[]
 }
 
@@ -116,11 +116,11 @@ export interface UsageHistory {
   readonly stepMs: number
   /** One point for every step of the last hour, oldest first. */
   readonly points: readonly UsagePoint[]
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale: boolean
 }
 
-/** `cluster.usage`: processor use, memory and requests, now and during the last hour. */
+/** `cluster.usage`: CPU usage, memory and requests, now and during the last hour. */
 export interface Usage {
   /**
    * What each service and each node uses now. The managers have these figures, so the call asks no node.

@@ -5,9 +5,9 @@ import { type Summary, Tally } from '../summary.js'
 
 /** Ends the wait for a request by a deadline or a signal. */
 export interface WaitOptions {
-  /** Milliseconds from now. Past it the outcome is unknown, not failed. */
+  /** The timeout in milliseconds. A write that misses it may still be applied. */
   readonly deadlineMs?: number | undefined
-  /** Ends the wait. */
+  /** Cancels the wait. A write that was already proposed may still be applied. */
   readonly signal?: AbortSignal | undefined
 }
 

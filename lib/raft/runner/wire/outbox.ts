@@ -4,7 +4,7 @@ import type { Message, RaftId } from '../../core/index.js'
 import { coalesce } from './coalesce.js'
 import { encodeFrame, frameHead, messageSizeBytes } from './raft-codec.js'
 
-/** How frames reach other peers. Lossy and reordered is fine; altered is not. */
+/** Carries frames between peers. It may lose or reorder them, but must not alter them. */
 export interface RaftTransport {
   /**
    * Queues one frame of messages for a peer. Returns false if that was not possible. Never blocks or throws.

@@ -30,7 +30,7 @@ export interface RootLook {
   readonly identity: string
   /** The owner, permissions and kind of contents of its top directory or file. */
   readonly top?: Top
-  /** The size of a directory's file system. From level 7. */
+  /** The size of a directory's file system. From feature level 7. */
   readonly diskBytes?: number
 }
 
