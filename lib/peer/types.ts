@@ -18,7 +18,7 @@ export interface PeerEvents {
    * So `leading` is true in the listener, and false again at the next event. An exception in a listener becomes a process warning.
    */
   leader: [{ readonly leader: string | undefined; readonly term: number }]
-  /** This peer was promoted or demoted. */
+  /** This peer was promoted to manager or demoted to worker. */
   role: [{ readonly role: NodeRole; readonly was: NodeRole }]
   /** The failure detector's view of another peer has changed. `left` is an orderly stop; `gone` is a failure or a removal. */
   member: [{ readonly node: string; readonly state: 'alive' | 'suspect' | 'gone' | 'left' }]
@@ -28,6 +28,7 @@ export interface PeerEvents {
 
 /** Numbers, and tables of them; docs/reference/metrics.md says what each means and in which unit. */
 export interface Metrics {
+  /** One metric. A summary is an object with `count`, `sum` and `max`, and a per-peer metric is keyed by Raft id. */
   readonly [name: string]: number | Readonly<Record<string, number>>
 }
 
@@ -44,7 +45,7 @@ export interface Dashboard {
   link(o?: { readonly operate?: boolean | undefined }): string
 }
 
-/** A running process of the cluster; also a `Cluster` to work with. */
+/** A process that is a member of the cluster. It also has all the methods of `Cluster`. */
 export interface Peer extends Cluster, Replication, AsyncDisposable {
   /** The id of this peer's node. */
   readonly id: string
@@ -74,12 +75,19 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
    * })
    */
   onLeader(work: (turn: Turn) => unknown, o?: LeaseOptions): Registration
-  /** Stops the local tasks, hands over leadership and closes everything. Pending calls get 1 s to finish. Idempotent. */
+  /**
+   * Stops the local tasks, transfers leadership and closes all connections and files. Pending calls get 1 s to finish. The node
+   * stays a member of the cluster; `leave` removes it. Idempotent.
+   * @throws ERR_SKEIN_INVALID_OPTION, for example for `tasks: 'keep'` on a peer without `dir`
+   * @example
+   * process.once('SIGTERM', () => peer.stop({ drain: true, timeoutMs: 20_000 }))
+   */
   stop(o?: StopOptions): Promise<void>
   /**
-   * Stops this peer and removes its node from the cluster for good. A later start on its directory fails with ERR_SKEIN_REMOVED.
+   * Stops this peer and removes its node from the cluster permanently. A later start on its directory fails with
+   * ERR_SKEIN_REMOVED.
    * @throws ERR_SKEIN_NO_QUORUM or ERR_SKEIN_PRECONDITION (the cluster needs this manager), and the peer keeps running;
-   * ERR_SKEIN_PRECONDITION with `what: 'not removed'` if it stopped but no leader confirmed the removal; ERR_SKEIN_STOPPED
+   *   ERR_SKEIN_PRECONDITION with `what: 'not removed'` if it stopped but no leader confirmed the removal; ERR_SKEIN_STOPPED
    */
   leave(o?: LeaveOptions): Promise<void>
   /** This peer's local view of the cluster. Makes no network call. */

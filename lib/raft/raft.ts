@@ -24,6 +24,7 @@ import {
 import { notLeader } from './runner/requests/refusals.js'
 import { encodeRequest, type StateMachine, TypedMachine } from './typed-machine.js'
 
+/** The options that `Raft.open` passes to its runner unchanged. */
 type Inherited = Omit<RaftRunnerOptions, 'bootstrap' | 'stateMachine' | 'clock' | 'random'>
 
 /** What `Raft.open` needs: an identity, a transport and a state machine. */
@@ -37,9 +38,9 @@ export interface RaftPeerOptions<C, R> extends Inherited {
   readonly bootstrap?: readonly RaftId[] | undefined
   /** Maintains the desired number of live voters while this peer leads. Use the same value on every peer. Default: off. */
   readonly autopilot?: AutopilotOptions | undefined
-  /** Default: the process's clock. */
+  /** The source of time and timers, for tests. Default: the process's clock. */
   readonly clock?: Clock | undefined
-  /** Default: the process's source of randomness. */
+  /** The source of randomness for election timeouts, for tests. Default: the process's own. */
   readonly random?: Random | undefined
 }
 
@@ -95,8 +96,9 @@ export class Raft<C, R> implements AsyncDisposable {
   }
 
   /**
-   * Opens log and snapshots and fills the machine from the newest snapshot. Nothing is sent before `start`.
-   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
+   * Opens the log and snapshots, and restores the state machine from the newest snapshot. Nothing is sent before `start`.
+   * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_IN_USE,
+   *   ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    * @example
    * import { Raft, type RaftTransport, type StateMachine } from 'skein/raft'
    *
@@ -144,11 +146,12 @@ export class Raft<C, R> implements AsyncDisposable {
     await Promise.all([this.#autopilot?.stop(), this.#runner.stop()])
   }
 
+  /** Calls `stop`, so that `await using` closes the peer. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }
 
-  /** For the transport: a frame from another peer. */
+  /** Delivers a frame from another peer. Your transport calls this for each frame that it receives. */
   receive(from: RaftId, frame: Uint8Array): void {
     this.#runner.receive(from, frame)
   }
@@ -161,7 +164,10 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#runner.receiveSnapshotPiece(from, piece)
   }
 
-  /** For the transport: a peer cannot be reached. `dead`: connections are refused, its process is gone. */
+  /**
+   * Reports that your transport cannot reach a peer. Pass `dead` if connections are refused, which means that its process has
+   * exited.
+   */
   reportUnreachable(id: RaftId, evidence: 'lost' | 'dead' = 'lost'): void {
     this.#runner.reportUnreachable(id, evidence)
   }
@@ -173,6 +179,12 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} definitely not proposed: ERR_SKEIN_NOT_LEADER, ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_ABORTED,
    *   ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE, ERR_SKEIN_INVALID_OPTION; may have happened: ERR_SKEIN_OUTCOME_UNKNOWN; or what `codec.encode` throws
    * @see Ongaro 2014 §6.3
+   * @example
+   * import type { Raft } from 'skein/raft'
+   *
+   * declare const raft: Raft<string, number>
+   *
+   * const result = await raft.apply('increment', { requestId: 'order-7', deadlineMs: 5_000 })
    */
   async apply(command: C, o: ApplyOptions = {}): Promise<R> {
     if (o.requestId !== undefined && typeof o.requestId !== 'string') throw unexpectedOption('requestId', o.requestId, 'a text')
@@ -185,6 +197,14 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_BUSY, ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED,
    * ERR_SKEIN_STORAGE, or what `look` throws
    * @see Ongaro 2014 §6.4, §6.4.1
+   * @example
+   * import type { Raft } from 'skein/raft'
+   *
+   * declare const raft: Raft<string, number>
+   *
+   * declare const state: { total: number } // what your state machine's apply changes
+   *
+   * console.log(await raft.read(() => state.total))
    */
   async read<T>(look: () => T, { consistency = 'linearizable', ...wait }: ReadOptions = {}): Promise<T> {
     if (consistency !== 'linearizable' && consistency !== 'lease' && consistency !== 'stale') {
@@ -228,7 +248,20 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.#change('addVoter', id, o)
   }
 
-  /** Adds a member that receives everything and has no vote; otherwise as `addVoter`. */
+  /**
+   * Adds a learner: a member that replicates the log but does not vote. Resolves with the new configuration.
+   * @throws {SkeinError} ERR_SKEIN_NOT_LEADER, ERR_SKEIN_CONF_CHANGE (such as another change in progress), ERR_SKEIN_REMOVED (the
+   *   id is a former member), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_NO_QUORUM, ERR_SKEIN_OUTCOME_UNKNOWN, ERR_SKEIN_BUSY,
+   *   ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE
+   * @example
+   * import type { Raft } from 'skein/raft'
+   *
+   * declare const raft: Raft<string, number>
+   *
+   * const { learners } = await raft.addLearner(4)
+   * // Later, once member 4 has caught up:
+   * await raft.promote(4)
+   */
   addLearner(id: RaftId, o?: WaitOptions): Promise<ConfState> {
     return this.#change('addLearner', id, o)
   }

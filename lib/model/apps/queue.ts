@@ -4,8 +4,9 @@ import type { InNamespace } from '../tenants/namespace.js'
 /** The level of cancelling, replacing, rates, stacks and late successes. */
 export const jobControlLevel = 6
 
+/** The states of a job in a queue. */
 export const jobStates = ['waiting', 'delayed', 'blocked', 'active', 'completed', 'dead', 'cancelled'] as const
-/** A `blocked` job stands behind another job of its group. A `dead` job has failed for good. */
+/** The state of a job. A `blocked` job waits for an earlier job of its group. A `dead` job has failed permanently. */
 export type QueueJobState = (typeof jobStates)[number]
 
 /** Counts since the queue was last empty and without settings. */
@@ -18,7 +19,7 @@ export interface QueueTotals {
   readonly failed: number
   /** Attempts whose worker was lost. */
   readonly lost: number
-  /** Jobs that failed for good. */
+  /** Jobs that failed permanently. */
   readonly dead: number
 }
 

@@ -1,5 +1,9 @@
 /** A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and are judged by it. Pure. */
 
+/**
+ * A canary is the first stage of a rollout: a few tasks of the new version get a share of the requests, and their error rate
+ * decides whether it continues.
+ */
 export interface CanaryPolicy {
   /** Tasks of the new version that run until the promotion, at most one for each slot. Default 1. */
   readonly replicas?: number | 'all'
@@ -67,7 +71,7 @@ function countedFromMs({ rollout, unobserved }: WithCanary): number {
 export interface RequestCount {
   /** Requests that have ended. */
   readonly requests: number
-  /** Requests that ended with a 5xx answer. */
+  /** Requests that ended with a 5xx response. */
   readonly errors: number
   /** Requests that a canary has got, and has not begun to answer. Absent if there are none. */
   readonly unanswered?: number | undefined

@@ -14,7 +14,7 @@ export interface ServicePlan {
   readonly version: number
   /** The spec that `services.apply` would write. */
   readonly spec: ServiceSpec
-  /** The fields that differ from the present spec. */
+  /** The fields that differ from the current spec. */
   readonly changes: readonly FieldChange[]
   /** In the order in which they begin. */
   readonly steps: readonly PlannedStep[]
@@ -34,13 +34,13 @@ export interface DrainedService extends Pick<ServicePlan, 'name' | 'steps' | 'is
   readonly data?: readonly DataFate[]
 }
 
-/** The values of environment variables are left out, because they may be secret. */
+/** A change to one field of a spec. The values of environment variables are left out, because they may be secret. */
 export interface FieldChange {
   /** Such as `task.env.LOG_LEVEL`. */
   readonly path: string
   /** What happens to the field. */
   readonly type: 'added' | 'removed' | 'changed'
-  /** The present value. */
+  /** The current value. */
   readonly from?: unknown
   /** The new value. */
   readonly to?: unknown
@@ -52,7 +52,7 @@ export interface PlannedStep {
   readonly wave: number
   /** `move` replaces a task by one on another node. */
   readonly action: 'start' | 'stop' | 'replace' | 'move'
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly task: string
   /** The number of the task's slot. */
   readonly slot: number
@@ -70,6 +70,6 @@ export interface Unplaced {
   readonly count: number
   /** Why no node suits them. */
   readonly why: string
-  /** A single change that would make room, if one was found. */
+  /** A single change that would free enough capacity, if one was found. */
   readonly remedy?: string
 }

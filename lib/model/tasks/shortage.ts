@@ -2,13 +2,13 @@
 import { memory } from '../../base/text/size-text.js'
 import { tasksText } from './rebalance.js'
 
-/** The amounts are sums over the waiting tasks. Divide by `tasks` for what must fit on one node. */
+/** The capacity that pending tasks need. The amounts are totals; divide by `tasks` for what must fit on one node. */
 export interface Shortage {
   /** The tasks that wait for a node. */
   readonly tasks: number
   /** The fewest new nodes, however large. It exceeds 1 if a node can take only some of the tasks, as with `maxPerNode`. */
   readonly nodes: number
-  /** The processors that they reserve. */
+  /** The CPUs that they reserve. */
   readonly cpus: number
   /** The memory that they reserve. */
   readonly memoryBytes: number

@@ -38,20 +38,23 @@ export interface ExecOptions {
   readonly user?: string | undefined
 }
 
-/** One measurement of a running task's processor use, memory and traffic. */
+/** One measurement of a running task's CPU usage, memory and traffic. */
 export interface UnitStats {
-  /** Processor use over about a second; 1 is one core. */
+  /** CPU usage over about a second; 1 is one core. */
   readonly cpus: number
-  /** Without file cache that the kernel can reclaim. */
+  /** Memory in use, in bytes, without file cache that the kernel can reclaim. */
   readonly memoryBytes: number
+  /** The task's memory limit in bytes, or the host's memory if it has none. */
   readonly memoryLimitBytes: number
   /** The number of processes and threads. */
   readonly pids: number
-  /** Network traffic since the task started. Absent for a process. */
+  /** Bytes received over the network since the task started. Absent for a process. */
   readonly receivedBytes?: number
+  /** Bytes sent over the network since the task started. Absent for a process. */
   readonly sentBytes?: number
-  /** Disk traffic since the task started. Absent for a process if the kernel does not count it. */
+  /** Bytes read from disk since the task started. Absent for a process if the kernel does not count them. */
   readonly readBytes?: number
+  /** Bytes written to disk since the task started. Absent for a process if the kernel does not count them. */
   readonly writtenBytes?: number
 }
 
@@ -63,7 +66,7 @@ export interface LogOptions {
   readonly tail?: number | undefined
   /** Leaves out older lines. */
   readonly since?: Date | undefined
-  /** Default: both. */
+  /** The output streams to include. Default: both. */
   readonly streams?: readonly ('stdout' | 'stderr')[] | undefined
   /** Stops the reading. */
   readonly signal?: AbortSignal | undefined
@@ -75,7 +78,7 @@ export interface UnitLogLine {
   readonly stream: 'stdout' | 'stderr'
   /** When the line was written. */
   readonly at: Date
-  /** Without its newline. */
+  /** The line without its line break. */
   readonly text: string
   /** The raw line. Present only if it is not valid UTF-8; `text` then has U+FFFD in place of the invalid bytes. */
   readonly bytes?: Uint8Array

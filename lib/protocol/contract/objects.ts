@@ -15,17 +15,17 @@ export interface Meta {
   readonly createdAt: Date
   /** When the object was last written. */
   readonly updatedAt: Date
-  /** True if a manager without quorum answered. The data may be out of date. */
+  /** True if the response came from a manager without quorum. The data may be out of date. */
   readonly stale?: boolean
 }
 
-/** `stale` is true if a manager without quorum answered. The items may then be out of date. */
+/** The result of a list call: the items, and the version at which they were read. */
 export interface List<T> {
   /** The objects that were found. */
   readonly items: readonly T[]
   /** The version of the store that was read. Pass it to `watch` as `since`. */
   readonly version: Version
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale: boolean
 }
 

@@ -31,24 +31,30 @@ export interface ServiceVersion {
   readonly changes?: readonly FieldChange[]
   /** With the option `changes`: what a rollback to the version would change now. Absent for the current version. */
   readonly changesOnRollback?: readonly FieldChange[]
-  /** With the option `changes`: a line for each guard of a route that this rollback would take off or alter. Absent if none. */
+  /**
+   * With the option `changes`: a line for each access rule of a route that this rollback would remove or change. Absent if none.
+   */
   readonly warningsOnRollback?: readonly string[]
-  /** Set if a manager without a quorum answered. */
+  /** Set if the response came from a manager without quorum. */
   readonly stale?: boolean
 }
 
+/** The methods of `cluster.services` that plan, control and roll back rolling updates. */
 export interface ServiceRollouts {
   /**
    * Restores a kept version, with its secrets and configs. `to` is a `specVersion` from `versions`. Default: the last
    * good version that differs from the current spec. Settings that were changed apart from a version stay.
-   * The result has the replaced spec in `previous`, and guards that came off in `rollout.warnings`.
+   * The result has the replaced spec in `previous`, and access rules that were removed in `rollout.warnings`.
    * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
   rollback(ref: string, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
   /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
   versions(ref: string, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
-  /** Replaces no further slot. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
+  /**
+   * Pauses a rolling update, so that no further task is replaced until `resumeRollout`.
+   * @throws ERR_SKEIN_PRECONDITION if the rollout has ended
+   */
   pauseRollout(ref: string, o?: Call): Promise<Service>
   /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
   resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
@@ -62,7 +68,7 @@ export interface ServiceRollouts {
    * @throws ERR_SKEIN_PRECONDITION if no update is unfinished, or if no version was good
    */
   abortRollout(ref: string, o?: WaitingCall): Promise<Service>
-  /** Works out what creating or updating the service named `spec.name` would do. Changes nothing. */
+  /** Previews what creating or updating the service named `spec.name` would do. Changes nothing. */
   plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
   /**
    * Plans several changes, each on the result of the earlier ones. Missing secrets, configs and networks are assumed.
@@ -74,16 +80,19 @@ export interface ServiceRollouts {
   ): Promise<readonly ServicePlan[]>
   /**
    * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
-   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs cluster level 5.
+   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs feature level 5.
    * @throws ERR_SKEIN_PRECONDITION during a rollout, while tasks start or stop, or if the budget allows no move
    * @throws ERR_SKEIN_NOT_CONVERGED with `wait`, if a move fails or the deadline passes
    * @example
    * const { count } = await cluster.services.rebalance('web', { wait: true })
    */
   rebalance(ref: string, o?: WaitingCall): Promise<RebalancePlan>
-  /** Works out what `rebalance` would do. Changes nothing. */
+  /** Previews what `rebalance` would do. Changes nothing. */
   planRebalance(ref: string, o?: Call): Promise<RebalancePlan>
-  /** Carries out a plan. @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since */
+  /**
+   * Creates or updates a service as `plan` has previewed it.
+   * @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since
+   */
   apply(plan: Pick<ServicePlan, 'spec' | 'version'>, o?: WaitingCall): Promise<Service>
 }
 

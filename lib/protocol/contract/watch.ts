@@ -12,7 +12,7 @@ import { key } from './schemas.js'
 import type { Service } from './service-state.js'
 import type { Task } from './tasks.js'
 
-/** The sorts of objects whose changes `watch` can yield. */
+/** The kinds of objects whose changes `watch` can yield. */
 export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
 /** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
@@ -44,10 +44,15 @@ export type Change =
 
 /** The type of `object` and `was` in a watch event of each kind. */
 export interface WatchedObjects {
+  /** A service, as `services.get` returns it. */
   readonly service: Service
+  /** A task, as `tasks.get` returns it. */
   readonly task: Task
+  /** A node, as `nodes.get` returns it. */
   readonly node: Node
+  /** A network, as `networks.get` returns it. */
   readonly network: Network
+  /** An entry of the key-value store. Its `id` is the key. */
   readonly kv: KeyObject
 }
 
@@ -107,7 +112,7 @@ export interface Progress {
 export interface TaskRest {
   /** Task id. */
   readonly task: string
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly name: string
   /** Name of its node. */
   readonly node: string

@@ -65,10 +65,13 @@ export interface DriverHost {
   statusChanged(): void
 }
 
-/** The processors, memory and platform that a driver offers to the scheduler. */
+/** The CPUs, memory and platform that a driver offers to the scheduler. */
 export interface DriverDescription {
+  /** The number of CPUs that tasks may use, which can be a fraction. It sets the node's capacity only for a `remote` driver. */
   readonly cpus: number
+  /** The memory that tasks may use, in bytes. As with `cpus`, it sets the node's capacity only for a `remote` driver. */
   readonly memoryBytes: number
+  /** The operating system and architecture on which tasks run, such as `linux/x64`. Absent if unknown. */
   readonly platform?: string
   /** Whether the driver enforces `resources.limit`. Absent if unknown. */
   readonly limits?: 'enforced' | 'ignored'
@@ -78,9 +81,11 @@ export interface DriverDescription {
 export interface Assigned {
   /** The task's id. Each attempt has a new one. */
   readonly id: string
+  /** The id of the task's service. It stays the same when the task is replaced. */
   readonly service: string
   /** The service's name. `service` is its id. */
   readonly serviceName?: string
+  /** The number of the task's replica slot, as a decimal string. A replacement has the same slot. */
   readonly slot: string
   /** The task is prepared early, and starts only after its predecessor has stopped. */
   readonly isHeld?: boolean
@@ -158,9 +163,9 @@ export interface UnitFiles {
 /** Takes whole records in the format of `TaskLog`. The caller awaits a returned promise before it writes more. @internal */
 export type RecordSink = (records: Uint8Array) => Promise<void> | undefined
 
-/** A figure that the driver cannot measure is left out. */
+/** The resource counters of a running task. A value that the driver cannot measure is absent. */
 export interface UnitUsage {
-  /** The processor time that the task has used so far. */
+  /** The CPU time that the task has used so far. */
   readonly cpuSeconds?: number
   /** The memory that the task uses now. */
   readonly memoryBytes?: number

@@ -6,11 +6,11 @@ import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { ref } from '../schemas.js'
 
-/** A figure that cannot be measured is absent, never 0. */
+/** CPU, memory and request metrics. A metric that cannot be measured is absent, never 0. */
 export interface UsageFigures {
-  /** The processor use of the tasks; 1 is one core. */
+  /** The CPU usage of the tasks, where 1 is one core. */
   readonly cpus?: number
-  /** The memory of the tasks. */
+  /** The memory that the tasks use, in bytes. */
   readonly memoryBytes?: number
   /** The requests that proxies pass on. A TCP connection or a UDP session counts as one request. */
   readonly requestsPerSecond?: number
@@ -18,7 +18,7 @@ export interface UsageFigures {
   readonly errorsPerSecond?: number
   /** The mean duration of HTTP requests. Absent while none has ended. */
   readonly latencyMs?: number
-  /** The duration that 95 % of HTTP requests stay below, to within a fifth. */
+  /** The 95th percentile of HTTP request durations, accurate to about 20%. */
   readonly latencyP95Ms?: number
 }
 
@@ -38,11 +38,11 @@ export interface GaugeUsage {
   readonly metricFault?: string
 }
 
-/** The use of a whole host, also by other programs. Absent for a key of one namespace. */
+/** The resource usage of a whole host, including other programs. Absent for a key that is limited to one namespace. */
 export interface HostUsage {
-  /** The host's processor use; 1 is one core. */
+  /** Host CPU usage, where 1 is one core. */
   readonly hostCpus?: number
-  /** The host's memory that is not available. */
+  /** Host memory in use, in bytes. */
   readonly hostMemoryBytes?: number
 }
 
@@ -52,7 +52,7 @@ export interface ServiceUsage extends LiveUsage, GaugeUsage {
   readonly id: string
   /** The service's name. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The running tasks. */
   readonly tasks: number
@@ -74,9 +74,9 @@ export interface NodeUsage extends LiveUsage, HostUsage {
 export interface TaskUsage extends UsageFigures, GaugeUsage {
   /** The task's id. */
   readonly id: string
-  /** `web.1` */
+  /** The task's name, such as `web.1`. */
   readonly name: string
-  /** Absent in `default`. */
+  /** The namespace that it belongs to. Absent in `default`. */
   readonly namespace?: string
   /** The service's id. */
   readonly service: string
@@ -88,19 +88,19 @@ export interface TaskUsage extends UsageFigures, GaugeUsage {
 
 /** What each service and node uses now, and which nodes have not reported. */
 export interface ClusterUsage {
-  /** By name. */
+  /** The usage of each service, sorted by name. */
   readonly services: readonly ServiceUsage[]
-  /** By name. For a key of one namespace, they count only that namespace. */
+  /** The usage of each node, sorted by name. For a key that is limited to one namespace, only that namespace is counted. */
   readonly nodes: readonly NodeUsage[]
   /** The names of the nodes that are not down and have no fresh figures. The sums lack their part. */
   readonly unreported: readonly string[]
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale: boolean
 }
 
 /** What each task uses now, and which nodes have not reported. */
 export interface TaskUsageList extends List<TaskUsage> {
-  /** The names of the nodes that were asked and did not answer. */
+  /** The names of the nodes that were asked and did not respond. */
   readonly unreported: readonly string[]
 }
 
@@ -116,11 +116,11 @@ export interface UsageHistory {
   readonly stepMs: number
   /** One point for every step of the last hour, oldest first. */
   readonly points: readonly UsagePoint[]
-  /** True if a manager without a quorum answered. */
+  /** True if the response came from a manager without quorum. */
   readonly stale: boolean
 }
 
-/** `cluster.usage`: processor use, memory and requests, now and during the last hour. */
+/** `cluster.usage`: CPU usage, memory and requests, now and during the last hour. */
 export interface Usage {
   /**
    * What each service and each node uses now. The managers have these figures, so the call asks no node.
