@@ -32,6 +32,13 @@ async function openTerminal(t: Test): Promise<{ terminals: Record<string, Termin
   return { terminals: { '': terminal }, dir }
 }
 
+t.test("the README's first program moves its task to another peer", options, async (t) => {
+  const [, section = ''] = /## A cluster in one file\n(.*?)```text/s.exec(read('README.md')) ?? []
+  const transcript = await follow(t, section, { ...(await openTerminal(t)), varying: [/\b[abc]\b/g] })
+  const [first, second] = transcript.at(-1)?.[1].match(/\b[abc]\b/g) ?? []
+  t.not(first, second)
+})
+
 t.test("the README's app shares its jobs among three copies, which end on SIGTERM", options, async (t) => {
   const ports = [await freePort(), await freePort(), await freePort()]
   const [, section = ''] = /## An app that clusters itself\n(.*?)\n## /s.exec(read('README.md')) ?? []

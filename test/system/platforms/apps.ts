@@ -5,7 +5,7 @@ import { eventually } from '../../support/engine.js'
 import type { Platform, Run } from './platforms.js'
 
 export async function testReadmeApp(t: Test, platform: Platform): Promise<void> {
-  platform.write({ 'app.mjs': /```js\n(.*?)```/s.exec(read('README.md'))?.[1] ?? '' })
+  platform.write({ 'app.mjs': /`app\.mjs`:\n\n```js\n(.*?)```/s.exec(read('README.md'))?.[1] ?? '' })
   const { output: token } = await platform.skein('token', 'new')
   const env = { SKEIN_JOIN: `skein://${token}@127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003` }
   const all: Run[] = []
