@@ -29,7 +29,8 @@ const packageChecks = [
   ['docs/reference says what the types say', process.execPath, 'scripts/reference.mjs', '--check'],
   ['no unused files, exports or dependencies (knip)', bin('knip')],
 ]
-const checksOf = { main: lints, quick: lints, process: packageChecks }
+const spelling = ['spelling (cspell)', bin('cspell'), '--no-progress']
+const checksOf = { main: lints, quick: lints, process: packageChecks, prose: [spelling] }
 
 /** Every run updates the local record. The committed record serves a fresh clone. */
 const records = { committed: join('scripts', 'test', 'record.tsv'), local: join('.tap', 'record.tsv') }
