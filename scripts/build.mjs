@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const stamp = join(root, 'dist', '.built')
 const projects = ['tsconfig.json', 'tsconfig.pages.json']
-const bundlers = ['scripts/bundle.mjs', 'scripts/commonjs.mjs', 'scripts/few-chunks.mjs', 'scripts/pages.mjs']
+const bundlers = ['bundle', 'commonjs', 'es-modules', 'few-chunks', 'pages', 'test-programs'].map((name) => `scripts/${name}.mjs`)
 const sources = ['lib', 'test', 'bench', 'examples', ...bundlers, ...projects, 'package.json']
 
 function newest(path) {
@@ -33,7 +33,8 @@ if (!(process.argv.includes('--if-stale') && fresh)) {
     if (status !== 0) process.exit(status ?? 1)
   }
   const { bundle } = await import('./bundle.mjs')
-  await bundle(root)
+  const { bundleTestPrograms } = await import('./test-programs.mjs')
+  await Promise.all([bundle(root), bundleTestPrograms(root)])
   writeFileSync(stamp, '')
   utimesSync(stamp, startedAt, startedAt)
 }

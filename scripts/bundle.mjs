@@ -1,11 +1,10 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
 // Importing fifty files instead of hundreds halves the cost of a start.
-// Also bundles the programs that benchmarks start by the hundred.
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
-import { build, transform } from 'esbuild'
 import { bundleCommonJs } from './commonjs.mjs'
-import { fewChunks } from './few-chunks.mjs'
+import { bundled, bundleModules, required } from './es-modules.mjs'
+import { chunkFileName, fewChunks } from './few-chunks.mjs'
 import { bundlePages } from './pages.mjs'
 
 /** Entries by file name. All land in one folder, so a program that is started by path lies beside its starter, as in lib/. */
@@ -37,37 +36,15 @@ const entries = {
 const programs = new Set(['cli', 'peer-process', 'skein-proxy', 'skein-thread', 'janitor'])
 const libraries = Object.keys(entries).filter((name) => !programs.has(name))
 
-/**
- * CommonJS packages, and how their used parts are exported. `require` bypasses Node's module loader and saves a quarter of the
- * time of importing skein. Bundlers take the packages themselves, through `imports` in package.json.
- */
-const required = {
-  ws: 'export const { WebSocket, WebSocketServer } =',
-  debug: 'export default',
-  commander: 'export const { Argument, Command, CommanderError, InvalidArgumentError, Option } =',
-  picocolors: 'export default',
-}
-
-/** Packages that install 5.5 MB, of which skein uses a tenth. No public type may refer to them: a schema needs `@internal`. */
-const bundled = {
-  aws4fetch: { module: 'dist/aws4fetch.esm.mjs', licence: 'LICENSE' },
-  croner: { module: 'dist/croner.js', licence: 'LICENSE' },
-  msgpackr: { module: 'index.js', licence: 'LICENSE' },
-  valibot: { module: 'dist/index.mjs', licence: 'LICENSE.md' },
-  yaml: { module: 'browser/index.js', licence: 'LICENSE' },
-}
-
 /** Needs the declarations that tsc wrote to dist/lib/. */
 export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
-  const published = { entryPoints: entries, splitting: true, outdir: out, chunkNames: '[name]-[hash]', minifySyntax: true }
-  await build({ ...common(root), ...published, plugins: [fewChunks, withoutComments, requiring, bundling] })
+  await bundleModules(root, entries, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
   // It runs in a container that sees no package.
-  await build({ ...common(root), entryPoints: ['lib/runtime/files/mirror/skein-mover.ts'], outdir: out })
+  await bundleModules(root, 'lib/runtime/files/mirror/skein-mover.ts', { dir: out, codeSplitting: false })
   // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.
-  await build({ ...common(root), entryPoints: ['lib/lab/grader/skein-grader.ts'], outdir: out })
-  dropBareImports(out)
+  await bundleModules(root, 'lib/lab/grader/skein-grader.ts', { dir: out, codeSplitting: false })
   for (const [name, { licence }] of Object.entries(bundled))
     copyFileSync(join(root, 'node_modules', name, licence), join(out, `${name}.${licence}`))
   for (const [name, exported] of Object.entries(required))
@@ -78,26 +55,6 @@ export async function bundle(root) {
     )
   await Promise.all([bundlePages(root), bundleCommonJs(root, out, libraries)])
   writeFileSync(join(out, 'traced.cjs'), tracedFiles(out))
-  const members = join(root, 'dist', 'bench', 'overlay')
-  for (const name of readdirSync(members)) if (name.endsWith('.cache')) rmSync(join(members, name))
-  // Code that is loaded from V8's code cache cannot use `import()`.
-  const supported = { 'dynamic-import': false }
-  const logOverride = { 'empty-import-meta': 'silent' } // only the dashboard needs it, and these programs serve none
-  const app = { format: 'iife', packages: 'bundle', external: ['classic-level'], minify: true, supported, logOverride }
-  for (const [name, file] of Object.entries({ member: 'member.bundle', 'idle-peers': 'idle-peers.bundle', start: 'start' }))
-    await build({ ...common(root), ...app, entryPoints: [`bench/overlay/${name}.ts`], outfile: join(members, `${file}.cjs`) })
-  // Tests restart these often, and chaos times that. The hundreds of files in dist/lib/ would make it much slower than for the package.
-  const restarted = {
-    entryPoints: ['test/chaos/peer-process.ts', 'test/features/coordination/peer-process.ts'],
-    outdir: join(root, 'dist', 'test'),
-    entryNames: '[dir]/[name].bundle',
-  }
-  await build({ ...common(root), ...restarted, plugins: [withoutComments, bundling] })
-  const thread = {
-    entryPoints: ['test/features/coordination/faulty-network.ts'],
-    outfile: join(root, 'dist/test/features/coordination', 'skein-thread.js'),
-  }
-  await build({ ...common(root), ...thread, plugins: [withoutComments, bundling] })
   const types = join(out, 'types')
   const copied = new Set()
   // An ES module may import CommonJS types, but under `node16` not the reverse. Two sets would make each class two types.
@@ -140,81 +97,4 @@ function tracedFiles(out) {
     ),
     '',
   ].join('\n')
-}
-
-/**
- * esbuild imports every reachable chunk for its side effects. skein's modules have none, and each import slows down a start.
- * The lines stay, empty, so that source maps still fit.
- */
-function dropBareImports(out) {
-  for (const name of readdirSync(out).filter((each) => each.endsWith('.js'))) {
-    const file = join(out, name)
-    writeFileSync(file, readFileSync(file, 'utf8').replace(/^import "\.\/chunk-\w+\.js";$/gm, ''))
-  }
-}
-
-function common(root) {
-  return {
-    absWorkingDir: root,
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    packages: 'external',
-    sourcemap: true,
-    logLevel: 'warning',
-    plugins: [withoutComments],
-  }
-}
-
-const bundling = {
-  name: 'bundling',
-  setup({ onResolve }) {
-    onResolve({ filter: new RegExp(`^(${Object.keys(bundled).join('|')})(/|$)`) }, ({ path }) => {
-      const [name] = path.split('/')
-      return { path: join(import.meta.dirname, '..', 'node_modules', name, bundled[name].module), sideEffects: false }
-    })
-  },
-}
-
-const requiring = {
-  name: 'requiring',
-  setup({ onResolve }) {
-    onResolve({ filter: new RegExp(`^(${Object.keys(required).join('|')})$`) }, ({ path }) => ({
-      path: `#${path}`,
-      external: true,
-    }))
-  },
-}
-
-/** By path, each source without its comments. Most are in several bundles. */
-const bare = new Map()
-
-/** esbuild keeps comments inside classes. They would be a twelfth of the package, and the declarations have them already. */
-const withoutComments = {
-  name: 'without comments',
-  setup({ onLoad }) {
-    // Dropping white space drops the comments too, and the bundle is indented again.
-    const options = {
-      loader: 'ts',
-      minifyWhitespace: true,
-      sourcemap: 'inline',
-      tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
-    }
-    onLoad({ filter: /\.ts$/, namespace: 'file' }, async ({ path }) => {
-      if (!bare.has(path)) bare.set(path, await transform(explainingImports(path), { ...options, sourcefile: basename(path) }))
-      return { contents: bare.get(path).code, loader: 'js' }
-    })
-  },
-}
-
-/** Makes an `import()` of a file that an upgrade has removed ask for a restart. The lines keep their numbers. */
-function explainingImports(path) {
-  const source = readFileSync(path, 'utf8')
-  // A script in a string may hold an `import()` too, but it names no source beside this one.
-  const changed = source.replace(/(?<!typeof )\bimport\('(\.[^']+)\.js'\)(?!\.[A-Z])/g, (call, file) =>
-    existsSync(join(dirname(path), `${file}.ts`)) ? `${call}.catch(explainFailedImport)` : call,
-  )
-  const explainer = JSON.stringify(join(import.meta.dirname, '..', 'lib', 'base', 'installation.ts'))
-  return changed === source ? source : `${changed}\nimport { explainFailedImport } from ${explainer}`
 }

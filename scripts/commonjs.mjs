@@ -31,6 +31,8 @@ export async function bundleCommonJs(root, out, names) {
     keepNames: true,
     lineLimit: 200,
     logLevel: 'warning',
+    // An entry that only re-exports can import an empty chunk. test/package.test.ts allows no other bare import.
+    logOverride: { 'ignored-bare-import': 'silent' },
     plugins: [requiring],
   })
   copyFileSync(join(root, 'node_modules', 'nanoid', 'LICENSE'), join(out, 'nanoid.LICENSE'))
@@ -46,14 +48,19 @@ module.traced = () => import('./${name}.js')
 
 const requiring = {
   name: 'requiring',
-  setup({ onResolve, onLoad }) {
+  setup({ onResolve, onLoad, onEnd }) {
     // nanoid has no CommonJS build, so it is bundled.
     onResolve({ filter: /^[^.]/ }, ({ path }) =>
       path === 'nanoid' ? undefined : { path: path.replace(/^#/, ''), external: true },
     )
     // `require` takes no URL, such as that of the option `drivers`.
+    let rewritten = 0
     onLoad({ filter: /\.js$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replace(/\bawait import\((\w+)\)/g, 'await import(__requirable($1))'),
+      contents: readFileSync(path, 'utf8').replace(/\bawait import\((\w+)\)/g, (_, name) => {
+        rewritten++
+        return `await import(__requirable(${name}))`
+      }),
     }))
+    onEnd(() => ({ errors: rewritten > 0 ? [] : [{ text: 'found no `await import(NAME)` to rewrite' }] }))
   },
 }

@@ -1,7 +1,7 @@
-// An esbuild plugin that keeps the published package in few files.
-// esbuild makes one chunk for each set of entries that share a module. With every `import()` as an entry, a peer would load a
+// Keeps the published package in few files.
+// A bundler makes one chunk for each set of entries that share a module. With every `import()` as an entry, a peer would load a
 // hundred files, and Node takes about a millisecond for each.
-import { relative, resolve } from 'node:path'
+import { join } from 'node:path'
 
 /** The starts that must be quick, and the entries that are used without a peer. Only these decide how shared code is cut. */
 const deciding = [
@@ -23,28 +23,31 @@ const deciding = [
   // Keeps the adapters' shared code out of the chunk that imports the optional socket.io-adapter.
   'lib/frontends/adapters/express-rate-limit.ts',
 ]
-/** Programs export nothing, so they are bundled as they are. */
-const programs = [
-  'lib/frontends/cli/main.ts',
-  'lib/runtime/ingress/skein-proxy.ts',
-  'lib/frontends/cli/demo/peer-process.ts',
-  'lib/frontends/cli/demo/janitor.ts',
-]
 
-/** Every other entry is made to reach all deciding modules, so it splits none of their chunks. `dropBareImports` undoes that. */
-export const fewChunks = {
-  name: 'few chunks',
-  setup({ onResolve, onLoad, initialOptions }) {
-    const root = initialOptions.absWorkingDir
-    initialOptions.logOverride = { ...initialOptions.logOverride, 'ignored-bare-import': 'silent' }
-    onResolve({ filter: /^(\.|lib\/)/ }, ({ kind, path, resolveDir }) => {
-      if (kind !== 'entry-point' && kind !== 'dynamic-import') return undefined
-      const file = relative(root, resolve(resolveDir, path)).replaceAll('\\', '/').replace(/\.js$/, '.ts')
-      return deciding.includes(file) || programs.includes(file) ? undefined : { path: file, namespace: 'entry' }
-    })
-    onLoad({ filter: /./, namespace: 'entry' }, ({ path }) => ({
-      contents: [`export * from './${path}'`, ...deciding.map((each) => `import './${each}'`)].join('\n'),
-      resolveDir: root,
-    }))
-  },
+/** Rolldown's `codeSplitting`: modules share a chunk if the same deciding modules import them. Rolldown cuts the rest. */
+export function fewChunks(root) {
+  let importers
+  function name(id, graph) {
+    importers ??= findImporters(root, graph)
+    return importers.has(id) ? `shared-${importers.get(id).join('-')}` : null
+  }
+  return { includeDependenciesRecursively: false, groups: [{ name, debugName: 'shared' }] }
+}
+
+export function chunkFileName({ name }) {
+  return name.startsWith('shared-') ? 'chunk-[hash].js' : '[name]-[hash].js'
+}
+
+/** Maps each module to the numbers of the deciding modules that import it, directly or not. */
+function findImporters(root, graph) {
+  const importers = new Map()
+  for (const [number, file] of deciding.entries()) {
+    if (graph.getModuleInfo(join(root, file)) === null) throw new Error(`few-chunks.mjs names ${file}, which is not bundled`)
+    const reached = new Set([join(root, file)])
+    for (const id of reached) {
+      importers.set(id, [...(importers.get(id) ?? []), number])
+      for (const imported of graph.getModuleInfo(id)?.importedIds ?? []) reached.add(imported)
+    }
+  }
+  return importers
 }

@@ -65,11 +65,11 @@ const loadedMax: Readonly<Record<string, number>> = {
   './queue': 1_280,
   './cache': 1_280,
   './keyv': 1_280,
-  './node-cron': 720,
+  './node-cron': 10,
   './socket.io': 310,
-  './express-session': 400,
-  './fastify-session': 320,
-  './express-rate-limit': 320,
+  './express-session': 200,
+  './fastify-session': 110,
+  './express-rate-limit': 110,
   './servers': 5_000,
   './sim': 190,
   './testing': 990,
@@ -90,7 +90,7 @@ function importsOf(file: string, { withLazy = false } = {}): ReadonlySet<string>
     if (!each.startsWith('.')) continue
     const text = readFileSync(join(published, each), 'utf8')
     for (const [, name] of text.matchAll(/^(?:import|export|\}) (?:.*from )?"([^"]+)";$/gm)) found.add(name as string)
-    if (withLazy) for (const [, name] of text.matchAll(/\bimport\("(\.\/[\w-]+-[A-Z\d]{8}\.js)"\)/g)) found.add(name as string)
+    if (withLazy) for (const [, name] of text.matchAll(/\bimport\("(\.\/[\w-]+-[a-z\d]{8}\.js)"\)/g)) found.add(name as string)
   }
   return found
 }
@@ -140,6 +140,20 @@ t.test('the package includes the files that its README and docs link to', async 
       )
     }
   }
+})
+
+t.test('the bundles import each other without cycles, and never for side effects', async (t) => {
+  const files = readdirSync(published).filter((file) => file.endsWith('.js'))
+  const texts = new Map(files.map((file) => [`./${file}`, readFileSync(join(published, file), 'utf8')]))
+  const bare = [...texts.values()].flatMap((text) => text.match(/(?<=^import ")[^"]+/gm) ?? [])
+  const withCode = bare.filter((file) => texts.get(file)?.trim() !== 'export {};')
+  t.same(withCode, [], "an app's bundler drops these imports")
+  const left = new Map([...texts].map(([file, text]) => [file, text.match(/(?<= from ")\.\/[^"]+(?=";$)/gm) ?? []]))
+  for (let before = 0; left.size !== before; ) {
+    before = left.size
+    for (const [file, imports] of left) if (!imports.some((each) => left.has(each))) left.delete(file)
+  }
+  t.same([...left.keys()], [], 'in a cycle, a constant can be read before it is set')
 })
 
 t.test('no module is bundled twice', async (t) => {

@@ -41,7 +41,7 @@ function assertCompiles(types) {
     throw new Error(`the record does not compile:\n${ts.formatDiagnostics(errors, ts.createCompilerHost({}))}`)
 }
 
-/** The bundles do not export these values, so the unpacked copy gets extra exports. esbuild names each source in a comment. */
+/** The bundles do not export these values, so the unpacked copy gets extra exports. The bundler names each source in a comment. */
 async function loadInternals(dir) {
   const bundles = readdirSync(dir).flatMap((name) => (name.endsWith('.js') ? join(dir, name) : []))
   const patched = Object.entries(internals).map(([name, path]) => {
