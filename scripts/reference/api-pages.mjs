@@ -120,7 +120,8 @@ function rowsOf(member, prefix, page) {
   const meaning = [prose(text, page.from), ...tags.filter(({ name }) => name in tagTitles).map((tag) => noteOf(tag, page.from))]
   const path = `${prefix}${nameOf(member)}`
   const inner = innerMembersOf(member)
-  const type = inner.length > 0 && ts.isTypeLiteralNode(member.type) ? 'object' : typeText(member.type ?? member.initializer, page)
+  const type =
+    inner.length > 0 && ts.isTypeLiteralNode(member.type) ? 'object' : typeText(member.type ?? member.initializer, page)
   const row = [`\`${path}${member.questionToken ? '?' : ''}\``, type, meaning.join(' ')]
   return [row, ...inner.flatMap((each) => rowsOf(each, `${path}.`, page))]
 }
