@@ -63,9 +63,9 @@ export type JobEvent = ({ readonly type: 'output' } & LogLine) | JobExit
 
 /** Yields the output, then the exit. Leaving the loop early, or aborting while reading, stops and removes the job. */
 export interface JobRun extends AsyncIterable<JobEvent> {
-  /** The id and name of the job's service. */
+  /** The id of the job's service. */
   readonly id: string
-  /** The name in the spec, or a generated name. */
+  /** The name of the job's service: the spec's name (default `job`), followed by `-run-` and a random suffix. */
   readonly name: string
   /** Discards the unread output and resolves with the exit. */
   wait(): Promise<JobExit>
@@ -75,9 +75,8 @@ export interface JobRun extends AsyncIterable<JobEvent> {
 export interface Jobs {
   /**
    * Starts a job that is removed after its end. Iterate over the result, or await it for the created job.
-   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_ALREADY_EXISTS (the name is taken), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NOT_ALLOWED,
-   *   ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_NOT_FOUND (something in the spec is missing, or the job is removed meanwhile), and the
-   *   common errors listed under `Call`
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_NOT_ALLOWED, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_NOT_FOUND
+   *   (something in the spec is missing, or the job is removed meanwhile), and the common errors listed under `Call`
    * @example
    * for await (const event of cluster.jobs.run({ task: { image: 'alpine', command: ['echo', 'hello'] } })) {
    *   console.log(event.type === 'output' ? event.text : `exit code ${event.exitCode}`)
