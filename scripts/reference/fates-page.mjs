@@ -28,7 +28,7 @@ const sections = {
     update: 'a stop-first update, or a rollback',
     'start-first': 'an update with `order: start-first`',
     remount: 'a deploy mounts something else at the path',
-    stop: 'a scale to 0, or sleep',
+    stop: 'a stop, a scale to 0, or sleep',
     'scale-down': 'a scale that removes this replica and keeps others',
   },
   Nodes: {
