@@ -1,9 +1,11 @@
+import createDebug from 'debug'
 import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import type { NodeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
+import { visible } from '../../base/text/visible.js'
 import type { Evidence, LinkEvent } from '../transport/index.js'
 import { addressOf } from './member.js'
 import type { Effect, Lane, Packet, PeerEvidence, SwimEvent } from './messages.js'
@@ -12,6 +14,7 @@ import { dated, type GoneTimes, goneTimesOf, type MemberSnapshot, rosterOf, stil
 import { decodePacket, encodePacket } from './swim-codec.js'
 import { type MemberView, SwimCore } from './swim-core.js'
 import type { Triage } from './tcp-triage.js'
+import { traceOfEffect, traceOfReceived } from './trace.js'
 
 /** The part of `LinkPool` that SWIM uses. */
 export interface SwimLinks {
@@ -80,6 +83,7 @@ export interface SwimCounters {
   readonly isStreamOnly: number
 }
 
+const debug = createDebug('skein:swim')
 const user = 'swim'
 /** Maps the way a link ended to evidence about the peer. All other endings count as `closed`. */
 const endings: { readonly [evidence in Evidence]?: PeerEvidence } = { reset: 'reset', silent: 'expired' }
@@ -237,9 +241,12 @@ export class SwimRunner implements Membership, AsyncDisposable {
         this.#count.malformed++
         return []
       }
-      if (packet.from === from) return this.core.receive(nowMs, packet, lane)
-      this.#count.impostors++
-      return []
+      if (packet.from !== from) {
+        this.#count.impostors++
+        return []
+      }
+      if (debug.enabled) this.#trace(traceOfReceived(packet, lane))
+      return this.core.receive(nowMs, packet, lane)
     })
   }
 
@@ -256,6 +263,7 @@ export class SwimRunner implements Membership, AsyncDisposable {
 
   #carryOut(effect: Effect): void {
     const { logger, node } = this.#o
+    if (debug.enabled) this.#trace(traceOfEffect(effect))
     switch (effect.type) {
       case 'send':
         this.#send(effect)
@@ -295,6 +303,11 @@ export class SwimRunner implements Membership, AsyncDisposable {
           'members reported a later start of this node, so it raised its epoch: does a copy of its directory run elsewhere?',
         )
     }
+  }
+
+  /** Each line begins with this member's id, because several peers may share a process. */
+  #trace(line: string | undefined): void {
+    if (line !== undefined) debug('%s: %s', this.#o.node, visible(line))
   }
 
   #keep(peer: string, address: string): void {

@@ -1,0 +1,46 @@
+/** The lines of `DEBUG=skein:swim`. Each function returns undefined for what is neither a probe nor a verdict. Pure. */
+import type { Accusation, Seen } from './member.js'
+import type { Effect, Lane, Packet, SwimEvent, SwimMessage } from './messages.js'
+
+const verdicts: Readonly<Record<SwimEvent['type'], string | undefined>> = {
+  joined: 'has joined',
+  alive: 'is alive again',
+  suspect: 'is suspect',
+  degraded: 'is suspect, although its host is reachable',
+  failed: 'is dead',
+  left: 'has left',
+  updated: undefined,
+}
+
+const observations: Readonly<Record<Seen, string>> = {
+  silent: 'got no response',
+  accepting: 'connected but got no response',
+  refused: 'was refused a connection',
+}
+
+export function traceOfEffect(effect: Effect): string | undefined {
+  if (effect.type === 'send') return probeLine(effect.packet.message, `to ${effect.packet.to}`, effect.lane)
+  if (effect.type === 'triage') return `dials ${effect.peer} at ${effect.address} to see whether it runs`
+  return effect.type === 'event' ? verdictLine(effect.event) : undefined
+}
+
+export function traceOfReceived({ message, from }: Packet, lane: Lane): string | undefined {
+  return probeLine(message, `from ${from}`, lane)
+}
+
+function probeLine(message: SwimMessage, direction: string, lane: Lane): string | undefined {
+  if (!('seq' in message)) return undefined
+  const target = message.type === 'ping-req' ? ` for ${message.target}` : ''
+  return `${message.type} ${message.seq}${target} ${direction} (${lane})`
+}
+
+function verdictLine({ type, member: { id, incarnation, accusations } }: SwimEvent): string | undefined {
+  const verdict = verdicts[type]
+  if (verdict === undefined) return undefined
+  const evidence = accusations.length === 0 ? '' : `: ${accusations.map(accusationText).join(', ')}`
+  return `${id} ${verdict} (incarnation ${incarnation})${evidence}`
+}
+
+function accusationText({ by, saw }: Accusation): string {
+  return `${by} ${observations[saw]}`
+}
