@@ -86,6 +86,7 @@ const named = {
     'virtual/long-migrations',
     'virtual/years',
     'virtual/future-certificates',
+    'cluster/demo-live',
     'cluster/upgrade',
     'cluster/traffic/old-proxy',
     'cluster/app-deploys/',

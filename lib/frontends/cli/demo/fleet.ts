@@ -1,13 +1,14 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../../base/errors.js'
-import type { LinkOrder } from './link-order.js'
+import type { LinkOrder, PeerReport } from './link-order.js'
 import { descendantsOf, isRunning, type ProcessId } from './processes.js'
+import { type Sighting, Sightings } from './sightings.js'
 
 /** The line that `skein up --invite --format json` prints when the peer is ready. */
 export interface Ready {
@@ -41,6 +42,10 @@ const readyTimeoutMs = 30_000
 export class Fleet implements AsyncDisposable {
   readonly dir: string
   readonly peers: DemoPeer[] = []
+  /** What the running peers' failure detectors believe. */
+  readonly sightings = new Sightings()
+  /** Takes a line whenever a peer becomes suspect, dead or alive again. */
+  onGossip: ((line: string) => void) | undefined
   /** When `kill` last ended a peer, by `performance.now()`. */
   lastKillMs = Number.NEGATIVE_INFINITY
   /** The path of the program that each peer runs. */
@@ -85,6 +90,10 @@ export class Fleet implements AsyncDisposable {
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true })
     peer.process = child
     this.#janitor.stdin?.write(`${child.pid}\n`)
+    child.on('message', (report: PeerReport) => {
+      if (report.type === 'sighting' && this.alive(peer)) this.#noteSighting(peer, report)
+    })
+    child.once('exit', () => this.sightings.forget(peer.name))
     const words: string[] = []
     createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => {
       words.push(line)
@@ -93,6 +102,12 @@ export class Fleet implements AsyncDisposable {
     const ready = await firstLine(peer.name, child, words)
     peer.ready = ready
     return ready
+  }
+
+  #noteSighting(observer: DemoPeer, { node, state }: Sighting): void {
+    const member = this.peers.find(({ ready }) => ready?.id === node)
+    const line = member && this.sightings.note(observer.name, member.name, state)
+    if (line !== undefined) this.onGossip?.(line)
   }
 
   /** SIGKILL: what a crash of the host looks like. Resolves when the process is gone. */
@@ -171,9 +186,9 @@ export class Fleet implements AsyncDisposable {
 /** Sends the order and waits until the peer confirms it or exits. */
 async function tell({ name, process: child }: DemoPeer, order: LinkOrder): Promise<void> {
   if (child === undefined) throw new Error(`${name} does not run`)
-  const done = Promise.race([once(child, 'message'), once(child, 'exit')])
+  const reports = on(child, 'message', { close: ['exit'] }) as AsyncIterable<[PeerReport]>
   child.send(order)
-  await done
+  for await (const [{ type }] of reports) if (type === 'done') return
 }
 
 async function firstLine(name: string, child: ChildProcess, words: readonly string[]): Promise<Ready> {

@@ -41,6 +41,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
   const interactive = out.isTTY === true && keyboard.isTTY === true
   const stage = setStage(out, fleet, ending, interactive)
   const { say, draw, scene } = stage
+  fleet.onGossip = say
   const redraw = setInterval(draw, refreshMs)
   try {
     if (interactive) {
@@ -61,6 +62,7 @@ export async function playLive(out: NodeJS.WriteStream, keyboard: NodeJS.ReadStr
     say(`the demo failed: ${messageOf(error)}`)
     return 1
   } finally {
+    end()
     clearInterval(redraw)
     scene.traffic?.stop()
     if (interactive) {
@@ -89,7 +91,8 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
     out.write(paint(drawPicture({ status, places, nodes, tasks, events, requests, nowMs: Date.now(), ...size })))
   }
   const say = (text: string): void => {
-    if (events.at(-1)?.text === text) return
+    // Stopping the peers fails the calls in progress, which is no news to someone who has quit.
+    if (ending.signal.aborted || events.at(-1)?.text === text) return
     const atMs = performance.now() - startedMs
     events.push({ atMs, text })
     if (events.length > eventsKept) events.shift()
@@ -102,8 +105,11 @@ function setStage(out: NodeJS.WriteStream, fleet: Fleet, ending: AbortController
 function placeOf(fleet: Fleet, peer: DemoPeer): Place {
   const { name, role, ready } = peer
   const pid = peer.process?.pid
-  if (pid !== undefined && fleet.alive(peer)) return { name, role, life: { state: 'running', pid } }
-  return { name, role, life: { state: ready === undefined ? 'starting' : 'dead' } }
+  const gossip = fleet.sightings.of(name)
+  // A peer reports only changes, so the members that it knew when it started count as alive.
+  if (pid !== undefined && fleet.alive(peer))
+    return { name, role, gossip: gossip ?? (ready && 'alive'), life: { state: 'running', pid } }
+  return { name, role, gossip, life: { state: ready === undefined ? 'starting' : 'dead' } }
 }
 
 function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }: Stage): void {
@@ -115,6 +121,9 @@ function listenToKeys(keyboard: NodeJS.ReadStream, { fleet, scene, say, ending }
   // Scale requests run in sequence, because each builds on the previous replica count.
   let scaling: Promise<void> = Promise.resolve()
   const scaleBy = (cluster: DemoCluster, step: number): Promise<void> => {
+    const managers = fleet.peers.filter(({ role }) => role === 'manager')
+    if (managers.filter((peer) => fleet.alive(peer)).length * 2 <= managers.length)
+      say('scaling waits for a quorum: press r to revive a manager')
     scaling = scaling.then(async () => {
       const { desired } = await cluster.services.get(service)
       const replicas = Math.max(0, desired + step)

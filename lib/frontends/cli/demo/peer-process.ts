@@ -1,13 +1,14 @@
-/** A demo peer: `skein` with injectable link faults. Only the parent process can inject them, over the IPC channel. */
+/** A demo peer: `skein` with an IPC channel, over which only its parent can inject link faults and watch its failure detector. */
 
 import { systemClock } from '../../../base/system.js'
 import { UdpSocket } from '../../../overlay/datagram/index.js'
 import { tcpTriage } from '../../../overlay/swim/index.js'
 import { everybody, LinkFaults, WsTransport } from '../../../overlay/transport/index.js'
+import type { PeerOptions } from '../../../peer/options.js'
 import { createPeerOver } from '../../../peer/peer.js'
 import { runCli } from '../run.js'
 import { exitWith, systemCliWorld } from '../system.js'
-import type { LinkOrder } from './link-order.js'
+import type { LinkOrder, PeerReport } from './link-order.js'
 
 const faults = new LinkFaults()
 const network = {
@@ -21,8 +22,21 @@ process.on('message', ({ links, names }: LinkOrder) => {
     if (links === 'silent') faults.set(name, 'silent')
     else faults.heal(name)
   }
-  if (process.connected) process.send?.('done')
+  tellParent({ type: 'done' })
 })
 
-const world = { ...systemCliWorld(), createPeer: createPeerOver.bind(undefined, network) }
+function tellParent(report: PeerReport): void {
+  // The callback takes the error of a channel that has closed.
+  process.send?.(report, () => undefined)
+}
+
+async function createPeer(options: PeerOptions) {
+  const peer = await createPeerOver(network, options)
+  peer.on('member', ({ node, state }) =>
+    tellParent({ type: 'sighting', node, state: state === 'gone' || state === 'left' ? 'dead' : state }),
+  )
+  return peer
+}
+
+const world = { ...systemCliWorld(), createPeer }
 await exitWith(await runCli(process.argv.slice(2), world))

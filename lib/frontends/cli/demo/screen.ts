@@ -3,11 +3,14 @@ import pc from 'picocolors'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
+import type { Liveness } from './sightings.js'
 
 /** One process of the demo at this moment. */
 export interface Place {
   readonly name: string
   readonly role: 'manager' | 'worker'
+  /** What the other peers' failure detectors believe of it. */
+  readonly gossip: Liveness | undefined
   readonly life: { readonly state: 'starting' } | { readonly state: 'running'; readonly pid: number } | { readonly state: 'dead' }
 }
 
@@ -36,6 +39,8 @@ interface Quorum {
 
 const keys = '[k] kill the leader  [w] kill a worker  [r] revive  [+] [-] scale  [u] update  [b] bad  [q] quit'
 const keysShort = 'kill [k] leader [w] worker; [r] revive [+] [-] [u] update [b] bad [q] quit'
+/** A narrower terminal has no room for the column ROLE, which the names tell too. */
+const roleWidthMin = 90
 const eventsMax = 8
 const eventsLeast = 2
 
@@ -66,8 +71,8 @@ export function paint(lines: readonly string[]): string {
       ? pc.bold(line)
       : line
           .replace('★ leader', pc.green('★ leader'))
-          .replace(/\bdead\b/, pc.red('dead'))
-          .replace(/\bpending\b/, pc.yellow('pending')),
+          .replace(/\b(dead|lost)\b/g, pc.red('$1'))
+          .replace(/\b(pending|suspects?)\b/g, pc.yellow('$1')),
   )
   return `\u001b[H${coloured.map((line) => `${line}\u001b[K`).join('\n')}\u001b[J`
 }
@@ -80,16 +85,21 @@ function headline({ status, places }: Picture): string {
   return `${head} · no leader: ${status.quorum.reachable} of ${status.quorum.voters} managers`
 }
 
-function nodeLines({ places, nodes, status }: Picture): readonly string[] {
-  const rows = places.map(({ name, role, life }) => {
+function nodeLines({ places, nodes, status, width }: Picture): readonly string[] {
+  const rows = places.map(({ name, role, gossip, life }) => {
     const node = nodes.find((each) => each.name === name)
     const raft = node === undefined || life.state !== 'running' ? '–' : node.leader ? `★ leader t${status?.term}` : node.raft
-    return [name, life.state === 'running' ? String(life.pid) : life.state, role, raft ?? '–', String(node?.tasks ?? 0)]
+    const tasks = life.state === 'dead' ? 0 : (node?.tasks ?? 0)
+    return [name, life.state === 'running' ? String(life.pid) : life.state, role, raft ?? '–', gossip ?? '–', String(tasks)]
   })
-  return columns([['NODE', 'PID', 'ROLE', 'RAFT', 'TASKS'], ...rows])
+  const head = ['NODE', 'PID', 'ROLE', 'RAFT', 'GOSSIP', 'TASKS']
+  return columns([head, ...rows].map((row) => row.filter((_, at) => width >= roleWidthMin || head[at] !== 'ROLE')))
 }
 
-function taskLines({ tasks, nowMs }: Picture): readonly string[] {
+function taskLines({ tasks, places, nowMs }: Picture): readonly string[] {
+  // A task dies with its peer. The record says so only later, and never while there is no quorum.
+  const isLost = ({ nodeName, observed }: Task): boolean =>
+    !isTerminal(observed) && places.some(({ name, life }) => name === nodeName && life.state === 'dead')
   // A slot shows its live tasks, which are two during an exchange, or else its newest task.
   const isLive = ({ desired, observed, away }: Task): boolean =>
     (desired === 'running' || desired === 'ready') && !isTerminal(observed) && !away
@@ -101,8 +111,8 @@ function taskLines({ tasks, nowMs }: Picture): readonly string[] {
     .map((task) => [
       task.name,
       task.nodeName ?? '–',
-      task.observed,
-      `${Math.max(0, Math.round((nowMs - task.updatedAt.getTime()) / 1_000))}s`,
+      isLost(task) ? 'lost' : task.observed,
+      isLost(task) ? '–' : `${Math.max(0, Math.round((nowMs - task.updatedAt.getTime()) / 1_000))}s`,
     ])
   return rows.length === 0 ? [] : columns([['TASK', 'NODE', 'STATE', 'SINCE'], ...rows])
 }

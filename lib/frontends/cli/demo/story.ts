@@ -181,6 +181,10 @@ async function playOn(
     ms.healedAfterWorkerKill = since(workerKilledMs)
     return await allAnswer(cluster)
   })
+  await check('gossip has declared the killed worker dead', async () => {
+    await until('a peer declares w1 dead', async () => fleet.sightings.of('w1') === 'dead')
+    return undefined
+  })
   await check('scaled to 8', async () => {
     const fromMs = performance.now()
     await cluster.services.scale('demo_web', 8)

@@ -6,7 +6,7 @@ import type { Task } from '../../../../lib/protocol/contract/tasks.js'
 const nowMs = 100_000
 
 function place(name: string, life: Place['life'] = { state: 'running', pid: 12345 }): Place {
-  return { name, role: name.startsWith('m') ? 'manager' : 'worker', life }
+  return { name, role: name.startsWith('m') ? 'manager' : 'worker', gossip: life.state === 'running' ? 'alive' : undefined, life }
 }
 
 /** These fakes have only the fields that the screen reads. */
@@ -44,8 +44,8 @@ function picture(more: Partial<Picture> = {}): Picture {
 t.test('nodes and tasks stand side by side, above the last events and the keys', async (t) => {
   const lines = drawPicture(picture())
   t.equal(lines[0], 'skein demo · cluster abcd… · 3 managers, 2 workers')
-  t.match(lines[2], /^NODE +PID +ROLE +RAFT +TASKS +TASK +NODE +STATE +SINCE$/)
-  t.match(lines[3], /^m1 +12345 +manager +★ leader t7 +1 +demo_web\.1 +m1 +running +4s$/)
+  t.match(lines[2], /^NODE +PID +ROLE +RAFT +GOSSIP +TASKS +TASK +NODE +STATE +SINCE$/)
+  t.match(lines[3], /^m1 +12345 +manager +★ leader t7 +alive +1 +demo_web\.1 +m1 +running +4s$/)
   t.match(lines.at(-3), /19\.0s {2}event 19$/)
   t.match(lines.at(-1), /\[k\] kill the leader .*\[q\] quit$/)
 })
@@ -79,8 +79,8 @@ t.test('a new peer shows as starting and a killed peer as dead, both without a R
   const places = [place('m1', { state: 'dead' }), place('m2', { state: 'starting' })]
   const lines = drawPicture(picture({ places, tasks: [], status: undefined }))
   t.equal(lines[0], 'skein demo · bootstrapping a cluster · 2 managers, 0 workers')
-  t.match(lines[3], /^m1 +dead +manager +– +1$/)
-  t.match(lines[4], /^m2 +starting +manager +– +1$/)
+  t.match(lines[3], /^m1 +dead +manager +– +– +0$/)
+  t.match(lines[4], /^m2 +starting +manager +– +– +1$/)
 })
 
 t.test('a slot shows its newest task alone, and no task that is to be removed', async (t) => {
@@ -93,4 +93,23 @@ t.test('a slot shows its newest task alone, and no task that is to be removed', 
 t.test('a cluster that lost its quorum says so in the head', async (t) => {
   const status = { cluster: 'abcdefghijkl', term: 7, stale: true, quorum: { voters: 3, reachable: 1 } }
   t.match(drawPicture(picture({ status }))[0], /no leader: 1 of 3 managers$/)
+})
+
+t.test('a member shows as suspect or dead, and 80 columns have room for both tables', async (t) => {
+  const places: Place[] = [
+    place('m1'),
+    { ...place('m2'), gossip: 'suspect' },
+    { ...place('w1', { state: 'dead' }), gossip: 'dead' },
+  ]
+  const lines = drawPicture(picture({ places, width: 80 }))
+  t.match(lines[2], /^NODE +PID +RAFT +GOSSIP +TASKS +TASK +NODE +STATE +SINCE$/)
+  t.match(lines[4], /^m2 +12345 +voter +suspect /)
+  t.match(lines[5], /^w1 +dead +– +dead /)
+})
+
+t.test("a dead peer's task is lost, although its record still says running", async (t) => {
+  const places = [place('m1', { state: 'dead' }), place('m2')]
+  const lines = drawPicture(picture({ places, tasks: [task(1), task(2, { nodeName: 'm2' })] }))
+  t.match(lines[3], /demo_web\.1 +m1 +lost +–$/)
+  t.match(lines[4], /demo_web\.2 +m2 +running +4s$/)
 })
