@@ -6,6 +6,7 @@ import { isUnready } from '../../../model/spec/health.js'
 import { type Task, taskId, wasDisplaced } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
+import type { View } from '../../../protocol/store/view.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { serviceNameOf } from '../api/present/present.js'
 import type { ControlWorld } from '../api/world.js'
@@ -16,12 +17,19 @@ interface EventRecorderWorld extends KeeperWorld, Pick<ControlWorld, 'agentLogs'
   readonly term: number
 }
 
-/** The failures and changes of readiness of one service since the last round. */
-interface Failures {
+/** What has happened to one task. */
+interface Incident {
+  readonly task: Task
+  /** The name of the node that the task's slot had to leave. */
+  readonly movedFrom: string | undefined
+}
+
+/** The failures, moves and changes of readiness of one service since the last round. */
+interface Incidents {
   readonly service: string
   /** The id of the tasks' namespace, which may be removed and created again before the round. */
   readonly namespaceId: string | undefined
-  readonly first: Task[]
+  readonly first: Incident[]
   /** The number of further events, by action. */
   readonly more: Map<string, number>
 }
@@ -34,12 +42,12 @@ const linesMax = 10
 /** A node that takes longer would delay the other events, so the failure is recorded without its output. */
 const linesWithinMs = 2_000
 
-/** Records the events that apply cannot derive: this leader's election, failed tasks with their last output, and changes of readiness. */
+/** Records the events that apply cannot derive: this leader's election, failed tasks with their last output, moves, and changes of readiness. */
 export class EventRecorder {
   readonly loop: KeeperLoop
   readonly #world: EventRecorderWorld
   /** By service id, the longest waiting first. */
-  readonly #failures = new Map<string, Failures>()
+  readonly #incidents = new Map<string, Incidents>()
   #isElectionRecorded = false
 
   constructor(world: EventRecorderWorld) {
@@ -52,17 +60,22 @@ export class EventRecorder {
     const { object: task, was } = change
     const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed
     const changesReadiness = task.observed === 'running' && was?.observed === 'running' && isUnready(task) !== isUnready(was)
-    if (!(hasFailed || changesReadiness) || wasDisplaced(task) || !this.#isSupported) return false
-    const service = serviceNameOf(this.#world.store.view(), task)
-    const failures = this.#failures.get(task.service) ?? {
+    const view = this.#world.store.view()
+    const movedFrom = task.observed === 'running' && was?.observed !== 'running' ? abandonedNodeOf(view, task) : undefined
+    if (!(hasFailed || changesReadiness || movedFrom !== undefined) || wasDisplaced(task) || !this.#isSupported) return false
+    const service = serviceNameOf(view, task)
+    const incidents = this.#incidents.get(task.service) ?? {
       service,
       namespaceId: this.#namespaceIdOf(task),
-      first: [] as Task[],
+      first: [] as Incident[],
       more: new Map<string, number>(),
     }
-    if (failures.first.length < tasksPerService) failures.first.push(task)
-    else failures.more.set(summaryActionOf(task), (failures.more.get(summaryActionOf(task)) ?? 0) + 1)
-    this.#failures.set(task.service, failures)
+    const incident = { task, movedFrom }
+    // Moves are counted apart, so that they cannot crowd out a failure and its output.
+    const alike = incidents.first.filter((each) => (each.movedFrom === undefined) === (movedFrom === undefined))
+    if (alike.length < tasksPerService) incidents.first.push(incident)
+    else incidents.more.set(summaryActionOf(incident), (incidents.more.get(summaryActionOf(incident)) ?? 0) + 1)
+    this.#incidents.set(task.service, incidents)
     return true
   }
 
@@ -80,23 +93,25 @@ export class EventRecorder {
       this.#isElectionRecorded = true
       await this.#add([{ kind: 'leader', action: 'elected', name: view.node(node)?.name ?? node, detail: `term ${term}` }])
     }
-    if (this.#failures.size === 0 || signal.aborted) return undefined
-    const due = [...this.#failures].slice(0, servicesPerRound)
-    for (const [service] of due) this.#failures.delete(service)
-    const events = await Promise.all(due.map(([, failures]) => this.#describe(failures)))
-    const isCurrent = due.map(([, { first, namespaceId }]) => this.#namespaceIdOf(first[0] as Task) === namespaceId)
+    if (this.#incidents.size === 0 || signal.aborted) return undefined
+    const due = [...this.#incidents].slice(0, servicesPerRound)
+    for (const [service] of due) this.#incidents.delete(service)
+    const events = await Promise.all(due.map(([, incidents]) => this.#describe(incidents)))
+    const isCurrent = due.map(([, { first, namespaceId }]) => this.#namespaceIdOf((first[0] as Incident).task) === namespaceId)
     await this.#add(events.filter((_, at) => isCurrent[at]).flat())
     return { restMs: roundMs }
   }
 
-  async #describe({ service, first, more }: Failures): Promise<readonly EventFacts[]> {
-    const where = inNamespace(first[0]?.namespace)
-    const describe = async (task: Task): Promise<EventFacts> => {
+  async #describe({ service, first, more }: Incidents): Promise<readonly EventFacts[]> {
+    const where = inNamespace(first[0]?.task.namespace)
+    const describe = async (incident: Incident): Promise<EventFacts> => {
+      const { task, movedFrom } = incident
       const node = this.#world.store.view().node(task.node ?? '')
-      const detail = clipped(node === undefined ? taskText(task) : `on ${node.name}: ${taskText(task)}`)
+      const state = node === undefined ? taskText(task) : `on ${node.name}: ${taskText(task)}`
+      const detail = clipped(movedFrom === undefined ? state : `from ${movedFrom} to ${node?.name ?? task.node}`)
       return {
         kind: 'task',
-        action: actionOf(task),
+        action: actionOf(incident),
         name: `${service}.${task.slot}`,
         detail,
         ...(task.observed !== 'running' && { lines: await this.#lastLines(task) }),
@@ -133,11 +148,25 @@ export class EventRecorder {
   }
 }
 
-function actionOf(task: Task): string {
+/** The name of the node on which the task's predecessor ran, if that node is now down, drained or removed. */
+function abandonedNodeOf(view: View, task: Task): string | undefined {
+  if (task.generation === 1) return undefined
+  const before = [...view.tasksOfSlot(task.service, task.slot)].findLast(
+    ({ generation, node }) => generation < task.generation && node !== undefined,
+  )
+  // A job's next run is a new start, wherever the last one completed.
+  if (before?.node === undefined || before.node === task.node || before.observed === 'complete') return undefined
+  const node = view.node(before.node)
+  if (node === undefined) return 'a removed node'
+  return node.state === 'down' || node.availability === 'drain' ? node.name : undefined
+}
+
+function actionOf({ task, movedFrom }: Incident): string {
+  if (movedFrom !== undefined) return 'moved'
   if (task.observed !== 'running') return task.observed
   return isUnready(task) ? 'unready' : 'ready'
 }
 
-function summaryActionOf(task: Task): string {
-  return task.observed === 'running' ? actionOf(task) : 'failed'
+function summaryActionOf(incident: Incident): string {
+  return incident.task.observed === 'running' ? actionOf(incident) : 'failed'
 }
