@@ -10,6 +10,7 @@ import {
   nodeProblemId,
   tasksProblemId,
 } from '../../control/manager/problem-facts.js'
+import { lacksDocker, noDockerAdvice } from '../../model/nodes/no-docker.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import type { Service } from '../../model/spec/service.js'
 import { taskId } from '../../model/tasks/task.js'
@@ -168,6 +169,8 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
       : `the ${transfer.kind} of its volume to ${transfer.to.nodeName} is in progress`
   const notes = (task.observed === 'pending' ? homesNote(view, task, why) : '') + copyNote(view, task, nowMs)
   const reason = `${name} is ${task.observed}${where}${why === task.observed || why === '' ? '' : `: ${why}`}`
+  if (kind === 'pending' && lacksDocker(view.spec(task.service, task.specVersion)?.task.driver ?? '', view.nodes()))
+    return { reason, remedy: `no node has Docker: ${noDockerAdvice()}`, ways: '' }
   const remedy =
     kind === 'pending'
       ? `add a node, or change the service's requirements; skein task why ${name} shows details`

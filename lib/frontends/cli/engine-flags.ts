@@ -67,6 +67,12 @@ export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: st
   }
 }
 
+/** `--no-docker` silences this. Windows has a note of its own, because it runs no processes either. */
+export function sayIfNoEngine(world: CliWorld, flags: EngineFlags): void {
+  if (process.platform === 'win32' || (flags.docker ?? world.findEngine?.()) !== undefined) return
+  world.stdout.write('  found no Docker, so this node runs processes but no containers; --docker SOCKET names an engine\n')
+}
+
 /** `skein down` needs the socket to remove the kept containers. */
 export async function rememberEngine(world: CliWorld, flags: EngineFlags, dir: string): Promise<void> {
   const socket = flags.docker ?? world.findEngine?.()

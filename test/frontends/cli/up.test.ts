@@ -107,6 +107,7 @@ t.test(
   a worker:         skein up --dir DIR --join skein://worker@127.0.0.1:4001
   another manager:  skein up --dir DIR --join skein://manager@127.0.0.1:4001
   check it:         skein status --dir /srv/.skein
+  found no Docker, so this node runs processes but no containers; --docker SOCKET names an engine
 `,
     )
     t.match(options, [{ dir: '/srv/.skein', join: 'skein://env@a:1' }])
@@ -326,5 +327,22 @@ t.test('up tells its peer whether the host is shutting down, before anything els
     await watching.promise
     world.signal('SIGTERM')
     t.strictSame([await code, stops, options[0]?.signal?.aborted], [0, [{ shutdownTimeoutMs }], false])
+  }
+})
+
+t.test('up says that it found no Docker, unless it found one or was told to use none', async (t) => {
+  const socket = `${t.testdir()}/docker.sock`
+  for (const [flags, found, isSaid] of [
+    ['', undefined, true],
+    ['--no-docker', undefined, false],
+    ['--format json', undefined, false],
+    ['', socket, false],
+  ] as const) {
+    const { world, ready } = peerWorld({}, { findEngine: () => found })
+    const exitCode = run(world, `up ${flags} --dir`, t.testdirName)
+    await ready
+    world.signal('SIGTERM')
+    t.equal(await exitCode, 0)
+    t.equal(world.out().includes('found no Docker'), isSaid, `${flags} ${found}`)
   }
 })

@@ -1,6 +1,7 @@
 /** Explains the slots that a planned change leaves without a new task, and searches for one change that makes room. Pure. */
 
 import { dataWords } from '../../../model/data/volume.js'
+import { lacksDocker, noDockerAdvice } from '../../../model/nodes/no-docker.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { stackMoveCommand } from '../../../model/stacks/stack-node.js'
 import type { Unplaced } from '../../../model/tasks/service-plan.js'
@@ -47,6 +48,7 @@ function remedyFor(
   reasons: readonly PlacementReason[],
   count: number,
 ): string | undefined {
+  if (lacksDocker(spec.task.driver, view.nodes())) return noDockerAdvice()
   const stack = followedStackOf(view, spec)
   const isAway = stack !== undefined && view.nodeByName(stack.node)?.availability !== 'active'
   if (isAway && stacksMayMove(view)) return `move the stack with its data (${stackMoveCommand(stack)})`

@@ -9,7 +9,7 @@ import { allNamespaces } from '../../../model/tenants/namespace.js'
 import { whyNotAsRoot } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
 import { allOptions } from '../command.js'
-import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine } from '../engine-flags.js'
+import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, sayIfNoEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
 import { count, duration, gathered, hostPort, listenAt, longDuration, memoryBytes, pair, pairOf } from '../flags.js'
@@ -162,6 +162,7 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
     notifyReady()
     await sayReady(world, peer, dir, format, options.invite ?? false)
     if (isFounding && format === 'text') world.stdout.write('  bootstrapped a new cluster because no join string was given\n')
+    if (format === 'text' && !options.kubernetes) sayIfNoEngine(world, options)
     if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
     void restoreData?.(peer, ended.signal)
     isRunning = true

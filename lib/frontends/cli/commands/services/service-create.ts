@@ -6,9 +6,12 @@ import { SkeinError } from '../../../../base/errors.js'
 import { makeId } from '../../../../base/ids.js'
 import { loadEnvFile } from '../../../../features/stacks/compose/load-env-file.js'
 import type { ReadFile } from '../../../../features/stacks/compose/source/contents.js'
+import { defaultImageDriver, driverOf } from '../../../../model/nodes/driver-abilities.js'
+import { lacksDocker, noDockerAdvice, processTutorial } from '../../../../model/nodes/no-docker.js'
 import { ignoredReplicasText } from '../../../../model/spec/autoscale.js'
 import type { ServiceSpec } from '../../../../model/spec/service.js'
 import type { ExitCode } from '../../exit-codes.js'
+import { packageFile } from '../../package-files.js'
 import { sayRemark } from '../../print/progress.js'
 import { transferView } from '../../print/transfer-view.js'
 import { fileReader } from '../../read-file.js'
@@ -31,11 +34,23 @@ export async function createService(session: Session, command: readonly string[]
   }
   const spec = await specFrom(session, command, options)
   const { services } = await session.cluster()
+  await warnOfNoDocker(session, spec)
   return waitFor(
     session,
     [await services.create(await withImagePinned(session, await withFilesSent(session, spec)), session.call)],
     options,
   )
+}
+
+async function warnOfNoDocker(session: Session, { name, task }: ServiceSpec): Promise<void> {
+  const driver = driverOf(task)
+  if (driver !== defaultImageDriver) return
+  const { nodes } = await session.cluster()
+  // A key may lack the right to list nodes. Any other error is reported by the write that follows.
+  const listed = await nodes.list(session.call).catch(() => undefined)
+  if (listed === undefined || !lacksDocker(driver, listed.items)) return
+  const text = `no node has Docker, so ${name} waits until one does`
+  sayRemark(session, { type: 'warning', about: 'placement', text, details: [noDockerAdvice(packageFile(processTutorial))] })
 }
 
 /** Uploads the folders that the spec names, and shows the progress. */
