@@ -4,6 +4,7 @@ import type { RaftId } from '../../raft/core/state.js'
 import { SimViolation } from './checks.js'
 import { RaftSim, type Verdict } from './raft-sim.js'
 import type { SimNode } from './sim-node.js'
+import { checkedOptions, oneOf } from './sim-options.js'
 import { calmed, chanceFor, type SimPlan, TICK } from './sim-plan.js'
 import type { SimHooks } from './sim-world.js'
 
@@ -14,6 +15,8 @@ import type { SimHooks } from './sim-world.js'
  * - leader-dies: the leader's process dies and the other nodes are notified.
  */
 export type Incident = 'broken-link' | 'sleeper' | 'leader-dies'
+
+const incidents: readonly Incident[] = ['broken-link', 'sleeper', 'leader-dies']
 
 /** The seed and the incident of one simulated change of leader. */
 export interface FailoverOptions {
@@ -41,6 +44,8 @@ const FAILED_DIAL = 10
 
 /** Injects one incident and checks the outcome: the leader stays, or a dead leader is replaced quickly. */
 export function simulateFailover({ seed, incident, hooks = {}, trace, hastyTimersRate = 1 }: FailoverOptions): Verdict {
+  checkedOptions({ seed, hooks })
+  oneOf('incident', [incident], incidents)
   const random = chanceFor(seed, 8)
   const nodes = pick(random, [3, 3, 5]) ?? 3
   const adjust = (plan: SimPlan): SimPlan => steady(plan, nodes, incident)

@@ -52,7 +52,7 @@ export function checkedOptions(options: SimOptions): SimOptions {
   return { ...options, without: oneOf('without', [...without], ingredients), skip: oneOf('skip', [...skip], Object.keys(claims)) }
 }
 
-function oneOf<Name>(option: string, names: readonly Name[], known: readonly unknown[]): readonly Name[] {
+export function oneOf<Name>(option: string, names: readonly Name[], known: readonly unknown[]): readonly Name[] {
   for (const name of names) if (!known.includes(name)) throw invalid(option, `one of ${known.join(', ')}`, name)
   return names
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { checkHistory, simulate } from '../../../lib/lab/sim/index.js'
+import { checkHistory, simulate, simulateFailover } from '../../../lib/lab/sim/index.js'
 
 const put = { client: 'a', op: 'put', key: 'k', value: 7, ok: true, invokeUs: 100, returnUs: 200 }
 const get = { ...put, op: 'get', invokeUs: 300, returnUs: 400 }
@@ -37,4 +37,14 @@ t.test('simulate refuses what it would ignore', async (t) => {
     [{ seed: '1' }, 'seed'],
   ] as const)
     t.throws(() => simulate({ seed: 1, ...given } as never), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
+})
+
+t.test('simulateFailover refuses a misspelled hook or incident', async (t) => {
+  for (const [given, option] of [
+    [{ hooks: { cary: () => undefined } }, 'hooks'],
+    [{ incident: 'leader-die' }, 'incident'],
+  ] as const) {
+    const options = { seed: 1, incident: 'leader-dies', ...given } as never
+    t.throws(() => simulateFailover(options), { code: 'ERR_SKEIN_INVALID_OPTION', detail: { option } })
+  }
 })
