@@ -163,6 +163,16 @@ t.test('the lab, opened from a disk', { skip: noBrowser, timeout: 180_000 }, asy
     t.match(await page.getByRole('alert').textContent(), '<img src=x>')
   })
 
+  await t.test('shows all servers on the first screen of a phone, and a caption that can be read', patient, async (t) => {
+    await page.setViewportSize({ width: 375, height: 667 })
+    for (const fragment of ['', '#lesson=10', '#challenge=figure-8', '#lesson=10&present=1']) {
+      await visit(fragment)
+      const ring = await page.locator('#ring svg').boundingBox()
+      t.ok(ring !== null && ring.width > 300 && ring.y + ring.height <= 667, `${fragment} ${JSON.stringify(ring)}`)
+    }
+    t.ok(Number(await page.evaluate('parseFloat(getComputedStyle(document.querySelector("output")).fontSize)')) >= 14)
+  })
+
   await t.test('fits 320 px, follows the colour scheme, and stands still for reduced motion', patient, async (t) => {
     await page.setViewportSize({ width: 320, height: 640 })
     await visit(`${elected}&servers=9&lesson=10`)

@@ -39,7 +39,7 @@ const handlers: Record<Verb, Handler> = {
   snapshot: onRunning('is told to take a snapshot', (server, cluster) =>
     cluster.note(
       `S${server.id} ${server.compact() ? 'replaces its applied entries with a snapshot' : 'has nothing to compact'}.`,
-      '5.1',
+      '§7',
     ),
   ),
   transfer: onServer('is chosen as the next leader', ({ id }, cluster) => {
@@ -110,13 +110,13 @@ function read(server: Server, cluster: LabCluster): void {
   const request = cluster.client.send(server.id, 'read')
   const who = `S${server.id}`
   if (raft.lead === 0) {
-    cluster.note(`${who} cannot serve the read: it knows no leader.`, '6.2')
+    cluster.note(`${who} cannot serve the read: it knows no leader.`, 'thesis §6.2')
     cluster.client.fail(request, 'refused')
-  } else if (raft.lead !== server.id) cluster.note(`${who} holds the read and asks S${raft.lead} for its commit index.`, '6.4')
+  } else if (raft.lead !== server.id) cluster.note(`${who} holds the read and asks S${raft.lead} for its commit index.`, '§8')
   else if (!raft.committedInCurrentTerm())
-    cluster.note(`${who} holds the read until an entry of its own term is committed.`, '6.4')
+    cluster.note(`${who} holds the read until an entry of its own term is committed.`, '§8')
   else if (!cluster.settings.off.includes('quorum-read'))
-    cluster.note(`${who} holds the read and waits for a majority to confirm that it still leads.`, '6.4', { isKey: true })
+    cluster.note(`${who} holds the read and waits for a majority to confirm that it still leads.`, '§8', { isKey: true })
   cluster.drive(server, (node) => node.readIndex(encoder.encode(`${request.id}`)))
 }
 
@@ -149,17 +149,17 @@ function onFlight(words: string, act: (flight: Flight, cluster: LabCluster) => v
 function changeMembers(cluster: LabCluster, type: 'l' | 'v' | 'r', member: () => number): void {
   const { leader } = cluster
   if (leader === undefined) {
-    cluster.note('A change of members needs a leader.', '4.1')
+    cluster.note('A change of members needs a leader.', 'thesis §4.1')
     return
   }
   if (leader.node.raft.pendingConfIndex > leader.node.raft.log.applied) {
     if (!cluster.settings.off.includes('one-change')) {
-      cluster.note(`S${leader.id} allows one change of members at a time, and an earlier one may be pending.`, '4.1', {
+      cluster.note(`S${leader.id} allows one change of members at a time, and an earlier one may be pending.`, 'thesis §4.1', {
         isKey: true,
       })
       return
     }
-    cluster.note(`S${leader.id} starts a change of members without waiting for the previous one.`, '4.1', {
+    cluster.note(`S${leader.id} starts a change of members without waiting for the previous one.`, 'thesis §4.1', {
       breach: 'one-change',
     })
   }

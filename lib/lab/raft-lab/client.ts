@@ -81,7 +81,7 @@ export class Client {
       if (request?.server !== id || request.state !== 'waiting') continue
       this.#end(request, 'answered', 'done')
       this.#learn({ index: at + 1, text })
-      yield [`S${id} has applied ${text} and confirms the write to the client.`, '3.5', { isKey: true }]
+      yield [`S${id} has applied ${text} and confirms the write to the client.`, '§5.3', { isKey: true }]
     }
   }
 
@@ -95,7 +95,7 @@ export class Client {
       this.#end(request, isStale ? 'stale' : 'answered', isStale ? `${text} (stale)` : text)
       if (isStale) this.#safety.report('Linearizable Reads', `S${id} answered "${text}" after ${known.text} was complete.`)
       else if (index > 0) this.#learn({ index, text })
-      yield [`S${id} answers the read: ${text}.`, '6.4', { isKey: true }]
+      yield [`S${id} answers the read: ${text}.`, '§8', { isKey: true }]
     }
   }
 

@@ -11,7 +11,7 @@ import { commonLength, isWrite, Server, type ServerView } from './server.js'
 export interface Note extends Marks {
   readonly atMs: number
   readonly text: string
-  /** The section of the thesis. Actions of the user have none. */
+  /** As in an `Explanation`. Actions of the user have none. */
   readonly section: string | undefined
 }
 
@@ -145,18 +145,20 @@ export class LabCluster {
       if (this.servers.size === 1) return
       this.servers.delete(id)
       this.client.abandon(id)
-      this.note(`The removal of S${id} is committed, so S${id} is switched off.`, '4.1')
+      this.note(`The removal of S${id} is committed, so S${id} is switched off.`, 'thesis §4.1')
     }
   }
 
   #handleRefusal(server: Server, error: unknown): void {
-    if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND')) this.note(`S${server.id} ignores a reply from a non-member.`, '4.1')
-    else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED')) this.note(`S${server.id} refuses the proposal (${error.reason}).`, '6.2')
+    if (isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND'))
+      this.note(`S${server.id} ignores a reply from a non-member.`, 'thesis §4.1')
+    else if (isRaftError(error, 'ERR_PROPOSAL_DROPPED'))
+      this.note(`S${server.id} refuses the proposal (${error.reason}).`, 'thesis §6.2')
     else if (error instanceof SkeinBug || error instanceof RaftError) {
       // An erased disk or a rule that is off breaks Raft's assumptions. A real peer stops in the same way when it notices.
       server.crash()
       this.client.abandon(server.id)
-      this.note(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, '3.8', {
+      this.note(`S${server.id} stops itself, because a check of the core failed: ${error.message}.`, 'thesis §3.8', {
         isKey: true,
         departure: 'stopping',
       })

@@ -12,7 +12,7 @@ export interface Marks {
   readonly departure?: Departure
 }
 
-/** A sentence, and its section in Ongaro's thesis "Consensus: Bridging Theory and Practice" (2014). */
+/** A sentence, and its section in the extended Raft paper, such as `§5.2`. What the paper lacks is cited as `thesis §9.6`. */
 export type Explanation = readonly [text: string, section: string, marks?: Marks]
 
 export interface Decision {
@@ -40,25 +40,25 @@ export function namesOf(ids: readonly number[]): string {
 function* explainRole({ was, now, received, reply }: Decision): Generator<Explanation> {
   const who = `S${now.id}`
   if (reply?.type === 'MsgPreVoteResp' && reply.to === now.id)
-    yield [`${who} times out and asks whether it could win, without raising its term.`, '9.6']
+    yield [`${who} times out and asks whether it could win, without raising its term.`, 'thesis §9.6']
   if (now.role === 'pre-candidate' || (now.role === was.role && now.term === was.term)) return
-  if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '3.4', key]
+  if (now.role === 'leader') yield [`${who} leads term ${now.term}: ${majorityOf(now)} voted for it.`, '§5.2', key]
   else if (now.role === 'candidate') {
     const campaigns = `starts term ${now.term}, votes for itself and asks for votes.`
     if (received?.type === 'MsgTimeoutNow') yield [`At the leader's request, ${who} ${campaigns}`, '3.10']
-    else if (was.role === 'pre-candidate') yield [`${who} wins the pre-vote, ${campaigns}`, '9.6']
-    else yield [`${who} times out, ${campaigns}`, '3.4', key]
+    else if (was.role === 'pre-candidate') yield [`${who} wins the pre-vote, ${campaigns}`, 'thesis §9.6']
+    else yield [`${who} times out, ${campaigns}`, '§5.2', key]
   } else if (now.term > was.term) {
     if (was.role === 'leader' || was.role === 'candidate')
-      yield [`${who} sees the newer term ${now.term} and steps down.`, '3.3', key]
-    else if (received?.type !== 'MsgVote') yield [`${who} adopts the newer term ${now.term}.`, '3.3']
+      yield [`${who} sees the newer term ${now.term} and steps down.`, '§5.1', key]
+    else if (received?.type !== 'MsgVote') yield [`${who} adopts the newer term ${now.term}.`, '§5.1']
   } else if (was.role === 'leader') {
-    if (now.role === 'joining') yield [`${who} steps down: its own removal is committed.`, '4.2.2']
-    else yield [`${who} steps down: no majority replied within an election timeout.`, '6.2', key]
+    if (now.role === 'joining') yield [`${who} steps down: its own removal is committed.`, 'thesis §4.2.2']
+    else yield [`${who} steps down: no majority replied within an election timeout.`, 'thesis §6.2', key]
   } else if (was.role.endsWith('candidate') && received !== undefined) {
     if (received.type.endsWith('Resp'))
-      yield [`${who} ends its campaign: it can no longer win.`, '3.4', { departure: 'givingUp' }]
-    else yield [`${who} ends its campaign: S${received.from} leads this term.`, '3.4']
+      yield [`${who} ends its campaign: it can no longer win.`, '§5.2', { departure: 'givingUp' }]
+    else yield [`${who} ends its campaign: S${received.from} leads this term.`, '§5.2']
   }
 }
 
@@ -70,29 +70,29 @@ function* explainReply(decision: Decision, { type, from, term, index, logTerm }:
     const older = `term ${term} is older than its own term ${was.term}.`
     const isObeyed = off.includes('term-check') && was.role !== 'leader' && (type === 'MsgApp' || type === 'MsgHeartbeat')
     const isUnanswered = reply === undefined && !type.endsWith('Resp')
-    if (isObeyed) yield [`${who} obeys S${from}, although ${older}`, '3.3', { breach: 'term-check' }]
-    else yield [`${who} disregards S${from}: ${older}`, '3.3', isUnanswered ? { departure: 'staleTerm' } : {}]
+    if (isObeyed) yield [`${who} obeys S${from}, although ${older}`, '§5.1', { breach: 'term-check' }]
+    else yield [`${who} disregards S${from}: ${older}`, '§5.1', isUnanswered ? { departure: 'staleTerm' } : {}]
   } else if (type === 'MsgVote' || type === 'MsgPreVote') yield explainVote(decision, decision.received!)
   else if (type === 'MsgApp' && reply?.reject)
-    yield [`${who} rejects the append: it has no entry ${index} of term ${logTerm}. S${from} must try an earlier index.`, '3.5']
+    yield [`${who} rejects the append: it has no entry ${index} of term ${logTerm}. S${from} must try an earlier index.`, '§5.3']
 }
 
 function explainVote({ was, now, reply, off }: Decision, { type, from, term, index, logTerm }: Message): Explanation {
   const [who, vote] = [`S${now.id}`, type === 'MsgVote' ? 'vote' : 'pre-vote']
-  if (reply === undefined) return [`${who} ignores the request of S${from}: the leader is still active.`, '4.2.3']
+  if (reply === undefined) return [`${who} ignores the request of S${from}: the leader is still active.`, 'thesis §4.2.3']
   const ahead = howLogIsAhead(now, index, logTerm)
   if (reply.reject) {
     const refuses = `${who} refuses S${from} its ${vote}`
-    if (ahead !== undefined && !off.includes('up-to-date')) return [`${refuses}: ${ahead}.`, '3.6.1', key]
+    if (ahead !== undefined && !off.includes('up-to-date')) return [`${refuses}: ${ahead}.`, '§5.4.1', key]
     if (now.vote === 0)
-      return [`${refuses}: it already follows a leader in term ${now.term}.`, '3.4', { departure: 'knownLeader' }]
-    return [`${refuses}: it already voted for S${now.vote} in term ${now.term}.`, '3.4']
+      return [`${refuses}: it already follows a leader in term ${now.term}.`, '§5.2', { departure: 'knownLeader' }]
+    return [`${refuses}: it already voted for S${now.vote} in term ${now.term}.`, '§5.2']
   }
   const grants = `${who} grants S${from} its ${vote} for term ${term}`
   if (type === 'MsgVote' && term === was.term && was.vote !== 0 && was.vote !== from)
-    return [`${grants}, although it already voted for S${was.vote}.`, '3.4', { breach: 'one-vote' }]
-  if (ahead !== undefined) return [`${grants}, although ${ahead}.`, '3.6.1', { breach: 'up-to-date' }]
-  return [`${grants}: the candidate's log is up to date.`, type === 'MsgVote' ? '3.4' : '9.6']
+    return [`${grants}, although it already voted for S${was.vote}.`, '§5.2', { breach: 'one-vote' }]
+  if (ahead !== undefined) return [`${grants}, although ${ahead}.`, '§5.4.1', { breach: 'up-to-date' }]
+  return [`${grants}: the candidate's log is up to date.`, type === 'MsgVote' ? '§5.2' : 'thesis §9.6']
 }
 
 /** Compares a voter's log with the last entry of a candidate. Undefined if the candidate is up to date. */
@@ -106,15 +106,15 @@ function* explainLog({ was, now, received }: Decision): Generator<Explanation> {
   if (now.log === was.log) return
   const who = `S${now.id}`
   if (received?.type === 'MsgSnap') {
-    yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '5.1', key]
+    yield [`${who} installs a snapshot up to entry ${now.log.length}: the leader has discarded those entries.`, '§7', key]
     return
   }
   const kept = commonLength(was.log, now.log)
-  if (kept < was.log.length) yield [`${who} deletes ${span(kept, was.log.length)}: the leader's log differs there.`, '3.5', key]
+  if (kept < was.log.length) yield [`${who} deletes ${span(kept, was.log.length)}: the leader's log differs there.`, '§5.3', key]
   const appends = `${who} appends ${span(kept, now.log.length)} (${now.log.at(-1)?.text})`
-  if (now.role !== 'leader') yield [`${appends}: its log matches the leader's up to there.`, '3.5']
-  else if (was.role === 'leader') yield [`${appends} and starts to replicate it.`, '3.5']
-  else yield [`${appends}, to have an entry of its own term to commit.`, '6.4']
+  if (now.role !== 'leader') yield [`${appends}: its log matches the leader's up to there.`, '§5.3']
+  else if (was.role === 'leader') yield [`${appends} and starts to replicate it.`, '§5.3']
+  else yield [`${appends}, to have an entry of its own term to commit.`, '§8']
 }
 
 function* explainCommit(decision: Decision): Generator<Explanation> {
@@ -123,30 +123,30 @@ function* explainCommit(decision: Decision): Generator<Explanation> {
   if (now.commit > was.commit) {
     const marks: Marks = received?.type.endsWith('VoteResp') ? { departure: 'commitByVote' } : {}
     if (was.role === 'leader' && now.term === was.term) yield explainLeadersCommit(decision)
-    else yield [`${who} learns of the commit and may apply ${span(was.commit, now.commit)}.`, '3.5', marks]
+    else yield [`${who} learns of the commit and may apply ${span(was.commit, now.commit)}.`, '§5.3', marks]
   } else if (now.majorityIndex > Math.max(was.majorityIndex, now.commit)) {
-    yield [`${who} may not commit entry ${now.majorityIndex}: a majority has it, but it is from an older term.`, '3.6.2', key]
+    yield [`${who} may not commit entry ${now.majorityIndex}: a majority has it, but it is from an older term.`, '§5.4.2', key]
   }
   if (now.conf !== was.conf && now.role === 'leader')
-    yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, '4.1', key]
+    yield [`${who} now needs ${majorityOf(now)} among ${namesOf(now.conf.voters)}.`, 'thesis §4.1', key]
 }
 
 function explainLeadersCommit({ was, now, off }: Decision): Explanation {
   const commits = `S${now.id} commits ${span(was.commit, now.commit)}`
   const { term } = now.log[now.commit - 1]!
   if (off.includes('majority') && now.majorityIndex < now.commit)
-    return [`${commits} without waiting for a majority.`, '3.5', { breach: 'majority' }]
+    return [`${commits} without waiting for a majority.`, '§5.3', { breach: 'majority' }]
   if (term < now.term)
-    return [`${commits} by counting copies, although it is from the older term ${term}.`, '3.6.2', { breach: 'current-term' }]
+    return [`${commits} by counting copies, although it is from the older term ${term}.`, '§5.4.2', { breach: 'current-term' }]
   const changesVoters = now.log.slice(was.commit, now.commit).some(({ text }) => /^(voter|remove)/.test(text))
   const marks: Marks = changesVoters ? { ...key, departure: 'members' } : key
-  return [`${commits}: ${majorityOf(was)} has entry ${now.commit} on disk.`, '3.5', marks]
+  return [`${commits}: ${majorityOf(was)} has entry ${now.commit} on disk.`, '§5.3', marks]
 }
 
 function* explainRead({ was, now, off }: Decision): Generator<Explanation> {
   if (now.readsAnswered === was.readsAnswered) return
-  if (!off.includes('quorum-read')) yield [`S${now.id} may answer the read: a majority confirmed the leader.`, '6.4']
-  else yield [`S${now.id} serves the read, although no majority has confirmed the leader.`, '6.4', { breach: 'quorum-read' }]
+  if (!off.includes('quorum-read')) yield [`S${now.id} may answer the read: a majority confirmed the leader.`, '§8']
+  else yield [`S${now.id} serves the read, although no majority has confirmed the leader.`, '§8', { breach: 'quorum-read' }]
 }
 
 function majorityOf({ conf: { voters } }: ServerView): string {

@@ -39,7 +39,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1400,
     question: 'The client was told that x=1 is done, and then the leader crashed. Why was the write safe?',
     answer:
-      'A majority had the entry on disk. A new leader needs the votes of a majority, so one of its voters has the entry. That voter refuses any candidate that lacks it (§3.6).',
+      'A majority had the entry on disk. A new leader needs the votes of a majority, so one of its voters has the entry. That voter refuses any candidate that lacks it (§5.4).',
   },
   {
     id: '1',
@@ -50,7 +50,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1200,
     question: 'S1 and S2 both have x=2 on disk. Why is that not enough?',
     answer:
-      'S1 cannot tell a crash from a partition. The other three could elect a leader that never saw x=2. Any two majorities share a server, so every election involves a server that has each committed entry (§3.5, §3.6).',
+      'S1 cannot tell a crash from a partition. The other three could elect a leader that never saw x=2. Any two majorities share a server, so every election involves a server that has each committed entry (§5.3, §5.4).',
     rule: rules.majority.title,
     contrast: {
       link: '#seed=1&servers=5&script=0:timeout:1,400:crash:4,400:crash:5,450:propose:1,800:crash:3,850:propose:1,1000:crash:1,1000:crash:2,1000:restart:3,1000:restart:4,1000:restart:5,1100:timeout:3&off=majority&at=350&lesson=1',
@@ -68,7 +68,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 540,
     question: 'What would happen if every server used the same timeout?',
     answer:
-      'The candidates would time out together again and could split the vote forever. With random timeouts, one server usually collects its votes before another starts (§3.4).',
+      'The candidates would time out together again and could split the vote forever. With random timeouts, one server usually collects its votes before another starts (§5.2).',
     rule: rules['random-timeouts'].title,
     contrast: {
       link: '#seed=1&servers=4&script=&off=random-timeouts&at=50&lesson=2',
@@ -86,7 +86,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1030,
     question: 'Two servers lead at once. Why does Election Safety hold, and what happens to x=1?',
     answer:
-      'They lead different terms, and only S3 can reach a majority. S1 steps down when it sees term 2. Its x=1 was never committed or confirmed to the client, and is overwritten (§3.3, §3.5).',
+      'They lead different terms, and only S3 can reach a majority. S1 steps down when it sees term 2. Its x=1 was never committed or confirmed to the client, and is overwritten (§5.1, §5.3).',
     rule: rules['term-check'].title,
     contrast: {
       link: '#seed=1&servers=5&script=0:timeout:1,400:split:1:2,450:propose:1,600:timeout:3,740:heal,740:split:3&off=term-check&at=350&lesson=3',
@@ -104,7 +104,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 990,
     question: 'S3 has the highest term. Why does S2 refuse to vote for it?',
     answer:
-      'A voter compares the last entries of both logs, first by term and then by index. S3 lacks the committed x=1 and would overwrite it as leader (§3.6.1).',
+      'A voter compares the last entries of both logs, first by term and then by index. S3 lacks the committed x=1 and would overwrite it as leader (§5.4.1).',
     rule: rules['up-to-date'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,800:crash:1,800:restart:3,900:timeout:3,1200:timeout:2&off=up-to-date&at=350&lesson=4',
@@ -121,7 +121,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 790,
     question: 'Which promises did S2 break? How should a server return after losing its disk?',
     answer:
-      'S2 voted twice in term 1 and forgot an entry that it had acknowledged. A server that lost its disk must join as a new member with a new id (§3.8).',
+      'S2 voted twice in term 1 and forgot an entry that it had acknowledged. A server that lost its disk must join as a new member with a new id (thesis §3.8).',
     rule: 'Keeping the disk',
     hasRule: false,
     contrast: {
@@ -140,7 +140,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1030,
     question: 'A read changes nothing. Why does S1 not answer from its own state?',
     answer:
-      'The answer would miss x=1, a write that has already completed. A leader first confirms with a round of heartbeats that a majority still follows it (§6.4).',
+      'The answer would miss x=1, a write that has already completed. A leader first confirms with a round of heartbeats that a majority still follows it (§8).',
     rule: rules['quorum-read'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,400:split:1,500:timeout:2,750:propose:2,1000:read:1,1000:read:2&off=quorum-read&at=350&lesson=6',
@@ -157,7 +157,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1940,
     question: 'Switch pre-vote off and play the lesson again. What changes?',
     answer:
-      'S3 raises its term at every timeout, and on its return that term deposes a healthy leader. With pre-vote, a server raises its term only after a majority has offered to vote for it (§9.6).',
+      'S3 raises its term at every timeout, and on its return that term deposes a healthy leader. With pre-vote, a server raises its term only after a majority has offered to vote for it (thesis §9.6).',
     rule: 'Pre-vote',
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,500:split:3,2200:heal&at=450&lesson=7',
@@ -174,7 +174,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1300,
     question: 'Why does a snapshot record the index and term of its last entry?',
     answer:
-      'The next append names the entry before it, and the follower must check that entry. The snapshot has replaced the entry, so the snapshot supplies its index and term (§5.1).',
+      'The next append names the entry before it, and the follower must check that entry. The snapshot has replaced the entry, so the snapshot supplies its index and term (§7).',
     rule: rules['send-snapshots'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:timeout:1,400:crash:3,450:propose:1,500:propose:1,550:propose:1,900:snapshot:1,1000:restart:3&off=send-snapshots&at=350&lesson=8',
@@ -192,7 +192,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1200,
     question: 'What could go wrong if three voters became five in one step?',
     answer:
-      'Servers switch at different moments. Two of the old three and three of the new five could elect separate leaders. With one change at a time, old and new majorities always overlap (§4.1).',
+      'Servers switch at different moments. Two of the old three and three of the new five could elect separate leaders. With one change at a time, old and new majorities always overlap (thesis §4.1).',
     rule: rules['one-change'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:hold,0:timeout:1,400:add,700:add,1200:promote:4,1200:promote:5,1280:block:1:2,1280:block:1:3,1500:split:2:3,1600:timeout:2,1800:timeout:4&off=one-change&at=350&lesson=9',
@@ -211,7 +211,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 1600,
     question: 'At 1.60 s, three of five servers hold x=1. Why would committing it be wrong?',
     answer:
-      'The log of S5 ends in a newer term than the logs of S3 and S4, so S5 can still win and overwrite x=1. The entry is safe only once a majority also has an entry of term 3 (§3.6.2; Figure 8 of the paper).',
+      'The log of S5 ends in a newer term than the logs of S3 and S4, so S5 can still win and overwrite x=1. The entry is safe only once a majority also has an entry of term 3 (§5.4.2, Figure 8).',
     rule: rules['current-term'].title,
     contrast: {
       link: '#seed=1&servers=5&script=0:hold,0:timeout:1,400:split:1:2,400:propose:1,600:crash:1,600:timeout:5,750:split:5,800:crash:5,900:heal,900:cut:1:4,900:restart:1,950:timeout:1,1150:timeout:1,1510:cut:1:3,1700:crash:1,1800:heal,1800:restart:5,1850:timeout:5,2050:timeout:5&off=current-term&at=350&lesson=10',
@@ -229,7 +229,7 @@ const outlines: readonly Outline[] = [
     askedAtMs: 190,
     question: 'Both candidates have an up-to-date log. Why may S3 not vote for both?',
     answer:
-      'Any two majorities share a server. If that server votes only once in a term, only one candidate can collect a majority in that term (§3.4).',
+      'Any two majorities share a server. If that server votes only once in a term, only one candidate can collect a majority in that term (§5.2).',
     rule: rules['one-vote'].title,
     contrast: {
       link: '#seed=1&servers=3&script=0:hold,0:cut:1:2,100:timeout:1,100:timeout:2&off=one-vote&at=50&lesson=11',

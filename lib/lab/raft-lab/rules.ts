@@ -13,14 +13,14 @@ interface Switch {
 export const rules = {
   'up-to-date': {
     title: 'Up-to-date check',
-    without: 'A server votes without comparing logs (§3.6.1).',
+    without: 'A server votes without comparing logs (§5.4.1).',
     override({ log }) {
       log.isUpToDate = () => true
     },
   },
   'current-term': {
     title: 'Commit own term only',
-    without: "A leader commits an older term's entry as soon as a majority has it (§3.6.2).",
+    without: "A leader commits an older term's entry as soon as a majority has it (§5.4.2).",
     override({ log }) {
       const commit = log.maybeCommit.bind(log)
       log.maybeCommit = (index, term) => commit(index, log.term(index) ?? term)
@@ -28,7 +28,7 @@ export const rules = {
   },
   'one-vote': {
     title: 'One vote a term',
-    without: 'A server votes for every candidate that asks (§3.4).',
+    without: 'A server votes for every candidate that asks (§5.2).',
     override: (core) =>
       beforeStep(core, (m) => {
         // The core repeats its vote for the candidate that already has it.
@@ -38,18 +38,18 @@ export const rules = {
   },
   'quorum-read': {
     title: 'Reads ask a majority',
-    without: 'A leader answers a read without confirming that it still leads (§6.4).',
+    without: 'A leader answers a read without confirming that it still leads (§8).',
     // The constructor refuses reads by lease if nothing ends the lease.
     override: (core) => setOptions(core, { readOnlyOption: 'lease' }),
   },
   'one-change': {
     title: 'One change at a time',
-    without: 'A leader starts a change of members while another is pending (§4.1).',
+    without: 'A leader starts a change of members while another is pending (thesis §4.1).',
     override: (core) => setOptions(core, { disableConfChangeValidation: true }),
   },
   majority: {
     title: 'Commit by majority',
-    without: 'A leader commits what is on its own disk (§3.5).',
+    without: 'A leader commits what is on its own disk (§5.3).',
     override(core) {
       const commit = core.log.maybeCommit.bind(core.log)
       core.log.maybeCommit = (index, term) => commit(Math.max(index, core.tracker.ackedIndex(core.id)), term)
@@ -57,7 +57,7 @@ export const rules = {
   },
   'random-timeouts': {
     title: 'Random timeouts',
-    without: 'Every election timeout is 400 ms (§3.4).',
+    without: 'Every election timeout is 400 ms (§5.2).',
     override(core) {
       setOptions(core, { random: () => 0 })
       core.randomizedElectionTimeout = core.options.electionTick
@@ -65,7 +65,7 @@ export const rules = {
   },
   'term-check': {
     title: 'Term check',
-    without: 'Followers obey the leader of an older term, and a leader overlooks the terms of their replies (§3.3).',
+    without: 'Followers obey the leader of an older term, and a leader overlooks the terms of their replies (§5.1).',
     override: (core) =>
       beforeStep(core, (m) => {
         const isFromOldLeader = (m.type === 'MsgApp' || m.type === 'MsgHeartbeat') && m.term < core.term
@@ -75,7 +75,7 @@ export const rules = {
   },
   'send-snapshots': {
     title: 'Send snapshots',
-    without: 'A leader never sends its snapshot (§5.1).',
+    without: 'A leader never sends its snapshot (§7).',
     override({ log }) {
       log.snapshot = () => {
         throw ErrSnapshotTemporarilyUnavailable

@@ -24,3 +24,11 @@ t.test('the lectures show every lesson, and switch off only the rule of that les
     if (fields.has('off')) t.match(JSON.stringify(lesson?.contrast?.link), fields.get('off') as string, String(fields))
   }
 })
+
+t.test('a lesson cites the same section of the paper as the lecture that shows it', async (t) => {
+  const rows = [...page('guides/course').matchAll(/^\| \d+ \| \[Lesson (\d+)\].*\((§[\d.]+)/gm)]
+  // Lesson 0 is an overview, for which the lecture cites the paper's introduction.
+  const cited = rows.filter(([, id]) => id !== '0')
+  t.ok(cited.length >= 7)
+  for (const [, id, section] of cited) t.match(lessons[Number(id)]?.answer, `(${section}`, `lesson ${id}`)
+})

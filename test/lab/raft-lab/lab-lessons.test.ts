@@ -19,7 +19,7 @@ function play(number: number, change: Partial<Link> = {}) {
     stored: writes('log'),
     applied: writes('applied'),
     leaders: views.filter(({ role }) => role === 'leader').map(({ id, term }) => `S${id} in ${term}`),
-    notes: notes.map(({ text, section }) => `${text} §${section}`).join('\n'),
+    notes: notes.map(({ text, section }) => `${text} ${section}`).join('\n'),
     requests: client.requests.map(({ write = 'read', server, answer }) => `${write} at S${server}: ${answer}`),
     violations,
     broken: [...safety.broken.keys()],
@@ -62,7 +62,7 @@ t.test('3: of two leaders, the older one loses its write', async (t) => {
 })
 
 t.test('4: the stale server is refused, and the write survives', async (t) => {
-  t.match(play(4).notes, 'S2 refuses S3 its vote: its own log is longer (2 > 1). §3.6.1')
+  t.match(play(4).notes, 'S2 refuses S3 its vote: its own log is longer (2 > 1). §5.4.1')
   t.same([play(4).leaders, play(4).applied[2]], [['S2 in 3'], 'x=1'])
 })
 
@@ -106,7 +106,7 @@ t.test('10: an entry on a majority stays uncommitted and is overwritten', async 
   const { stored, views, notes } = play(10, { atMs: 1600 })
   t.same(stored, ['x=1', 'x=1', 'x=1', '', ''])
   t.has(views[0], { role: 'leader', term: 3, majorityIndex: 2, commit: 1 })
-  t.match(notes, /S1 may not commit entry 2.*§3\.6\.2/)
+  t.match(notes, /S1 may not commit entry 2.*§5\.4\.2/)
   t.same([play(10).leaders, play(10).stored.slice(1)], [['S5 in 4'], ['', '', '', '']])
 })
 

@@ -43,7 +43,9 @@ function Lab({ player }: Props) {
       <footer class="muted">
         Keys: <kbd>Space</kbd> play or pause, <kbd>←</kbd> <kbd>→</kbd> step, <kbd>1</kbd>–<kbd>9</kbd> select, <kbd>P</kbd>{' '}
         propose, <kbd>K</kbd> crash the leader, <kbd>H</kbd> heal, <kbd>F</kbd> fork, <kbd>R</kbd> the lesson's rule, <kbd>M</kbd>{' '}
-        presenting mode. Sections (§) refer to Diego Ongaro's thesis, <cite>Consensus: Bridging Theory and Practice</cite>.
+        presenting mode. Sections (§) refer to the extended Raft paper,{' '}
+        <cite>In Search of an Understandable Consensus Algorithm</cite>, unless they name Diego Ongaro's thesis,{' '}
+        <cite>Consensus: Bridging Theory and Practice</cite>.
       </footer>
     </>
   )

@@ -41,7 +41,7 @@ export function Notes({ player }: Props) {
           <li key={notes.length - age} class={atMs === newestFirst[0]!.atMs ? 'latest' : ''}>
             <small>{seconds(atMs)}</small>
             <span class={breach ? 'breach' : section ? '' : 'action'}>{text}</span>
-            {section && <cite>§{section}</cite>}
+            {section && <cite>{section}</cite>}
             {departure && <small class="departure">skein differs here. {departures[departure]}</small>}
           </li>
         ))}
