@@ -55,6 +55,9 @@ t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t
     t.match(firstThree.join(' '), `/docs/guides/${guide}.html`, `a search for ${term}`)
   }
 
+  await input.fill('figure 8')
+  await t.resolves(results.first().and(page.locator('[href*="guides/lab.html#"]')).waitFor(), 'figure 8 finds its lesson first')
+
   for (const [name, count] of Object.entries(diagrams)) {
     await page.goto(`${url}docs/${name}.html`)
     const drawn = page.locator('figure.diagram > svg')
@@ -67,6 +70,22 @@ t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t
     await t.resolves(page.waitForURL(`${url}docs/guides/${present}`), `${former} leads to ${present}`)
     await page.waitForLoadState('networkidle')
   }
+
+  await page.goto(`${url}docs/guides/course.html`)
+  t.equal(await page.locator('a[href*=":7238"]').count(), 0, 'no link needs `skein lab`')
+  await page.getByRole('link', { name: 'Lesson 10' }).click()
+  await page.waitForURL(`${url}raft-lab.html#**`)
+  t.equal(await page.getByLabel('Lesson').inputValue(), '10', "a lecture's link opens its lesson in the site's lab")
+
+  await page.setViewportSize({ width: 375, height: 667 })
+  await page.goto(`${url}docs/guides/course.html`)
+  const sentence = await page.getByRole('cell', { name: 'Any two majorities share a server' }).boundingBox()
+  t.ok(sentence !== null && sentence.width > 250, "on a phone, a table's sentence has the width of the page")
+  for (const name of ['', 'docs/', 'docs/guides/course.html', 'docs/reference/cli.html', 'docs/reference/api/peer.html']) {
+    await page.goto(url + name)
+    t.equal(await page.evaluate('document.documentElement.scrollWidth'), 375, `/${name} fits a phone`)
+  }
+  await page.setViewportSize({ width: 1280, height: 860 })
 
   await page.getByRole('banner').getByRole('link', { name: 'Raft lab' }).click()
   await page.waitForURL('**/raft-lab.html')

@@ -2,6 +2,7 @@ import mermaidUrl from '@mermaid-js/tiny/dist/mermaid.tiny.js?url'
 import { useData } from 'vitepress'
 import DefaultTheme from 'vitepress/theme'
 import { h, onMounted, ref, watch } from 'vue'
+import './style.css'
 
 let loading
 let drawn = 0
