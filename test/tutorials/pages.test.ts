@@ -1,6 +1,6 @@
 /** Follows the pages that need only Node. test/system/shop-tutorial.test.ts follows the shop's. */
 import { spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -8,6 +8,7 @@ import { page, read, root } from '../documents.js'
 import { freePort } from '../support/ports.js'
 import { fits, follow } from './reader.js'
 import { Terminal } from './terminal.js'
+import { unexplainedWarnings } from './warnings.js'
 
 /** The package is linked in place of being installed, so these two ask no registry. */
 const npmAndNpx = `npm() { [ "$1" = install ]; }
@@ -71,7 +72,14 @@ t.test('app.md: three processes share their state, and outlive their leader', op
   const wait = `\n\n\`\`\`console\n$ [ "$(grep -c 'report of' app.log)" -gt ${reports().length} ] # repeat until the reports go on\n\`\`\``
   await follow(t, wait, { terminals })
   t.strictSame(reports(), [...new Set(reports())], 'no time has two reports')
+  // The page's last command deletes the log, to which the processes write until they exit.
+  linkSync(join(dir, 'app.log'), join(dir, 'kept.log'))
   await follow(t, text.slice(cleanUp), { terminals })
+  t.strictSame(
+    unexplainedWarnings(text, readFileSync(join(dir, 'kept.log'), 'utf8')),
+    [],
+    'the page explains each warning in app.log',
+  )
 })
 
 t.test('raft.md prints what it shows', options, async (t) => {
@@ -90,4 +98,14 @@ t.test('output that differs from the page does not fit', async (t) => {
   t.notOk(fits(['a'], 'a\nb\n', []), 'one more line')
   t.notOk(fits(['…', 'a', 'a'], 'b\na\n', [/x/g]), 'one line less')
   t.ok(fits(['h1 leads', 'h2 follows'], 'h1 follows\nh3 leads\n', [/h\d/g]))
+})
+
+t.test('a warning fails a page that does not quote it, even where the page leaves output out', options, async (t) => {
+  const desk = await openTerminal(t)
+  const block = 'Run it:\n\n```console\n$ echo "warning: the disk is nearly full" >&2\n…\n```\n'
+  await t.rejects(follow(t, block, desk), /does not explain.*\n {2}warning: the disk is nearly full/s)
+  await t.rejects(follow(t, `${block}\nIgnore \`warning: …\`.`, desk), /does not explain/)
+  await t.resolves(follow(t, `${block}\nIf you see \`warning: the disk is …\`, free some space.`, desk))
+  const others = ['skein: no quorum', '(node:12) SkeinWarning: a listener threw', 'h1: warning: low memory', 'WARNING: no key']
+  t.strictSame(unexplainedWarnings('', [...others, 'note: no warning', '✔ done'].join('\n')), others)
 })

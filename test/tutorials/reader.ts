@@ -1,8 +1,10 @@
 /** Follows a page as its reader would, and fails at the first command that does not print what the page shows. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
+import { patternOf } from './pattern.js'
 import { type Step, stepsOf } from './steps.js'
 import type { Terminal } from './terminal.js'
+import { unexplainedWarnings } from './warnings.js'
 
 export interface Desk {
   readonly terminals: Readonly<Record<string, Terminal>>
@@ -19,6 +21,7 @@ const patienceMs = 120_000
  * - A command must exit 0, unless the next command is `echo $?`.
  * - A command with the comment `# repeat …` is typed until its output fits.
  * - `…` in the output stands for any text, and on a line of its own for any lines.
+ * - `…` never stands for a warning. The page must quote each one: see `unexplainedWarnings`.
  * - A word with `…` in a command is copied from the output that showed the same word.
  *
  * Resolves with the output of each command, in the first of its terminals.
@@ -26,6 +29,7 @@ const patienceMs = 120_000
 export async function follow(t: Test, page: string, { terminals, varying = [] }: Desk): Promise<[string, string][]> {
   const steps = stepsOf(page)
   const transcript: [string, string][] = []
+  const unexplained = new Set<string>()
   for (const [at, step] of steps.entries()) {
     const next = steps[at + 1]
     const mayFail = next?.kind === 'command' && next.command === 'echo $?'
@@ -34,6 +38,8 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
     transcript.push([name, outputs[0] ?? ''])
     t.pass(name)
   }
+  // A run of the shop's page takes minutes, so one run reports all its warnings.
+  if (unexplained.size > 0) throw new Error(`the page does not explain these warnings:\n${[...unexplained].join('\n')}`)
   return transcript
 
   async function take(step: Step, terminal: Terminal, mayFail: boolean): Promise<string> {
@@ -44,6 +50,7 @@ export async function follow(t: Test, page: string, { terminals, varying = [] }:
         : step.command.replace(/[^\s=]*…\S*/g, copy)
     for (const untilMs = performance.now() + patienceMs; ; await sleep(250)) {
       const { code, output } = await terminal.type(command)
+      for (const warning of unexplainedWarnings(page, output, varying)) unexplained.add(`${command}\n  ${warning}`)
       if ((code === 0 || mayFail) && fits(shown, output, varying)) return output
       if (!/ # repeat /.test(command) || performance.now() > untilMs)
         throw new Error(`${command}\nexited ${code} and printed:\n${output}\nThe page shows:\n${shown.join('\n')}`)
@@ -72,8 +79,4 @@ export function fits(shown: readonly string[], output: string, varying: readonly
     else return false
   }
   return left.length === 0 || wanted.includes('…')
-}
-
-function patternOf(text: string): RegExp {
-  return new RegExp(`^${text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('…', '.*')}$`)
 }
