@@ -70,7 +70,6 @@ export const foreignText = {
     'runtime/ingress/handles.ts': 1,
     'runtime/ingress/proxy/dialer.ts': 2,
     'runtime/ingress/proxy/http/container-listeners.ts': 1,
-    'runtime/ingress/proxy/http/upstream/with-undici.ts': 1,
     'runtime/ingress/proxy/names/direct-paths.ts': 1,
     'runtime/ingress/proxy/names/firewall.ts': 1,
   },

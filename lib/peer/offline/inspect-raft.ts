@@ -231,8 +231,8 @@ function entryLine(
 }
 
 function opsOf(entry: ReturnType<typeof decodeEntry>, opener: LogOpener): string[] {
-  if (entry !== 'next put' && 'ops' in entry) return entry.ops.map(wordsOf)
-  if (entry !== 'next put') opener.keysLeft = [...entry.keys]
+  if (entry !== 'next-put' && 'ops' in entry) return entry.ops.map(wordsOf)
+  if (entry !== 'next-put') opener.keysLeft = [...entry.keys]
   return [`kv.put ${opener.keysLeft?.shift() ?? ''}`]
 }
 

@@ -55,7 +55,8 @@ export function attempt(draft: Draft, ops: readonly Op[]): Outcome {
 function remember(tables: Tables, { requestId: id, fingerprints }: StoreCommand, outcome: Outcome): void {
   const { counters, cluster } = tables
   const kept = outcome.ok ? outcome : storedRefusal(outcome, levelOf(cluster))
-  tables.write({ kind: 'request', key: counters.requests % requestsKept, record: { id, outcome: kept, fingerprints } })
+  const record = { id, outcome: kept, fingerprints, isRun: undefined }
+  tables.write({ kind: 'request', key: counters.requests % requestsKept, record })
   tables.write({ kind: 'counters', key: '', record: withRequest(counters) })
 }
 

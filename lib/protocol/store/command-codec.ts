@@ -33,8 +33,8 @@ export function encodePutRun({ number, prefix, atMs, by, fingerprints, keys, val
 }
 
 /** @throws {SkeinError} as `decodeCommand` */
-export function decodeEntry(data: Uint8Array): StoreCommand | PutRun | 'next put' {
-  if (data.length === 1 && data[0] === nextPut[0]) return 'next put'
+export function decodeEntry(data: Uint8Array): StoreCommand | PutRun | 'next-put' {
+  if (data.length === 1 && data[0] === nextPut[0]) return 'next-put'
   const value = decode(data, commandBytesMax)
   return Array.isArray(value) && typeof value[0] === 'number' ? unpackRun(value) : commandOf(value)
 }

@@ -137,11 +137,11 @@ export class Store implements AsyncDisposable {
     const tables = this.#tables
     assert(index > tables.version, 'entries are applied once and in order')
     const entry = decoded(data)
-    if (entry === 'next put' && this.#run?.nextIndex === index) return this.#applyNextPut(this.#run, term)
+    if (entry === 'next-put' && this.#run?.nextIndex === index) return this.#applyNextPut(this.#run, term)
     this.#closeRun()
-    if (entry === 'next put' || 'code' in entry) {
+    if (entry === 'next-put' || 'code' in entry) {
       tables.version = index
-      return entry === 'next put' ? strayPut : entry
+      return entry === 'next-put' ? strayPut : entry
     }
     this.time.advanceTo(entry.atMs)
     if ('ops' in entry) return this.#collect(applyCommand(tables, entry, index, term))
