@@ -2,7 +2,7 @@
 import { whenAborted } from '../../base/async/abort.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
-import type { NewJob } from '../../model/apps/queue.js'
+import type { NewJob, QueueJobState } from '../../model/apps/queue.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Result } from '../../protocol/contract/control.js'
@@ -21,6 +21,9 @@ export interface Addition extends Weight {
   readonly isAlone: boolean
 }
 
+/** True for a new job, or else the state of the job that has its id. False if that is not known. */
+type Newness = boolean | QueueJobState
+
 interface Pending extends Weight {
   readonly addition: Addition
   readonly endMs: number
@@ -28,7 +31,7 @@ interface Pending extends Weight {
   after: readonly Promise<unknown>[]
   isAlone: boolean
   state: 'unsent' | 'sent' | 'settled'
-  settle(outcome: { readonly news: readonly boolean[] } | { readonly error: unknown }): void
+  settle(outcome: { readonly news: readonly Newness[] } | { readonly error: unknown }): void
 }
 
 export class Adder {
@@ -47,7 +50,7 @@ export class Adder {
   }
 
   /** Resolves with whether each job is new. */
-  add(addition: Addition): Promise<readonly boolean[]> {
+  add(addition: Addition): Promise<readonly Newness[]> {
     const ids = addition.jobs.map(([id]) => id)
     const after = this.#removals.size === 0 ? [] : ids.flatMap((id) => this.#removals.get(id) ?? [])
     return tracked(this.#additions, ids, this.#enqueue(addition, after))
@@ -58,7 +61,7 @@ export class Adder {
     return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
   }
 
-  #enqueue(addition: Addition, after: Pending['after']): Promise<readonly boolean[]> {
+  #enqueue(addition: Addition, after: Pending['after']): Promise<readonly Newness[]> {
     const [{ clock }, { items, bytes, isAlone, head }] = [this.#world, addition]
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined

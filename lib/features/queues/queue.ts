@@ -68,6 +68,14 @@ export function createQueue<Data = unknown, Result = unknown>(
     const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, 0)
     return (await results.of(nameOf(`${label}: result`, 'id', id), o?.signal, timeoutMs)) as Result
   }
+  const warned = new Set<string>()
+  /** Once for each state, because an app may rely on this for thousands of ids. */
+  const warnOfEnded = (id: string, state: string): void => {
+    if (warned.has(state)) return
+    warned.add(state)
+    const words = `${label}: job ${id} was not added and will not run, because a ${state} job has its id; pass { replace: true } to add it anyway`
+    holder.world.logger.warn({ queue: name, id }, words)
+  }
   /** @param replaces One for each job. */
   const send = async (
     jobs: readonly NewJob[],
@@ -83,7 +91,11 @@ export function createQueue<Data = unknown, Result = unknown>(
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, remedy)
     const isAlone = keys !== undefined || o?.requestId !== undefined
     const news = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
-    return jobs.map(([id], at): AddedJob<Result> => ({ id, isNew: news[at] === true, result: (o) => result(id, o) }))
+    return jobs.map(([id], at): AddedJob<Result> => {
+      const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, o) }]
+      if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state)
+      return typeof state === 'string' ? { ...added, existingState: state } : added
+    })
   }
 
   const untraced: Pick<Queue<Data, Result>, 'add' | 'addMany'> = {

@@ -1,5 +1,6 @@
 /** The public types of `skein/queue`. */
 
+import type { QueueJobState } from '../../model/apps/queue.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
 import type { KeyCheck } from '../../protocol/contract/apps/kv.js'
 import type {
@@ -81,6 +82,8 @@ export interface AddedJob<Result = unknown> {
   readonly id: string
   /** False if a job with this id already existed, in which case that job is unchanged. */
   readonly isNew: boolean
+  /** The state of that job, if `isNew` is false. A `dead` or `cancelled` one never runs; use `replace`. Managers before 0.8.0 omit it. */
+  readonly existingState?: QueueJobState
   /** Waits until this job has finished, and resolves with what its handler returned. See `Queue.result` for the errors. */
   result(o?: ResultOptions): Promise<Result>
 }

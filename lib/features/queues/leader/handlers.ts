@@ -56,9 +56,10 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     const { result: firstSeq = 0 } = await submit({ op: 'queue.add', queue, ...entry }, own)
     const [index, seen] = [indexOf(queue, context), new Set<string>()]
     const replacing = new Set(entry.replace)
-    return entry.jobs.map(
-      ([id], at) => (seen.size < seen.add(id).size && (index.get(id)?.seq ?? firstSeq) >= firstSeq) || replacing.has(at),
-    )
+    return entry.jobs.map(([id], at) => {
+      const [isFirst, job] = [seen.size < seen.add(id).size, index.get(id)]
+      return (isFirst && (job?.seq ?? firstSeq) >= firstSeq) || replacing.has(at) || (job?.state ?? false)
+    })
   }
 
   /** Repeats an operation for the jobs that are in `states` now, so that jobs which keep arriving cannot prolong the call. */

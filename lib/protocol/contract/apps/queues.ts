@@ -324,7 +324,8 @@ export const queueVerbs = {
         jobsPerCommand,
       ),
     }),
-    result: returns<readonly (readonly boolean[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
+    /** For each job: true if it is new, or else its namesake's state. Managers before 0.8.0 answer false instead. */
+    result: returns<readonly (readonly (boolean | QueueJobState)[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
     effect: 'write',
     target: {
       of: ({ queue, entries }) => [
