@@ -2,11 +2,13 @@
 
 import { nanoid } from 'nanoid'
 import { systemClock } from '../../../base/system.js'
+import { visible } from '../../../base/text/visible.js'
 import { real } from '../../../base/timers.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
+import { warn } from '../options.js'
 import { decodeMessage } from './codec.js'
 import { Outbox } from './outbox.js'
-import { isPart, Joiner } from './parts.js'
+import { isPart, Joiner, type Part } from './parts.js'
 
 /** The adapter of one namespace. */
 export interface Listener {
@@ -22,6 +24,8 @@ export interface ChannelSettings {
   readonly prefix: string
   readonly deadlineMs: number
   readonly onError: (error: Error) => void
+  /** See `Part.app`. */
+  readonly app?: string | undefined
 }
 
 export class TopicChannel {
@@ -30,12 +34,15 @@ export class TopicChannel {
   readonly #settings: ChannelSettings
   readonly #outbox: Outbox
   readonly #listeners = new Map<string, Listener>()
+  #hasWarned = false
   #listening: AbortController | undefined
 
   constructor(topics: Topics, settings: ChannelSettings) {
     this.#topics = topics
     this.#settings = settings
-    this.#outbox = new Outbox(topics, this.id, settings.deadlineMs)
+    const { app, deadlineMs } = settings
+    const broadcast: Topics['broadcast'] = (topic, part, o) => topics.broadcast(topic, { ...(part as Part), app }, o)
+    this.#outbox = new Outbox(app === undefined ? topics : { broadcast }, this.id, deadlineMs)
   }
 
   join(namespace: string, listener: Listener): void {
@@ -69,6 +76,14 @@ export class TopicChannel {
     real.nextTick(this.#settings.onError, error)
   }
 
+  #checkApp({ app: other }: Part): void {
+    const { app } = this.#settings
+    if (this.#hasWarned || app === undefined || typeof other !== 'string' || other === app) return
+    this.#hasWarned = true
+    const fact = `the packages ${app} and ${visible(other)} both use the default prefix, so each one's clients get the other's broadcasts`
+    warn('createAdapter', `${fact}; give each app its own prefix, or pass prefix: 'socket.io/' if they are one app`)
+  }
+
   #topicOf(to: string): string {
     return `${this.#settings.prefix}${to}`
   }
@@ -81,6 +96,7 @@ export class TopicChannel {
     const trimming = real.setInterval(() => joiner.trim(systemClock.now()), 10_000).unref()
     try {
       for await (const part of this.#topics.subscribe(topic, { signal, onGap })) {
+        if (isPart(part)) this.#checkApp(part)
         const bytes = isPart(part) && part.from !== this.id ? joiner.take(part, systemClock.now()) : undefined
         const message = (bytes && decodeMessage(bytes)) as { readonly nsp: string } | null | undefined
         try {

@@ -10,6 +10,7 @@ import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import { checkArguments, checkWhole, warn } from '../options.js'
 import { SkeinAdapter } from './adapter.js'
+import { appName } from './app-name.js'
 import { TopicChannel } from './channel.js'
 
 /** The prefix of the adapter's topics, its time limits, and the listener for its errors. */
@@ -43,13 +44,14 @@ export function createAdapter(
   checkWhole('createAdapter', 'silenceMs', options.silenceMs, timerMaxMs)
   const { prefix = 'socket.io/', deadlineMs = 5_000, silenceMs = 10_000, onError = warning() } = options
   if (typeof onError !== 'function') throw invalidOption('onError', 'createAdapter: onError: expected a function', undefined)
+  const app = options.prefix === undefined ? appName() : undefined
   const channels = new WeakMap<object, TopicChannel>()
   // socket.io calls this with `new`, so it cannot be an arrow function.
   return function adapterOf(namespace) {
     const { _opts: server } = namespace.server as { readonly _opts?: { readonly connectionStateRecovery?: unknown } }
     if (server?.connectionStateRecovery && !channels.has(namespace.server))
       warn('createAdapter', 'connectionStateRecovery is not supported, so a client that reconnects starts afresh; leave it off')
-    const channel = channels.get(namespace.server) ?? new TopicChannel(cluster, { prefix, deadlineMs, onError })
+    const channel = channels.get(namespace.server) ?? new TopicChannel(cluster, { prefix, deadlineMs, onError, app })
     channels.set(namespace.server, channel)
     const adapter = new SkeinAdapter(namespace, channel, { heartbeatInterval: silenceMs / 3, heartbeatTimeout: silenceMs })
     adapter.init()

@@ -10,6 +10,8 @@ export interface Part {
   readonly index: number
   readonly count: number
   readonly data: Uint8Array
+  /** The sender's package, if it has left the prefix at its default. */
+  readonly app?: string
 }
 
 interface Incomplete {
