@@ -1,6 +1,6 @@
 /** Reports options that do not do what the caller meant, in calls that earlier releases accepted. The calls proceed. */
 
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 import type { Logger } from '../base/logger.js'
 import { ignoredReplicasText } from './spec/autoscale.js'
 import type { ServiceSpec } from './spec/service.js'
@@ -39,6 +39,15 @@ export class OptionWarnings {
   ignoredReplicas(call: string, spec: Partial<ServiceSpec> | undefined): void {
     if (spec?.autoscale && spec.mode?.replicas !== undefined)
       this.#warn(call, 'mode.replicas', `${call}: ${ignoredReplicasText(String(spec.name))}`)
+  }
+
+  /** Warns of a Map or Set whose entries JSON leaves out. @param value Has a JSON form. */
+  emptiedCollection(call: string, value: unknown): void {
+    const words = `${call}: JSON stores a Map or Set as {}, so its entries are lost; convert it with Object.fromEntries(map) or [...set]`
+    JSON.stringify(value, (_key, each: unknown) => {
+      if ((types.isMap(each) || types.isSet(each)) && each.size > 0) this.#warn(call, 'value', words)
+      return each
+    })
   }
 
   /** For a call that has no `onProgress` to take the warning. Each such call warns. */

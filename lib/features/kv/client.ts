@@ -94,7 +94,11 @@ export function kvOver(
       return { ...reading, value: reading.value } // the wire omits an undefined value
     },
     put: (key, value, o) => put('kv.put', key, value, o),
-    putJson: async (key, value, o) => await put('kv.putJson', key, jsonOf(value), o),
+    async putJson(key, value, o) {
+      const text = jsonOf(value)
+      if (text.includes('{}')) warnings.emptiedCollection('kv.putJson', value)
+      return await put('kv.putJson', key, text, o)
+    },
     async touch(key, o) {
       const head = headOf('kv.touch', o, ['ttlMs'])
       if (o?.ttlMs === undefined)
