@@ -131,3 +131,22 @@ for (const how of ['stopped', 'scaled to 0'])
     )
     t.match(modeWarnings(cluster.tables, ['bb', 'aa']), [/no task uses aa/])
   })
+
+t.test('x-skein-snapshots schedules snapshots, and wins over the older key', async (t) => {
+  const parse = (keys: string) =>
+    parseStack(`services: {db: {image: db, volumes: ["data:/data"], ${keys}}}\nvolumes: {data: }`, {
+      stack: 's',
+      dir: '/srv',
+      env: {},
+    })
+  const schedule = '{cron: "@daily", keep: 5, before: sync, timeout: 1m}'
+  t.strictSame(parse(`x-skein-snapshots: ${schedule}`).services, parse(`x-skein-backup: ${schedule}`).services)
+  const both = parse('x-skein-snapshots: "@daily", x-skein-backup: {volumes: {data: live}}')
+  t.match([both.services, both.findings.warnings.length], [[{ backup: { cron: '@daily' }, backupModes: [{ mode: 'live' }] }], 0])
+  t.match(parse('x-skein-snapshots: "@daily", x-skein-backup: "@hourly"'), {
+    services: [{ backup: { cron: '@daily' } }],
+    findings: { warnings: [{ why: /x-skein-snapshots/ }] },
+  })
+  for (const value of ['{keep: 2}', 'never', '{cron: "@daily", keep: 0}'])
+    t.match(parse(`x-skein-snapshots: ${value}`).findings.problems, [{ path: /db\.x-skein-snapshots/ }], value)
+})

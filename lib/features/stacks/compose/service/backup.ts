@@ -1,4 +1,4 @@
-/** Reads `x-skein-backup`. */
+/** Reads `x-skein-snapshots`, and `x-skein-backup`, which can also schedule snapshots. */
 import type { MountBackup } from '../../../../model/data/backup-mode.js'
 import type { Mount } from '../../../../model/data/mount.js'
 import type { VolumeBackup } from '../../../../model/data/volume-backup.js'
@@ -20,14 +20,16 @@ export interface FileBackup {
 }
 
 const readCommandKeys = mapOf({ command: readScript, path: readText, file: readText, timeout: readDuration })
-const readKeys = mapOf({
-  cron: readText,
-  timezone: readText,
-  keep: readCount,
-  before: readScript,
-  timeout: readDuration,
-  volumes: recordOf(readMode),
-})
+const snapshotKeys = { cron: readText, timezone: readText, keep: readCount, before: readScript, timeout: readDuration }
+const readKeys = mapOf({ ...snapshotKeys, volumes: recordOf(readMode) })
+
+/** A cron expression, or a map. */
+export function readSnapshots(field: Field, findings: Findings): VolumeBackup | undefined {
+  if (field.source.kind === 'scalar') return { cron: field.source.text }
+  const { cron, timeout: timeoutMs, ...rest } = mapOf(snapshotKeys)(field, findings)
+  if (cron === undefined) return refuse(field, 'missing `cron`, as "0 3 * * *"', findings)
+  return { cron, ...rest, ...defined({ timeoutMs }) }
+}
 
 /** A cron expression, or a map. */
 export function readBackup(field: Field, findings: Findings): FileBackup | undefined {

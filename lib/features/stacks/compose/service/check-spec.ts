@@ -99,12 +99,18 @@ export function checkSpec(spec: ServiceSpec, service: Field, findings: Findings,
     if (leftOut.has(`${part}.${key}`)) return
     leftOut.add(`${part}.${key}`)
     rest = without(rest, part, key)
-    const keyPath = inDeployIfThere(keyPathOf(specPath), service)
+    const keyPath = inDeployIfThere(inSnapshotsIfThere(specPath, service), service)
     const path = keyPath === '' ? service.path : pathTo(service.path, keyPath)
     const why = whyOf(error, spec)
     if (named.some((each) => path.startsWith(each.path) || each.path.startsWith(path))) continue
     findings.problems.push({ path, line: fieldAt(service, ...keyPath.split(/[.[]/)).line, why })
   }
+}
+
+/** The snapshot schedule has two keys, of which `x-skein-snapshots` wins. */
+function inSnapshotsIfThere(specPath: string, service: Field): string {
+  const isThere = /^backup\b/.test(specPath) && entryOf(service.source, 'x-skein-snapshots') !== undefined
+  return isThere ? keyPathOf(specPath).replace('x-skein-backup', 'x-skein-snapshots') : keyPathOf(specPath)
 }
 
 /** `x-skein-autoscale` may stand under `deploy`, or beside it. */

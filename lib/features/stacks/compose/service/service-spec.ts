@@ -61,6 +61,8 @@ export function specOf(
   const ignoresReplicas = autoscale !== undefined && mode?.replicas !== undefined
   if (ignoresReplicas)
     warn(fieldAt(field, 'deploy', 'replicas'), 'ignored, because `x-skein-autoscale` chooses the count', findings)
+  if (given['x-skein-snapshots'] !== undefined && given['x-skein-backup']?.snapshots !== undefined)
+    warn(fieldAt(field, 'x-skein-backup', 'cron'), 'ignored, because `x-skein-snapshots` sets the schedule', findings)
   return {
     name,
     labels: {
@@ -83,7 +85,7 @@ export function specOf(
       availability: minRunning === undefined ? undefined : { minRunning },
       dependsOn: unlessEmpty(service.dependsOn),
       preDeploy: given['x-skein-pre-deploy'],
-      backup: given['x-skein-backup']?.snapshots,
+      backup: given['x-skein-snapshots'] ?? given['x-skein-backup']?.snapshots,
       backupModes: mountBackupsOf(given['x-skein-backup'] ?? {}, task.mounts ?? [], context.volumes, findings),
     }),
   }

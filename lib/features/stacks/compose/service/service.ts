@@ -17,7 +17,7 @@ import { defined, mapOf, type Reader, readLabels, type Values } from '../readers
 import { entryOf, isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
 import { readAutoscale } from './autoscale.js'
-import { readBackup } from './backup.js'
+import { readBackup, readSnapshots } from './backup.js'
 import { readCommand, readCommandOrEmpty } from './command.js'
 import { containerKeys } from './container.js'
 import { deployReader } from './deploy-section.js'
@@ -150,6 +150,7 @@ function commonKeys(driver: FileDriver, { stack, lines, secrets, configs, networ
     'x-skein-drain': readDuration,
     'x-skein-pre-deploy': readPreDeploy,
     'x-skein-backup': readBackup,
+    'x-skein-snapshots': readSnapshots,
     'x-skein-autoscale': readAutoscale,
   } satisfies Record<string, Reader<unknown>>
 }

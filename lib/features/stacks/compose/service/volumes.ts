@@ -22,6 +22,7 @@ const readDefinition = mapOf({
   'x-skein-shared': readFlag,
   // Ignoring this key would leave the user without the copies that they count on.
   'x-skein-backup': (field, findings) => refuse(field, 'belongs to the service that writes the volume; move it there', findings),
+  'x-skein-snapshots': (field, findings) => report(field, 'it belongs to the service that writes the volume', findings),
 })
 
 export function readStackVolumes(root: Source, stack: string, findings: Findings): StackVolumes {
