@@ -40,3 +40,8 @@ export const systemRandom: Random = () => {
 export async function systemLookup(host: string): Promise<readonly string[]> {
   return (await lookup(host, { all: true })).map(({ address }) => address)
 }
+
+/** Node's convention for telling a deployed app from one in development. */
+export function isProduction(): boolean {
+  return process.env.NODE_ENV === 'production'
+}

@@ -1,5 +1,7 @@
 /** The real Raft core and membership planners of one manager, over a minimal state machine. */
+
 import assert from 'node:assert/strict'
+import { silentLogger } from '../../lib/base/logger.js'
 import { planMembers } from '../../lib/control/manager/members/role-keeper.js'
 import { type ManagerRecord, VoterKeeper, type VoterKeeperWorld } from '../../lib/control/manager/members/voter-keeper.js'
 import { type VotesStep, voterFloor } from '../../lib/control/manager/members/votes.js'
@@ -185,6 +187,7 @@ export class Replica {
     const reads = { clock, store: { time: clock, view: () => this } } as unknown as Pick<VoterKeeperWorld, 'clock' | 'store'>
     const [floor, isStopping] = [() => this.floor, () => this.#host.isStopping]
     return new VoterKeeper({
+      logger: silentLogger,
       ...reads,
       raft: this,
       votersWanted: undefined,

@@ -19,6 +19,10 @@ export interface Facts {
   /** The id of the manager that looks. */
   readonly self: string
   readonly quorum: { readonly voters: number; readonly reachable: number }
+  /** By Raft id. */
+  readonly voterIds?: readonly number[]
+  /** This manager runs with `NODE_ENV=production`. */
+  readonly isProduction?: boolean
   /** Set while this manager has no leader with a majority. */
   readonly leaderlessSinceMs: number | undefined
   /** True if the node does not answer this manager, whatever its record says. */
@@ -95,6 +99,9 @@ export type Topic =
   | 'purge'
   | 'keeper'
   | 'rebuild'
+  | 'memory'
+  | 'accessKey'
+  | 'backupScript'
 export type ProblemId = Topic | `${Topic}/${string}`
 
 /** A problem before it is folded into its cause. */

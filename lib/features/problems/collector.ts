@@ -1,6 +1,7 @@
 /** Gathers the facts for the list of problems on one manager, and remembers when it first saw each problem. */
 
 import type { Clock } from '../../base/clock.js'
+import { isProduction } from '../../base/system.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import type { End } from '../../control/manager/problem-answer.js'
 import type { Facts } from '../../control/manager/problem-facts.js'
@@ -130,6 +131,8 @@ export class ProblemCollector {
       wallMs,
       self,
       quorum: { voters: all.length, reachable: Math.min(voters().answering.size, all.length - silent.length) },
+      voterIds: all,
+      isProduction: isProduction(),
       leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),
       isSilent,
       snapshotTo: ({ raftId }) =>

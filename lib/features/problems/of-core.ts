@@ -5,6 +5,8 @@ import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
 import { endOfCrashes } from './of-crashes.js'
 import { endOfDial, findDials } from './of-dials.js'
+import { endOfExpiringKey, findExpiringKeys } from './of-keys.js'
+import { findStateInMemory } from './of-memory.js'
 import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findReleases } from './of-nodes.js'
 import { endOfLag, findElections, findLag } from './of-overload.js'
 import { endOfListener, endOfPorts, endOfReach, findPorts } from './of-ports.js'
@@ -25,12 +27,16 @@ export const coreProblems = {
     findReleases,
     findKeepers,
     findWebhook,
+    findStateInMemory,
+    findExpiringKeys,
   ],
   endings: {
-    // These finders read the very state that they report: a leader, the recorded failovers, and the last delivery.
+    // These finders read the very state that they report: a leader, the recorded failovers, the last delivery, and the voters.
     quorum: () => recovered,
     elections: () => recovered,
     webhook: () => recovered,
+    memory: () => recovered,
+    accessKey: endOfExpiringKey,
     node: (facts: Facts, id: string) => askNode(facts, id, () => recovered),
     duplicate: () => closed('the other side no longer responds at the join addresses'),
     clone: () => closed('no second machine has claimed the node lately'),

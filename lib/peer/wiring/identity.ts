@@ -1,9 +1,10 @@
 /** Start-up steps that establish who a peer is and which cluster it belongs to. */
 
 import { isSkeinError, type SkeinError } from '../../base/errors.js'
-import { systemLookup, systemRandom } from '../../base/system.js'
+import { isProduction, systemLookup, systemRandom } from '../../base/system.js'
 import type { ManagerChoice } from '../../control/client/connection/manager-choice.js'
 import { Seeds } from '../../control/client/connection/seeds.js'
+import { acceptsMemory } from '../../model/nodes/in-memory.js'
 import type { RenewAnswer } from '../../protocol/contract/peers/join.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../protocol/security/index.js'
@@ -39,6 +40,7 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   peer.seeds = given && new Seeds(given.addresses, systemLookup, peer.clock)
   const [nowMs, random] = [peer.clock.wallMs(), systemRandom]
   const plan = await planPeer({ dir, name, isNamed, joinString, stored, keys, nowMs, random })
+  if (stored === undefined && joinString === undefined && isProduction()) warnOfLoneBootstrap(peer.options)
   if (plan.doubtful !== undefined)
     refuseStandalone({ dir, stored: plan.identity, token: plan.doubtful, expect: peer.options.expect })
   peer.identity.now = { ...plan.identity, epoch: nextEpoch(stored?.epoch, peer.clock.wallMs()) }
@@ -47,6 +49,14 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   // Save the keys before any other peer sees them, so that a restart after a crash uses the same key.
   await peer.keys.save()
   peer.plan = { invitation: plan.invitation, doubtful: plan.doubtful }
+}
+
+/** A directory remembers its cluster, so a deliberate single instance sees this only at its first start. */
+function warnOfLoneBootstrap({ dir, labels, logger }: PeerState['options']): void {
+  if (dir === undefined && acceptsMemory({ labels })) return
+  const alone =
+    'bootstrapping a cluster of one in production, because join is not set: other instances share no locks, keys or queues with it, so give them all a join string'
+  logger.warn({}, dir === undefined ? `${alone}. Without dir, a restart also loses all keys and jobs` : alone)
 }
 
 export async function verifyCluster(peer: PeerState): Promise<void> {

@@ -1,4 +1,6 @@
 import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/logger.js'
+import { acceptsMemory } from '../../../model/nodes/in-memory.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { hasNodeReason } from '../../../model/nodes/node-status.js'
 import type { Store } from '../../../protocol/store/store.js'
@@ -16,6 +18,7 @@ import { type Attendee, planVotes, type VotesStep } from './votes.js'
 
 export interface VoterKeeperWorld {
   readonly clock: Clock
+  readonly logger: Pick<Logger, 'warn'>
   readonly store: Pick<Store, 'view' | 'time'>
   readonly raft: Pick<RaftRunner, 'status' | 'heardAtMs'>
   /** The option `managers`. */
@@ -51,6 +54,7 @@ export class VoterKeeper {
   /** By Raft id of a new manager: the manager that it replaced. */
   readonly #replaced = new Map<number, number>()
   #voters: readonly number[] | undefined
+  #hasWarned = false
   /** An index at or after the latest promotion, and when this leader noticed it. */
   #promotion: { readonly index: number; readonly atMs: number } | undefined
 
@@ -78,7 +82,20 @@ export class VoterKeeper {
       planVotes({ self: status.id, isSingle, conf: status.conf, managers, floor, hasSpares: votersWanted !== undefined }) ??
       this.#planSpares(health, absent)
     if (step?.type === 'remove' && step.successor !== undefined) this.#replaced.set(step.successor, step.member.raftId)
+    if (step?.type === 'change' && step.change.type === 'l') this.#warnOfMemory(records, status.conf.voters, step.change.nodeId)
     return { step, absent, againMs: Math.max(1, Math.floor(electionMs / 4)) }
+  }
+
+  /** Warns, once in a term, if the demoted manager is the last voter with a directory. */
+  #warnOfMemory(records: readonly ManagerRecord[], voterIds: readonly number[], demoted: number): void {
+    const voters = records.filter(({ raftId }) => voterIds.includes(raftId))
+    const [last, other] = voters.filter(({ isEphemeral }) => !isEphemeral)
+    if (this.#hasWarned || last?.raftId !== demoted || other !== undefined || voters.some(acceptsMemory)) return
+    this.#hasWarned = true
+    this.#world.logger.warn(
+      { node: last.name },
+      'the last voter with a directory hands over to managers without one, so a crash loses all later writes; start a manager with a dir',
+    )
   }
 
   #notePromotion(records: readonly ManagerRecord[], { conf, commitIndex }: ReturnType<RaftRunner['status']>): void {

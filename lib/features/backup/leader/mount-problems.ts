@@ -1,4 +1,4 @@
-/** Finds the mounts that off-site backups miss, and the volumes whose tasks they pause for long. Pure. */
+/** Finds the mounts that off-site backups miss, the volumes whose tasks they pause for long, and unsafe backup scripts. Pure. */
 
 import { type Answer, closed, recovered } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined } from '../../../control/manager/problem-facts.js'
@@ -14,7 +14,9 @@ import type { LeftOut } from '../../../protocol/contract/data/off-site.js'
 import { newestBackupOf, recordsRestorePoints } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
 import { omissionsOf } from './left-out.js'
+import { carelessScripts } from './plan.js'
 import { unsavedFiles } from './project-files.js'
+import { errexitAdvice } from './script-risks.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
 const inUseMs = 8 * 86_400_000
@@ -76,6 +78,23 @@ export function endOfBackupPause(facts: Facts, name: string): Answer {
   const backup = newestBackupOf(facts.view, name)
   if (backup === undefined) return closed('the backup is gone')
   return (backup.pausedMs ?? 0) < longPauseMs ? recovered : closed('the volume has another backup mode, or was removed')
+}
+
+/** Nobody reads the result of a scheduled backup, so its warning is listed too. */
+export function* findCarelessScripts({ view }: Facts): Generator<Found> {
+  if (view.backupSchedule() === undefined) return
+  const names = Array.from(view.volumes(), ({ name }) => name)
+  for (const service of new Set(carelessScripts(view, names).map((each) => each.service)))
+    yield {
+      id: `backupScript/${service.id}`,
+      kind: 'backup',
+      severity: 'warning',
+      title: `The backup script of ${qualifiedName(service, service.spec.name)} can hide a failure`,
+      detail: 'it continues after a failed command, so a partial dump counts as complete and replaces good backups',
+      remedy: errexitAdvice,
+      scope: namespaceOf(service),
+      service: service.id,
+    }
 }
 
 /** False below feature level 7, where no mode can be set to resolve these problems. */

@@ -1,4 +1,5 @@
 /** Finds what a run saves and pauses. Pure. */
+
 import {
   backupModesOf,
   choicesOf,
@@ -16,6 +17,7 @@ import type { RunBinding } from '../../../protocol/contract/data/off-site.js'
 import { closureOf, slotsWithData, sourcesWithData, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { boundVolumesOfTask, dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import { errexitAdvice, ignoresFailures } from './script-risks.js'
 
 /** A sent folder that no task has changed is lost with its node at no cost, because the state holds its files. */
 export function isSaved(view: View, name: string, modeOf = backupModesOf(view)): boolean {
@@ -66,14 +68,24 @@ export function skippedData(view: View): readonly string[] {
   return [...describeBindings(view, names).map((each) => qualifiedName(each, each.name)), ...unbound]
 }
 
-/** Names the data that is not read in the mode that a service asks for. */
+/** Names the data that is not read in the mode that a service asks for, and the scripts that hide a failure. */
 export function modeWarnings(view: View, names: readonly string[]): readonly string[] {
   const warnings = names.map(backupModesOf(view)).flatMap((found) => {
     const { mode, by, conflict = [] } = found
     if (mode !== 'command' || by === undefined || unpausedBy(view, found)) return conflict
     return `no task uses ${unscopedData(by.binding)}, so its files are backed up instead of the output of its backup command`
   })
-  return [...new Set(warnings)]
+  const scripts = carelessScripts(view, names).map(
+    ({ binding }) =>
+      `the backup script of ${unscopedData(binding)} continues after a failed command, so a partial dump counts as complete; ${errexitAdvice}`,
+  )
+  return [...new Set([...warnings, ...scripts])]
+}
+
+/** The backup commands in effect for these bindings that hide a failure. */
+export function carelessScripts(view: View, names: readonly string[]): readonly ModeChoice[] {
+  const choices = names.map(backupModesOf(view)).flatMap(({ mode, by }) => (mode === 'command' && by) || [])
+  return choices.filter(({ setting }) => ignoresFailures(setting.command ?? []))
 }
 
 export function describeBindings(view: View, names: readonly string[]): readonly RunBinding[] {

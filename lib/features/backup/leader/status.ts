@@ -10,12 +10,12 @@ import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-poi
 import type { View } from '../../../protocol/store/view.js'
 import { labelOf } from '../off-site/manifest.js'
 import { omissionsOf } from './left-out.js'
-import { endOfBackupPause, endOfMissedMounts, findBackupPauses, findMissedMounts } from './mount-problems.js'
+import { endOfBackupPause, endOfMissedMounts, findBackupPauses, findCarelessScripts, findMissedMounts } from './mount-problems.js'
 import { describeBindings, savedBindings } from './plan.js'
 
 export const backupProblems = {
-  finders: [findProblems, findMissedMounts, findBackupPauses],
-  endings: { backup: endOfProblem, unsaved: endOfMissedMounts, backupPause: endOfBackupPause },
+  finders: [findProblems, findMissedMounts, findBackupPauses, findCarelessScripts],
+  endings: { backup: endOfProblem, unsaved: endOfMissedMounts, backupPause: endOfBackupPause, backupScript: endOfMissedMounts },
 }
 
 /** The part that every viewer may read. */

@@ -1,4 +1,5 @@
 /** Reads a volume in the modes `live` and `command`, which need no pause and no temporary snapshot. */
+
 import { createHash, randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
@@ -25,6 +26,7 @@ import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
 import { type ArchiveListener, type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
 import { throwIfAborted } from '../off-site/target.js'
 import { again, atMost, commandOutput } from './command-output.js'
+import { pipefailCheck } from './script-risks.js'
 
 /** An older node archives a vanishing file as zeros, recognises no database, and cannot kill a command. */
 const modesLevel = 7
@@ -134,6 +136,12 @@ export class UnpausedData {
         `the output of its backup command cannot be restored: ${error.message}; print an uncompressed tar archive, or set file`,
       )
     }
+    const check = pipefailCheck(command)
+    // The archive is complete, so a failed check must not fail the backup.
+    if (check !== undefined && (await this.#exitCodeOf(check, node, task, signal).catch(() => undefined)) === 3)
+      remarks.omissions.push(
+        `the backup script of ${service.spec.name} runs without pipefail, so a dump that fails within its pipeline counts as complete; remove the pipe, or give the script as a string and add bash to the image`,
+      )
     const found = marker === undefined ? 'present' : await this.#find(node, task, marker, signal)
     if (found === 'hidden')
       remarks.omissions.push(
@@ -145,19 +153,23 @@ export class UnpausedData {
 
   /** Looks in the task, because an image's VOLUME may cover a part of the volume. */
   async #find(node: Node, task: string, path: string, signal: AbortSignal): Promise<'present' | 'missing' | 'hidden'> {
+    const failure = (why: string) => again(`the task could not be checked for ${path}: ${why}`)
+    const code = await this.#exitCodeOf(['/bin/sh', '-c', findPath, 'sh', path], node, task, signal).catch((error: unknown) => {
+      throw failure(withoutScopes(messageOf(error)))
+    })
+    if (code === 0) return 'present'
+    if (code === 3) return 'missing'
+    if (code === 4) return 'hidden'
+    throw failure('its shell has failed')
+  }
+
+  async #exitCodeOf(command: readonly string[], node: Node, task: string, signal: AbortSignal): Promise<number | undefined> {
     const { engines, askTask } = this.#world
-    const request = { type: 'exec', id: randomUUID(), command: ['/bin/sh', '-c', findPath, 'sh', path], hasInput: false } as const
-    const ask = async (overdue: AbortSignal) => {
-      for await (const answer of askTask?.(node.id, task, request, AbortSignal.any([signal, overdue])) ?? []) {
-        if (answer.type !== 'exit') continue
-        if (answer.code === 0) return 'present'
-        if (answer.code === 3) return 'missing'
-        if (answer.code === 4) return 'hidden'
-      }
-      throw new Error('its shell has failed')
-    }
-    return await engines.within(lookWithinMs, ask).catch((error: unknown) => {
-      throw again(`the task could not be checked for ${path}: ${withoutScopes(messageOf(error))}`)
+    const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
+    return await engines.within(lookWithinMs, async (overdue) => {
+      for await (const answer of askTask?.(node.id, task, request, AbortSignal.any([signal, overdue])) ?? [])
+        if (answer.type === 'exit') return answer.code
+      return undefined
     })
   }
 

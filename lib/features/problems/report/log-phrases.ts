@@ -22,6 +22,7 @@ export const logPhrases: readonly string[] = [
   'a volume snapshot cannot be deleted yet',
   'all managers support the next feature level: new features are available, and older releases can no longer be managers',
   'another process has this node\u2019s key, and a manager refuses this process as a duplicate',
+  'bootstrapping a cluster of one in production, because join is not set',
   'bootstrapping a new, empty cluster because none was found',
   'cannot open the listen port for UDP',
   'containers find each other by name only on this node',
@@ -71,6 +72,7 @@ export const logPhrases: readonly string[] = [
   'the keys could not be saved',
   'the kubernetes driver',
   'the last address is taken; listening on another',
+  'the last voter with a directory hands over to managers without one',
   'the lines of earlier tasks cannot be read',
   'the look for problems failed',
   'the lost manager',
@@ -99,5 +101,6 @@ export const logPhrases: readonly string[] = [
   'this node joined before, and keeps its stored settings',
   'this node was drained to stop it, and is still drained; trying again to activate it',
   'this node was drained to stop it; an operator has drained or paused it too, and has to activate it',
+  'volume snapshots were deleted outside skein',
   'workers without a directory, down for a day, are forgotten',
 ]

@@ -1,0 +1,37 @@
+/** Finds the access keys that are in use and about to expire. Pure. */
+
+import { type Answer, closed, recovered } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { span } from '../../model/nodes/host-measures.js'
+import { holderOf, labelOfKey } from '../../model/tenants/access-key.js'
+
+/** Both how early the problem is listed, and how recent the key's last use must be. It covers a weekly pipeline. */
+const weekMs = 7 * 86_400_000
+/** A key with a shorter life is meant to expire soon, and would be listed for most of it. */
+const lifeMsMin = 2 * weekMs
+
+export function* findExpiringKeys({ view, wallMs }: Facts): Generator<Found> {
+  for (const key of view.accessKeys()) {
+    const { id, name, role, createdAtMs, expiresAtMs = Infinity, usedAtMs = -Infinity } = key
+    const leftMs = expiresAtMs - wallMs
+    if (leftMs <= 0 || leftMs > weekMs || wallMs - usedAtMs > weekMs || expiresAtMs - createdAtMs < lifeMsMin) continue
+    const holder = holderOf(key)
+    const [create, revoke] = [`skein access create NAME --role ${role}`, `skein access revoke ${name}`].map((command) =>
+      holder.namespace === undefined ? command : `${command} --namespace ${holder.namespace}`,
+    )
+    yield {
+      id: `accessKey/${id}`,
+      kind: 'certificate',
+      severity: 'warning',
+      title: `The access ${labelOfKey(holder)} is in use, and expires in ${span(leftMs)}`,
+      detail: `at ${new Date(expiresAtMs).toISOString()}, its clients lose their connections, locks and queues`,
+      remedy: `give its clients a new key (${create}), then run ${revoke}`,
+      ...(holder.namespace !== undefined && { scope: holder.namespace }),
+    }
+  }
+}
+
+export function endOfExpiringKey({ view, wallMs }: Facts, id: string): Answer {
+  const key = view.accessKey(id)
+  return key !== undefined && wallMs >= (key.expiresAtMs ?? Infinity) ? closed('the key has expired') : recovered
+}

@@ -1,0 +1,27 @@
+/** Finds that no voter keeps the cluster's state on a disk. Pure. */
+
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { acceptsMemory, inMemoryLabel } from '../../model/nodes/in-memory.js'
+
+/** A manager with a directory that has just joined needs a moment to get its vote. */
+const promotionMs = 10_000
+
+/** A cluster in memory is usual in development and in tests. A manager with a directory shows that this one is not meant to be. */
+export function findStateInMemory({ view, voterIds = [], isProduction }: Facts): readonly Found[] {
+  const managers = [...view.nodes()].filter(({ role }) => role === 'manager')
+  const voters = managers.filter(({ raftId = 0 }) => voterIds.includes(raftId))
+  if (voters.length === 0 || voters.some((each) => !each.isEphemeral || acceptsMemory(each))) return []
+  if (!isProduction && managers.every(({ isEphemeral }) => isEphemeral)) return []
+  return [
+    {
+      id: 'memory',
+      kind: 'host',
+      severity: 'warning',
+      title: "The cluster's state is only in memory",
+      detail: `no voting manager has a directory (${listOf(voters.map(({ name }) => name))}); if they crash or stop together, keys and jobs are lost`,
+      remedy: `replace them one at a time with managers that have a dir on a persistent disk; if this is intended, give them the label ${inMemoryLabel}=true`,
+      graceMs: promotionMs,
+    },
+  ]
+}
