@@ -156,7 +156,7 @@ export type {
 } from './protocol/contract/apps/queues.js'
 export type { SubscribeOptions, Subscription, Topics } from './protocol/contract/apps/topics.js'
 export type { Authority, CertificateAuthority, Tokens } from './protocol/contract/authority.js'
-export type { Call, WaitingCall } from './protocol/contract/call.js'
+export type { Call, WaitingCall, WarningCall } from './protocol/contract/call.js'
 export type { Client, Cluster } from './protocol/contract/cluster.js'
 export type { BackupOptions } from './protocol/contract/data/backup.js'
 export type { Blobs, PutBlobOptions, SentBlob, TransferOptions } from './protocol/contract/data/blobs.js'

@@ -31,6 +31,7 @@ const coveredInCi = [
   'protocol/store/replay-in-memory', // protocol/store/replay
   'virtual/elections', // features/problems/failovers
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
+  'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention
   'virtual/bug-report', // cluster/insight/bug-report
   'cluster/distance', // virtual/distance
   'system/traffic/git-push', // cluster/traffic/route-options
@@ -103,6 +104,7 @@ const impure = [
   'architecture',
   'chaos/',
   'frontends/cli/',
+  'features/backup/leader/script-risks',
   'features/stacks/compose/readings/',
   'frontends/servers/parcel',
   'cluster/',

@@ -20,6 +20,7 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'backups.unschedule',
     'backups.report',
   ],
+  'They change only how long a snapshot or a backup is retained.': ['volumes.pin', 'backups.pin'],
   'They store images and files, which reach a service only through a deploy.': [
     'blobs.reserve',
     'blobs.write',

@@ -87,6 +87,10 @@ export class FileHost {
       listVolumes: async () =>
         (existsSync(this.at('')) ? readdirSync(this.at('')) : []).map((name) => ({ ...volume, name, mountpoint: this.at(name) })),
       listSlotVolumes: async () => [],
+      removeVolume: async ({ name }) => {
+        rmSync(this.at(name), { recursive: true, force: true })
+        return null
+      },
       inspectData: async ({ sources }) =>
         sources.map((source) => {
           const state = this.#stateOf(this.at(source))

@@ -1,15 +1,16 @@
 import { isSkeinError } from '../../base/errors.js'
+import { listOf } from '../../model/nodes/host-measures.js'
 import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
 import { headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { formatAccessString, makeAccessSecret } from '../../protocol/security/index.js'
-import type { Calls } from './calls.js'
+import { type Calls, warning } from './calls.js'
 import { callerIn } from './namespaces.js'
 
 /** The most calls with an unknown outcome that can be repeated. */
 const unsettledMax = 100
 
-export function accessOver({ call, caller }: Calls): AccessKeys {
+export function accessOver({ call, caller, warn }: Calls): AccessKeys {
   /** By request id. The first attempt may have created the key, so a repeat must return the same key. */
   const unsettled = new Map<string, Awaited<ReturnType<typeof makeAccessSecret>>>()
   return {
@@ -24,8 +25,8 @@ export function accessOver({ call, caller }: Calls): AccessKeys {
         const asked = namespace === undefined ? caller : callerIn(namespace, caller)
         const { created, anchor, addresses } = await asked.call('access.create', params, head)
         unsettled.delete(head.requestId)
-        const warning = warningOf(created)
-        return { ...created, key: formatAccessString({ anchor, secret, addresses }), ...(warning && { warning }) }
+        const caution = warningOf(created)
+        return { ...created, key: formatAccessString({ anchor, secret, addresses }), ...(caution && { warning: caution }) }
       } catch (error) {
         if (isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN')) unsettled.set(head.requestId, made)
         for (const oldest of [...unsettled.keys()].slice(0, -unsettledMax)) unsettled.delete(oldest)
@@ -34,7 +35,11 @@ export function accessOver({ call, caller }: Calls): AccessKeys {
     },
     list: (o) => call('access.list', {}, o),
     self: async (o) => (await call('access.self', {}, o)).key,
-    revoke: async (ref, o) => void (await call('access.revoke', { ref }, o)),
+    async revoke(ref, o) {
+      const { survivors = [] } = (await call('access.revoke', { ref }, o, warning)) ?? {}
+      const remedy = 'revoke those that you do not trust with skein access revoke; skein access ls shows who created each'
+      if (survivors.length > 0) warn(o, `the access keys that ${ref} has created still work: ${listOf(survivors)}; ${remedy}`)
+    },
   }
 }
 

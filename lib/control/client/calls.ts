@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { withoutUndefined } from '../../base/filled.js'
 import type { Logger } from '../../base/logger.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
-import type { Call, WaitingCall } from '../../protocol/contract/call.js'
+import type { Call, WaitingCall, WarningCall } from '../../protocol/contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params, Result, Verb } from '../../protocol/contract/control.js'
@@ -88,11 +88,15 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     )
     return fromAnyRelease(readParams('logs', logRequest(which, o), name), (request) => caller.stream('logs', request, o?.signal))
   }
-  return { caller, clock, warnings, checkWait, call, done, logs }
+  const warn = (o: Pick<WarningCall, 'onWarning'> | undefined, text: string): void =>
+    o?.onWarning === undefined ? warnings.ofResult(text) : o.onWarning(text)
+  return { caller, clock, warnings, warn, checkWait, call, done, logs }
 }
 
 /** Options of calls that may wait. */
 export const waiting = { own: ['wait'] } as const
+/** Options of calls that may warn. */
+export const warning = { own: ['onWarning'] } as const
 export const followOptions = ['signal', 'timeoutMs', 'monitorMs']
 /** Read-only fields of returned objects. They are ignored on input, so an existing object can serve as a template. */
 export const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']

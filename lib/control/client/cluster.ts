@@ -3,7 +3,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { WatchOptions } from '../../protocol/contract/watch.js'
 import { accessOver } from './access.js'
-import { type ClientWorld, followOptions } from './calls.js'
+import { type ClientWorld, followOptions, warning } from './calls.js'
 import { historiesOver } from './events.js'
 import { follow } from './follow/follow.js'
 import { jobsOver } from './jobs.js'
@@ -20,6 +20,9 @@ export interface CoreNeeds {
   readonly loadFiles: () => Promise<SpecFiles>
   readonly evacuate: Evacuate
 }
+
+const oldTokenWarning =
+  'certificates that were issued for the old manager token stay valid; if it has leaked, also run skein ca rotate, and remove unknown nodes and access keys'
 
 /** The members of `Cluster` that belong to no feature. */
 export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNeeds) {
@@ -54,7 +57,13 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
     },
     clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),
     invite: (role, o) => call('invite', { role }, o),
-    tokens: { rotate: (role, o) => call('tokens.rotate', { role }, o) },
+    tokens: {
+      async rotate(role, o) {
+        const join = await call('tokens.rotate', { role }, o, warning)
+        if (role === 'manager') world.warn(o, oldTokenWarning)
+        return join
+      },
+    },
     ca: {
       show: (o) => call('ca.show', o?.certificates ? { certificates: true } : {}, o, { own: ['certificates'] }),
       rotate: (o) => call('ca.rotate', {}, o),

@@ -9,6 +9,7 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { BackupOptions } from '../../protocol/contract/data/backup.js'
 import { type BackupSchedule, scheduleOvertaken } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
+import { omissionsOfFile } from './file-omissions.js'
 
 /** Attempts before the first byte. Managers stop one after another in a rolling upgrade, which must not fail a backup. */
 const triesMax = 5
@@ -26,7 +27,10 @@ export function backupClient(world: ClientWorld): Pick<Cluster, 'backup' | 'back
     return status.schedule
   }
   return {
-    backup: (o) => backup(caller, o),
+    async *backup(o) {
+      yield* backup(caller, o)
+      for (const text of await omissionsOfFile(world, o)) world.warn(o, text)
+    },
     backups: {
       run: async (target, o) => (await loaded()).run(world, target, o),
       plan: async (o) => (await loaded()).shownPlan(await call('backups.plan', {}, o)),
@@ -37,6 +41,9 @@ export function backupClient(world: ClientWorld): Pick<Cluster, 'backup' | 'back
       resume: (o) => call('backups.resume', {}, patient(o)).then(() => schedule(o)),
       unschedule: async (o) => void (await call('backups.unschedule', {}, o)),
       list: (o) => call('backups.list', {}, patient(o)),
+      pin: async (name, o) => void (await call('backups.pin', { name, isPinned: true }, patient(o))),
+      unpin: async (name, o) =>
+        void (await call('backups.pin', { name, isPinned: false }, patient(o), { name: 'backups.unpin' })),
       status: (o) => call('backups.status', {}, o),
     },
   }
@@ -44,7 +51,7 @@ export function backupClient(world: ClientWorld): Pick<Cluster, 'backup' | 'back
 
 /** The key is derived here, so the manager never sees the passphrase. */
 export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGenerator<Uint8Array> {
-  refuseUnknown('backup', o, ['passphrase', 'images', 'signal'] satisfies (keyof BackupOptions)[])
+  refuseUnknown('backup', o, ['passphrase', 'images', 'signal', 'onWarning'] satisfies (keyof BackupOptions)[])
   const { passphrase, images, signal } = o
   refuseNonFlags('backup', { images })
   const { salt, key } = await keyFromPassphrase(passphrase)

@@ -23,6 +23,7 @@ import { kinds, type Row } from '../../protocol/store/rows.js'
 import { refusalOf } from '../../protocol/store/store.js'
 import { Tables } from '../../protocol/store/tables.js'
 import type { BackupHead } from './head.js'
+import { completedJobs } from './restore-warnings.js'
 
 /** The new cluster, and the manager that founds it. */
 export interface Founder {
@@ -95,6 +96,14 @@ export class FoundedTables {
     if (backup === 'dropped' || row.record === undefined) return
     const record = backup.restore(row.record, { seal: this.#founder.sealSecret, jump: this.#jump })
     if (record !== undefined) this.#tables.write({ ...row, record } as Row)
+  }
+
+  /** Keeps the completed jobs from running again, as a stack rollback does. Call after the last row. */
+  skipCompletedJobs(): void {
+    for (const job of completedJobs(this.#tables)) {
+      const reverted = { specVersion: job.specVersion, isSkipped: true }
+      this.#tables.write({ kind: 'service', key: job.id, record: { ...job, reverted } })
+    }
   }
 
   /**

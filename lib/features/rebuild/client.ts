@@ -1,4 +1,5 @@
-import type { ClientWorld } from '../../control/client/calls.js'
+import { type ClientWorld, warning } from '../../control/client/calls.js'
+import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 
 export function rebuildClient(world: ClientWorld): Pick<Cluster, 'rebuild'> {
@@ -8,7 +9,11 @@ export function rebuildClient(world: ClientWorld): Pick<Cluster, 'rebuild'> {
       status: (o) => call('rebuild.status', {}, o),
       restoreVolumes: async (o) => (await import('./restore-volumes.js')).restoreVolumes(world, o),
       restoreVolume: async (name, source, o) => (await import('./restore-volume.js')).restoreVolume(world, name, source, o),
-      start: async (service, o) => void (await call('rebuild.start', { service: service ?? '' }, o)),
+      async start(service, o) {
+        const status = await call('rebuild.status', {}, { ...signalOf(o), deadlineMs: o?.deadlineMs }, { name: 'rebuild.start' })
+        if (status?.warning !== undefined) world.warn(o, status.warning)
+        await call('rebuild.start', { service: service ?? '' }, o, warning)
+      },
       endRehearsal: async (o) => void (await call('rebuild.start', {}, o, { name: 'rebuild.endRehearsal' })),
     },
   }

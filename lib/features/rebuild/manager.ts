@@ -12,6 +12,7 @@ import { findService } from '../../protocol/store/index.js'
 import { isRehearsal, lostBindings } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { stacksInRebuild } from '../../protocol/store/nouns/stack/queries.js'
 import { within } from '../../protocol/store/within.js'
+import { rehearsalWarning } from '../backup/restore-warnings.js'
 import { type Machine, planRebuild } from './placement.js'
 
 /** The survey starts a container. */
@@ -25,7 +26,8 @@ export function rebuildManager(world: FeatureWorld) {
       const view = store.view()
       const run = view.cluster?.rebuild?.run
       const waiting = lostBindings(view).length + stacksInRebuild(view).length
-      return run === undefined ? null : { run, waiting, isRehearsal: isRehearsal(view) }
+      const warning = rehearsalWarning(view)
+      return run === undefined ? null : { run, waiting, isRehearsal: isRehearsal(view), ...(warning && { warning }) }
     },
     'rebuild.plan': async ({ archives }) => {
       const machines = await machinesOf(world)

@@ -17,7 +17,10 @@ export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
       get: (name, o) => call('volumes.get', { name }, o),
       bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),
       reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
-      remove: async (name, o) => void (await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })),
+      async remove(name, o) {
+        const spread = await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force', 'onWarning'] })
+        if (spread) calls.warn(o, `volume ${name} was not bound to a node, so its data was deleted on ${spread.nodes.join(', ')}`)
+      },
     },
   }
 }

@@ -77,8 +77,9 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       const restorePoints = restorePointsOf(view(), volume.name)
       return { ...shown(volume), ...(restorePoints.length > 0 && { restorePoints }) }
     },
-    'volumes.remove': ({ name: given, force }, context) =>
-      once(context, async () => {
+    'volumes.remove': async ({ name: given, force }, context) => {
+      let nodes: readonly string[] = []
+      await once(context, async () => {
         const volume = await findVolume(world, bindingNamed(view(), context, given))
         const { name } = volume
         if (isRelative(given)) {
@@ -102,7 +103,10 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
           })
         }
         await submit([...sources.map(({ id }): Op => ({ op: 'spare.release', id })), { op: 'volume.forget', name }], context)
-      }),
+        if (volume.node === undefined) nodes = volume.copies.map(({ nodeName }) => nodeName).sort()
+      })
+      return nodes.length > 1 ? { nodes } : null
+    },
     'volumes.acceptEmpty': async ({ specs }, context) => {
       const names = await changedData(world, specs, context.namespace)
       const binds = await Promise.all(

@@ -41,9 +41,11 @@ export function transfersOver(calls: Calls): VolumeTransfers {
     },
     transfers: (o) => call('volumes.transfers', {}, o),
     copy: (name, o) =>
-      begin('volumes.copy', o, ['to'], (head) =>
-        call('volumes.copy', { name, ...(o?.to && { to: o.to }), forExport: false }, head),
+      begin('volumes.copy', o, ['to', 'pin'], (head) =>
+        call('volumes.copy', { name, ...(o?.to && { to: o.to }), ...(o?.pin && { pin: o.pin }), forExport: false }, head),
       ),
+    pin: async (id, o) => void (await call('volumes.pin', { id, isPinned: true }, o)),
+    unpin: async (id, o) => void (await call('volumes.pin', { id, isPinned: false }, o, { name: 'volumes.unpin' })),
     copies: (o) => call('volumes.copies', { ...(o?.retired && { retired: true }) }, o, { own: ['retired'] }),
     discard: async (id, o) => void (await call('volumes.discard', { id }, o)),
     restore: (name, o) =>

@@ -219,9 +219,16 @@ async function carryOut(
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)
   if (blocked !== undefined) throw blocked
   await onEach(jobs, (job) => bringSoftware(job, job.work, build, o))
+  const ofRestore: string[] = []
   await onEach(starting('found', 'resume', undefined), async (job) => {
     const { facts, name, start } = job.work
-    const fill = async () => founding?.prepare(job.shell, facts.dir, name)
+    const fill = async (): Promise<void> => {
+      for (const text of (await founding?.prepare(job.shell, facts.dir, name)) ?? []) {
+        // The services start long before the result is there.
+        say(job, `warning: ${text}`)
+        ofRestore.push(text)
+      }
+    }
     await configure(job, job.work, start === 'found' ? { fill } : {})
     if (start !== undefined) say(job, start === 'found' ? 'has bootstrapped the cluster' : 'its peer runs')
   })
@@ -261,7 +268,7 @@ async function carryOut(
   context = { connect: withManagers(context.connect, items), targets, nodes: { ...context.nodes, ...Object.fromEntries(ids) } }
   await o.onContext?.(context)
   await founding?.finish(client)
-  return { context, warnings: await warningsOf(jobs, client, o) }
+  return { context, warnings: [...ofRestore, ...(await warningsOf(jobs, client, o))] }
 }
 
 /** Unlike `Promise.all`, leaves no step running after a failure. */

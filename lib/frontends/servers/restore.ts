@@ -13,6 +13,8 @@ import { type Shell, serverError } from './ssh.js'
 export interface RestoreServersOptions extends Omit<RunSource, 'signal'>, Pick<RestoreVolumesOptions, 'onProgress'> {
   /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
   readonly rehearse?: boolean | undefined
+  /** Keeps the jobs that had completed from running again. Default false. */
+  readonly skipCompletedJobs?: boolean | undefined
 }
 
 /** @internal */
@@ -24,9 +26,9 @@ export type Founding = Awaited<ReturnType<typeof openFounding>>
  * @internal
  */
 export async function openFounding(o: RestoreServersOptions, servers: readonly Server[], signal: AbortSignal | undefined) {
-  const { rehearse: isRehearsal = false, onProgress, run: asked, ...source } = o
-  refuseNonFlags('addServers', { rehearse: isRehearsal })
-  const earlier = await earlierRun(servers, { url: source.url, run: asked, isRehearsal })
+  const { rehearse: isRehearsal = false, skipCompletedJobs, onProgress, run: asked, ...source } = o
+  refuseNonFlags('addServers', { rehearse: isRehearsal, skipCompletedJobs })
+  const earlier = await earlierRun(servers, { url: source.url, run: asked, isRehearsal, skipCompletedJobs })
   const run = await openSource('addServers: restore', { ...source, run: earlier ?? asked, signal }, systemClock)
   return {
     summary: `${earlier ? 'resume the' : 'bootstrap a new cluster as a'} ${isRehearsal ? 'test restore' : 'restore'} of the backup ${run.name}`,
@@ -34,18 +36,20 @@ export async function openFounding(o: RestoreServersOptions, servers: readonly S
       ...warningsOf(run),
       'a backup does not include server settings; give those again, such as --acme-email and --trusted-proxy',
     ],
-    /** Fills the first server's directory. */
-    async prepare(shell: Shell, dir: string, name: string): Promise<void> {
+    /** Fills the first server's directory, and resolves with the warnings of the restore. */
+    async prepare(shell: Shell, dir: string, name: string): Promise<readonly string[]> {
       const head: RunHead = {
         url: source.url,
         key: Buffer.from(run.key.key).toString('base64'),
         facts: factsOf(run, isRehearsal),
+        skipCompletedJobs,
       }
       async function* input(): AsyncGenerator<Uint8Array> {
         yield Buffer.from(`${JSON.stringify(head)}\n`)
         yield* run.state(signal)
       }
-      await shell.run('skein server found-from-run --dir "$1" --name "$2"', { args: [dir, name], input: input() })
+      const lines = await shell.run('skein server found-from-run --dir "$1" --name "$2"', { args: [dir, name], input: input() })
+      return lines.split('\n').filter(Boolean)
     },
     /** Call when all servers have joined. */
     finish: (cluster: Cluster) => cluster.rebuild.restoreVolumes({ ...source, signal, onProgress }),

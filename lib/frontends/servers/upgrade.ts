@@ -191,7 +191,8 @@ function inTurn(jobs: readonly Job[], nodes: readonly Node[]): Job[] {
 async function backUp(client: Client, { backup, passphrase: given, signal, onProgress }: UpgradeOptions): Promise<void> {
   const passphrase = given ?? randomBytes(24).toString('base64url')
   await mkdir(dirname(backup), { recursive: true, mode: 0o700 })
-  await writeBackup(backup, client.backup({ passphrase, signal }))
+  // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
+  await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
   if (given === undefined) await writeWhole(`${backup}.passphrase`, `${passphrase}\n`)
   onProgress?.(`the backup is in ${backup}`)
 }

@@ -104,6 +104,10 @@ export interface Transfer extends TransferPlan, InNamespace, SnapshotCosts {
   readonly leg?: RestoreLeg
   /** How the restore ends after its `revert`. */
   readonly outcome?: { readonly phase: 'failed' | 'cancelled'; readonly reason: string }
+  /** Of a copy: it displaces no other, and its spare copy is pinned. From level 8, as is the next field. */
+  readonly isPinned?: boolean
+  /** Of a manual copy that is done: the ids of the copies that retention has deleted for it. */
+  readonly displaced?: readonly string[]
   readonly startedAtMs: number
   readonly phaseAtMs: number
 }
@@ -133,6 +137,8 @@ export interface Spare extends NodeRef, InNamespace, SnapshotCosts {
   readonly keep?: number
   /** Of a `copy`: whether a schedule took it. Absent below level 7, and with `isFound`. */
   readonly isScheduled?: boolean
+  /** Of a `copy`: retention neither deletes nor counts it. From level 8. */
+  readonly isPinned?: boolean
   /** Of a `copy`: the cluster knows it only from the note on its node. */
   readonly isFound?: boolean
   /** An upload that has not arrived completely. */

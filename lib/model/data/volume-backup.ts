@@ -16,3 +16,6 @@ export const backupDefaults = { keep: 3, timeoutMs: 300_000 } as const
 
 /** From this feature level on, a cluster with one engine keeps scheduled snapshots beside their data. */
 export const localSnapshotsLevel = 8
+
+/** From this feature level on, snapshots and off-site backups can be pinned. An older leader would delete them. */
+export const pinsLevel = 8

@@ -19,32 +19,34 @@ interface RunNote extends RunRequest {
 }
 
 export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCluster | undefined> {
-  const { dir, name, rehearse: isRehearsal = false, onWarning, ...source } = options
-  refuseNonFlags('restoreRun', { rehearse: isRehearsal })
+  const { dir, name, rehearse: isRehearsal = false, skipCompletedJobs, onWarning, ...source } = options
+  refuseNonFlags('restoreRun', { rehearse: isRehearsal, skipCompletedJobs })
   const founder = checkedFounder(dir, name)
-  if (await isFounded(dir, { ...source, isRehearsal })) return undefined
+  if (await isFounded(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
   const run = await openSource('restoreRun', source, systemClock)
   for (const text of warningsOf(run)) onWarning?.(text)
-  return await foundFromRun(run.state(source.signal), {
+  const restored = await foundFromRun(run.state(source.signal), {
     ...founder,
     url: source.url,
     key: run.key.key,
     facts: factsOf(run, isRehearsal),
+    skipCompletedJobs,
   })
+  for (const text of restored.warnings ?? []) onWarning?.(text)
+  return restored
 }
 
 /** Call `isFounded` first. @param state The run's backup of the state. */
 export async function foundFromRun(state: AsyncIterable<Uint8Array>, founding: RunFounding): Promise<RestoredCluster> {
-  const { dir, name, url, key, facts } = founding
-  const [file, note] = [join(dir, runNoteFile), { url, run: facts.run, isRehearsal: facts.isRehearsal }]
+  const { dir, name, url, key, facts, skipCompletedJobs } = founding
+  const [file, note] = [join(dir, runNoteFile), { url, run: facts.run, isRehearsal: facts.isRehearsal, skipCompletedJobs }]
   await openStateDir(dir)
   await forOwner(dir, () => writeWhole(file, JSON.stringify(note)))
-  const restored = await foundFrom(state, `the backup ${facts.run}`, { dir, name, keyOf: async () => key, run: facts }).catch(
-    async (error: unknown) => {
-      await rm(file, { force: true })
-      throw error
-    },
-  )
+  const founder = { dir, name, keyOf: async () => key, run: facts, skipCompletedJobs }
+  const restored = await foundFrom(state, `the backup ${facts.run}`, founder).catch(async (error: unknown) => {
+    await rm(file, { force: true })
+    throw error
+  })
   await forOwner(dir, () => writeWhole(file, JSON.stringify({ ...note, cluster: restored.cluster })))
   return restored
 }

@@ -3,6 +3,7 @@
 import { createReadStream } from 'node:fs'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
+import { refuseNonFlags } from '../../control/client/workflow.js'
 import type { CopyPart, RunFacts } from '../../features/backup/index.js'
 import { checkNodeName } from '../../model/nodes/check-node.js'
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
@@ -23,13 +24,15 @@ export interface RestoreOptions {
    * Default: the host name with a random suffix.
    */
   readonly name?: string | undefined
+  /** Keeps the jobs that had completed from running again. Default false. */
+  readonly skipCompletedJobs?: boolean | undefined
 }
 
 /** The backup from which `restoreRun` bootstraps a cluster, and the first manager. */
 export interface RestoreRunOptions extends RunSource, Omit<RestoreOptions, 'passphrase'> {
   /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
   readonly rehearse?: boolean | undefined
-  /** Called with what the backup lacks, and with each newer backup that was passed over. */
+  /** Called with what the backup lacks, with each newer backup that was passed over, and with the result's `warnings`. */
   readonly onWarning?: ((text: string) => void) | undefined
 }
 
@@ -60,6 +63,8 @@ export interface RestoredCluster {
    * again, or no longer needed.
    */
   readonly missing?: readonly string[]
+  /** What to know before the cluster starts, if anything: the completed jobs that run again, and the access keys that work again. */
+  readonly warnings?: readonly string[]
 }
 
 /** Bytes read and loaded in one turn of the event loop. */
@@ -78,7 +83,7 @@ const chunkBytes = 128 * 1024
  * const peer = await createPeer({ dir })
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
-  refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name'] satisfies (keyof RestoreOptions)[])
+  refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name', 'skipCompletedJobs'] satisfies (keyof RestoreOptions)[])
   return await restoreChunks(chunksOf(file), file, options)
 }
 
@@ -86,10 +91,11 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
 export async function restoreChunks(
   chunks: AsyncIterable<Uint8Array>,
   file: string,
-  { dir, name, passphrase }: RestoreOptions,
+  { dir, name, passphrase, skipCompletedJobs }: RestoreOptions,
 ): Promise<RestoredCluster> {
+  refuseNonFlags('restoreBackup', { skipCompletedJobs })
   const keyOf = async (salt: Uint8Array) => (await keyFromPassphrase(passphrase, salt)).key
-  return await foundFrom(chunks, file, { ...checkedFounder(dir, name), keyOf })
+  return await foundFrom(chunks, file, { ...checkedFounder(dir, name), keyOf, skipCompletedJobs })
 }
 
 /** @internal */
@@ -105,17 +111,20 @@ interface Founding {
   readonly name: string
   keyOf(salt: Uint8Array): Promise<Uint8Array>
   readonly run?: RunFacts
+  readonly skipCompletedJobs?: boolean | undefined
 }
 
 /** Reads the backup once. Its copies may not fit into memory, so they are written as they arrive. @internal */
 export async function foundFrom(
   chunks: AsyncIterable<Uint8Array>,
   file: string,
-  { dir, name, keyOf, run }: Founding,
+  { dir, name, keyOf, run, skipCompletedJobs }: Founding,
 ): Promise<RestoredCluster> {
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
-  const [{ BackupReader, FoundedTables, headBytes, missingWords, readHead }, { planFounder, refuseUsed, writeFounder }] =
-    await Promise.all([import('../../features/backup/index.js'), import('./founder-dir.js')])
+  const [
+    { BackupReader, FoundedTables, headBytes, missingWords, readHead, restoreWarnings },
+    { planFounder, refuseUsed, writeFounder },
+  ] = await Promise.all([import('../../features/backup/index.js'), import('./founder-dir.js')])
   await refuseUsed(dir)
   const source = chunks[Symbol.asyncIterator]()
   try {
@@ -131,6 +140,7 @@ export async function foundFrom(
       for (const part of found) copies.add(part.file)
       if (chunk !== undefined) return
       reader.finish()
+      if (skipCompletedJobs) tables.skipCompletedJobs()
       whole = tables.finish(file, copies, run)
     }
     take(start.subarray(headBytes))
@@ -143,6 +153,7 @@ export async function foundFrom(
     const restored = whole as Tables
     const missing = missingWords(restored)
     const { cluster, created, release } = head
+    const warnings = restoreWarnings(restored, created, founder.nowMs)
     const nodes = [...restored.nodes(), ...(restored.cluster?.rebuild?.nodes ?? [])].map((node) => node.name)
     return {
       dir,
@@ -156,6 +167,7 @@ export async function foundFrom(
       configs: count(restored.configs()),
       nodes: nodes.filter((each) => each !== name).sort(),
       ...(missing.length > 0 && { missing }),
+      ...(warnings.length > 0 && { warnings }),
     }
   } finally {
     await source.return?.()

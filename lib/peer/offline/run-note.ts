@@ -8,6 +8,7 @@ export interface RunRequest {
   readonly url: string
   readonly run?: string | undefined
   readonly isRehearsal: boolean
+  readonly skipCompletedJobs?: boolean | undefined
 }
 
 export interface RunFounding {
@@ -16,13 +17,18 @@ export interface RunFounding {
   readonly url: string
   readonly key: Uint8Array
   readonly facts: RunFacts
+  readonly skipCompletedJobs?: boolean | undefined
 }
 
-export function differenceOf(note: RunRequest, { url, run = note.run, isRehearsal }: RunRequest): string | undefined {
+export function differenceOf(
+  note: RunRequest,
+  { url, run = note.run, isRehearsal, skipCompletedJobs }: RunRequest,
+): string | undefined {
   if (url.replace(/\/+$/, '') !== note.url.replace(/\/+$/, '')) return `from ${note.url}`
   if (run !== note.run) return `from the backup ${note.run}`
+  if (skipCompletedJobs && !note.skipCompletedJobs) return 'without --skip-completed-jobs'
   return isRehearsal && !note.isRehearsal ? 'without --rehearse' : undefined
 }
 
 /** The first line of the input of `skein server found-from-run`. The run's backup of the state follows it. */
-export type RunHead = Pick<RunFounding, 'url' | 'facts'> & { readonly key: string }
+export type RunHead = Pick<RunFounding, 'url' | 'facts' | 'skipCompletedJobs'> & { readonly key: string }

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import { accessKeysMax, type KeyRole, keyRoles } from '../../model/tenants/access-key.js'
-import type { Call } from './call.js'
+import type { Call, WarningCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { List, Meta } from './objects.js'
 import { byRef, nothing, shortText } from './schemas.js'
@@ -60,9 +60,10 @@ export interface AccessKeys {
   self(o?: Call): Promise<AccessKey | undefined>
   /**
    * Revokes a key, and closes its connections and streams. `ref` is the name or the id of a key in `list`.
+   * The keys that it has created keep working, and a warning names them.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS if several namespaces have the name
    */
-  revoke(ref: string, o?: Call): Promise<void>
+  revoke(ref: string, o?: WarningCall): Promise<void>
 }
 
 /** A hundred years. */
@@ -106,7 +107,8 @@ export const accessVerbs = {
   }),
   'access.revoke': verb({
     params: byRef,
-    result: returns<null>(),
+    /** The keys that it has created, directly or not. Null if there are none, and from managers before 0.8.0. */
+    result: returns<{ readonly survivors: readonly string[] } | null>(),
     effect: 'write',
     target: ['ref'],
     access: 'operators',

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { NodeRole } from '../../model/nodes/node.js'
-import type { Call } from './call.js'
+import type { Call, WarningCall } from './call.js'
 import { returns, verb } from './define.js'
 import type { RouteCertificate } from './routes.js'
 import { nodeRole, nothing } from './schemas.js'
@@ -30,8 +30,8 @@ export interface CertificateAuthority {
 
 /** `cluster.tokens`: replaces the secrets with which nodes join. */
 export interface Tokens {
-  /** Replaces this role's join token and returns the new join string. Existing members are not affected. */
-  rotate(role: NodeRole, o?: Call): Promise<string>
+  /** Replaces this role's join token and returns the new join string. Existing members are not affected, which the call warns of for managers. */
+  rotate(role: NodeRole, o?: WarningCall): Promise<string>
 }
 
 /** `cluster.ca`: shows and replaces the root that signs the certificates of nodes. */

@@ -84,3 +84,9 @@ export const busyPauseMs = 50
  * - `other`: everything else, such as an app's reads, writes and watches.
  */
 export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'other'
+
+/** Options of a call whose result has no place for warnings. */
+export interface WarningCall extends Call {
+  /** Called with each warning. Default: the logger gets them. */
+  readonly onWarning?: ((text: string) => void) | undefined
+}

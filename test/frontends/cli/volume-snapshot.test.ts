@@ -10,6 +10,15 @@ async function outcomeOf(line: string) {
       calls.push([name, to, wait])
       return { ...snapshot, to: 'h2', phase: wait ? 'done' : 'copying', totalBytes: 0 }
     },
+    move: async (name: string, to: string) => ({
+      id: 'm1',
+      kind: 'move',
+      volumes: [name],
+      from: 'h1',
+      to,
+      phase: 'done',
+      totalBytes: 0,
+    }),
     copies: async () => ({ items: [snapshot, { ...snapshot, id: 's2', volumes: ['files'] }], version: 1, stale: false }),
     discard: async (id: string) => void calls.push(id),
   }
@@ -43,7 +52,12 @@ t.test('help and completion know the snapshot commands', async (t) => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     const world = fakeWorld()
     await run(world, `completion ${shell}`)
-    t.match(world.out(), /'skein volume snapshot'.*'create ls rm help'/, shell)
-    t.match(world.out(), /'skein volume snapshot create -'.*--to --detach/, shell)
+    t.match(world.out(), /'skein volume snapshot'.*'create ls rm pin unpin help'/, shell)
+    t.match(world.out(), /'skein volume snapshot create -'.*--to --pin --detach/, shell)
   }
+})
+
+t.test('the move of a directory says that earlier backup files are outdated', async (t) => {
+  t.match((await outcomeOf('move /srv/up@web.1 --to h2')).err, /an earlier file restores the outdated directory on h1/)
+  t.equal((await outcomeOf('move db --to h2')).err, '')
 })

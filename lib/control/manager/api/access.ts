@@ -2,10 +2,11 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/tenants/access-key.js'
-import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
+import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 import type { AccessKey, accessVerbs } from '../../../protocol/contract/access.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
+import { keysCreatedBy } from '../../../protocol/store/nouns/access-key/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
@@ -58,13 +59,18 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       const record = principal.key && view().accessKey(principal.key.id)
       return record === undefined ? {} : { key: present(record) }
     },
-    'access.revoke': ({ ref }, context) =>
-      once(context, () => {
-        const { id, name, namespace } = findKey(keysFor(view(), context), ref)
+    'access.revoke': async ({ ref }, context) => {
+      let survivors: readonly string[] = []
+      await once(context, () => {
+        const key = findKey(keysFor(view(), context), ref)
+        const { id, name, namespace } = key
+        survivors = keysCreatedBy(view(), key, world.clock.wallMs()).map((each) => qualifiedName(each, each.name))
         // The cluster's admin need not name the namespace, and may give an id.
         const audit = context.audit && { ...context.audit, name, ...inNamespace(namespace) }
         return submit([{ op: 'access.revoke', id }], { ...context, audit })
-      }),
+      })
+      return survivors.length === 0 ? null : { survivors }
+    },
     'access.used': async ({ ids }, context) => {
       await submit([{ op: 'access.used', ids: [...ids], hourMs: hourOf(world.clock.wallMs()) }], context)
       return null

@@ -26,7 +26,7 @@ export function planSpace(view: View, transfer: Transfer, stage: 'incomplete' | 
   const lackingBytes = Math.max(0, Math.ceil(leaving.reduce((left, { sizeBytes }) => left - sizeBytes, wantedBytes)))
   const newest = stage === 'complete' ? [] : transfer.names.map((name) => newestGoodCopyOf(view, name))
   const candidates = [...new Set(transfer.names.flatMap((name) => copiesOf(view, name)))]
-    .filter((copy) => isThere(copy) && wasScheduled(copy) && coversNames(transfer, copy))
+    .filter((copy) => isThere(copy) && wasScheduled(copy) && !copy.isPinned && coversNames(transfer, copy))
     .filter((copy) => !leaving.includes(copy) && !newest.includes(copy) && !isInUse(view, copy))
     .sort((a, b) => a.atMs - b.atMs)
   const deleted: Spare[] = []
@@ -40,6 +40,6 @@ export function planSpace(view: View, transfer: Transfer, stage: 'incomplete' | 
 }
 
 /** Where the record does not say, the id does: `planCopies` makes hexadecimal ids, and those of requests are in base 36. */
-function wasScheduled({ id, isScheduled }: Spare): boolean {
+export function wasScheduled({ id, isScheduled }: Spare): boolean {
   return isScheduled ?? /^[0-9a-f]{12}$/.test(id)
 }

@@ -3,6 +3,7 @@
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
+import { pinsLevel } from '../../../model/data/volume-backup.js'
 import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -17,6 +18,7 @@ import { listWithinMs } from '../../volumes/handlers.js'
 import { shownRun } from '../off-site/layout.js'
 import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
+import { pinRun } from '../off-site/retention.js'
 import { awaitingCommands } from './awaiting-commands.js'
 import { hasImagePaths } from './image-paths.js'
 import { rememberOps } from './known-ops.js'
@@ -58,6 +60,14 @@ export function offSiteHandlers(
       const target = guardedTarget(world, scheduled(world).stored)
       return (await askInTime(world, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
     },
+    'backups.pin': ({ name, isPinned }, context) =>
+      once(context, async () => {
+        await levelReached(store, [{ what: 'a pinned backup', level: pinsLevel }], clock, { signal: context.signal })
+        const target = guardedTarget(world, scheduled(world).stored)
+        await askInTime(world, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
+        // The pin lies on the target. This entry changes nothing, but puts the call into the audit trail.
+        await submit([{ op: 'backups.record', history: {} }], context)
+      }),
     'backups.status': async (_, { principal }) => {
       const view = store.view()
       const { schedule, ...status } = backupStatus(view, clock.wallMs())

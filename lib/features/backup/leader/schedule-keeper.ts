@@ -8,9 +8,9 @@ import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../mod
 import type { Op } from '../../../protocol/store/command.js'
 import { projectChecksums } from '../../../protocol/store/nouns/stack/queries.js'
 import { contentsOf } from '../off-site/contents.js'
-import type { ListedRun } from '../off-site/layout.js'
+import { type ListedRun, pinnedName } from '../off-site/layout.js'
 import { completeRun } from '../off-site/manifest.js'
-import { listRuns, verifyRun } from '../off-site/read-run.js'
+import { listRuns, objectsIn, verifyRun } from '../off-site/read-run.js'
 import { expiredRuns, removeRun } from '../off-site/retention.js'
 import { type Target, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
@@ -137,6 +137,8 @@ class Turn {
       for (const { name, state } of expired) {
         if (store.view().backupSchedule() !== rules) return
         if (!isSound && state === 'complete') continue
+        // It may have been pinned during the earlier removals.
+        if (state !== 'unfinished' && (await objectsIn(this.#target, name, this.#signal)).has(pinnedName)) continue
         await removeRun(this.#target, name, this.#signal)
         await this.#submit(forgetOps(store.view(), [name]))
       }

@@ -1,9 +1,10 @@
 /** The members of `cluster.backups` that do work in the caller's process. Loaded on first use. */
+
 import { timerMaxMs } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
 import type { ClientWorld } from '../../../control/client/calls.js'
-import { Workflow } from '../../../control/client/workflow.js'
+import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { scheduleDefaults } from '../../../model/data/off-site.js'
 import { refuseUnknownIn } from '../../../model/options.js'
 import type { Call } from '../../../protocol/contract/call.js'
@@ -13,14 +14,16 @@ import type {
   BackupRun,
   BackupRunOptions,
   BackupScheduleSpec,
+  BackupTarget,
   SealedTarget,
 } from '../../../protocol/contract/data/off-site.js'
 import type { LongCall } from '../../../protocol/contract/waiting.js'
 import { keyFromPassphrase } from '../../../protocol/security/index.js'
 import { contentsOf } from './contents.js'
+import { retentionOf } from './forecast.js'
 import { completeRun } from './manifest.js'
 import { idOfTarget, openTarget, resolveTarget } from './open-target.js'
-import { earlierKey } from './read-run.js'
+import { earlierKey, listRuns } from './read-run.js'
 import { writeRun } from './write-run.js'
 
 export { shownRun } from './layout.js'
@@ -32,7 +35,8 @@ export { openTarget }
 const lookWithinMs = 5_000
 
 export async function run(world: ClientWorld, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
-  const { onRetry, ...o } = options ?? {}
+  const { onRetry, pin, ...o } = options ?? {}
+  refuseNonFlags('backups.run', { pin })
   const flow = new Workflow<BackupEvent>(world, 'backups.run', o as LongCall<unknown>)
   refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, place, late] = [world, resolveTarget(given), new AbortController()]
@@ -48,6 +52,7 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
       key,
       signal,
       onRetry,
+      pin,
       emit: (event) => flow.emit(event),
     })
     const report = {
@@ -63,7 +68,11 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
       await call('backups.report', report, signalOf(o)).catch((error) =>
         all.push(`the cluster has not recorded this backup: ${messageOf(error)}`),
       )
-    return completeRun({ ...manifest, warnings: all }, sizeBytes)
+    const done = completeRun({ ...manifest, warnings: all }, sizeBytes)
+    if (pin) return { ...done, isPinned: true }
+    // The backup is complete, so a failure here must not fail the call.
+    const retention = await forecast(world, place, done, signal).catch(() => undefined)
+    return { ...done, ...(retention && { retention }) }
   } catch (cause) {
     if (!late.signal.aborted) throw cause
     const detail = { what: flow.name, timeoutMs: o.deadlineMs ?? 0 }
@@ -71,6 +80,13 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
   } finally {
     if (cancel) cancel()
   }
+}
+
+/** Undefined unless the schedule deletes old backups at this place. */
+async function forecast({ call, clock }: ClientWorld, place: BackupTarget, done: BackupRun, signal: AbortSignal) {
+  const { schedule } = await call('backups.status', {}, { signal })
+  if (schedule?.url !== place.url || schedule.prune === false) return undefined
+  return retentionOf(await listRuns(openTarget(place, clock), signal), done, schedule)
 }
 
 /** Resolves with warnings. */

@@ -14,6 +14,8 @@ export const markerKey = 'skein-marker'
 export const headName = 'head'
 /** An empty object that a failed verification leaves. */
 export const damagedName = 'damaged'
+/** An empty object that exempts a finished run from retention. */
+export const pinnedName = 'pinned'
 
 const keyForm = /^runs\/((\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-([0-9a-z]{12})-[0-9a-f]{6})\/([^/]+)$/
 const manifestForm = /^manifest-(\d+)(-incomplete)?$/
@@ -53,7 +55,8 @@ export function runsIn(objects: readonly StoredObject[]): readonly ListedRun[] {
       const isWhole = names.filter((each) => /^\d+$/.test(each)).length >= Number(count) && names.includes(headName)
       const finished = !isWhole || names.includes(damagedName) ? 'damaged' : 'complete'
       const sizeBytes = [...run.objects.values()].reduce((sum, each) => sum + each.sizeBytes, 0)
-      return { name, ...run, sizeBytes, manifest, state: !manifest ? 'unfinished' : isIncomplete ? 'incomplete' : finished }
+      const state = !manifest ? 'unfinished' : isIncomplete ? 'incomplete' : finished
+      return { name, ...run, sizeBytes, manifest, state, ...(manifest && names.includes(pinnedName) && { isPinned: true }) }
     })
 }
 

@@ -1,8 +1,9 @@
 /** Decides which runs go, and removes them. */
+import { SkeinError } from '../../../base/errors.js'
 import { offsetMs } from '../../../model/apps/cron-gap.js'
 import type { Retention } from '../../../model/data/off-site.js'
-import type { ListedRun } from './layout.js'
-import { objectsIn } from './read-run.js'
+import { keyOf, type ListedRun, pinnedName } from './layout.js'
+import { listRuns, objectsIn } from './read-run.js'
 import type { Target } from './target.js'
 
 export interface Policy {
@@ -21,13 +22,14 @@ const abandonedMs = 3_600_000
 const dayMs = 86_400_000
 
 /**
- * The cluster's runs that are no longer needed. Time alone pushes out no complete run; only newer complete runs do. Pure.
+ * The cluster's runs that are no longer needed. Time alone pushes out no complete run; only newer complete runs do.
+ * A pinned run neither goes nor takes another's place. Pure.
  * @param all Newest first.
  */
 export function expiredRuns(all: readonly ListedRun[], policy: Policy): readonly ListedRun[] {
   const { cluster, wallMs } = policy
   // A run from a clock that was far ahead must not pass for the newest.
-  const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs)
+  const own = all.filter((run) => run.cluster === cluster && run.startedAt.getTime() <= wallMs && !run.isPinned)
   const having = (...states: readonly ListedRun['state'][]) => own.filter(({ state }) => states.includes(state))
   const [newest] = having('complete')
   const sinceComplete = having('incomplete').filter(({ name }) => name > (newest?.name ?? ''))
@@ -52,6 +54,24 @@ export async function removeRun(target: Target, run: string, signal: AbortSignal
   const objects = [...(await objectsIn(target, run, signal))]
   const isManifest = ([name]: (typeof objects)[number]): number => Number(name.startsWith('manifest'))
   for (const [, { key }] of objects.sort((a, b) => isManifest(b) - isManifest(a))) await target.delete(key, signal)
+}
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE */
+export async function pinRun(
+  target: Target,
+  run: string,
+  o: { readonly isPinned: boolean; readonly signal: AbortSignal },
+): Promise<void> {
+  const refuseMissing = async (): Promise<void> => {
+    if ((await listRuns(target, o.signal)).some(({ name, manifest }) => name === run && manifest !== undefined)) return
+    const words = `backup ${run}: the schedule's target has no finished backup of this name; see skein backups ls`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: run })
+  }
+  await refuseMissing()
+  if (!o.isPinned) return await target.delete(keyOf(run, pinnedName), o.signal)
+  await target.put(keyOf(run, pinnedName), [], o.signal)
+  // Retention may have begun to remove it meanwhile.
+  await refuseMissing()
 }
 
 function keptOf(runs: readonly ListedRun[], { keep, timezone }: Policy): readonly ListedRun[] {

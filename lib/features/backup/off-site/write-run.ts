@@ -1,4 +1,5 @@
 /** Writes one run. A client does this for `backups.run`, and the leader for its schedule. */
+
 import { randomBytes } from 'node:crypto'
 import { toBytes } from '../../../base/bytes.js'
 import type { Clock } from '../../../base/clock.js'
@@ -6,6 +7,7 @@ import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/erro
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
 import { releaseVersion } from '../../../base/version.js'
+import { pinsLevel } from '../../../model/data/volume-backup.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
@@ -13,7 +15,7 @@ import type { BackupEvent, BackupPlan, LeftOut, RunBinding, RunFiles, RunPlan } 
 import { type PassphraseKey, seal } from '../../../protocol/security/index.js'
 import { isLastPiece } from '../pieces.js'
 import { lanesAtOnce, lanesOf } from './lanes.js'
-import { headName, keyOf, manifestName, runName } from './layout.js'
+import { headName, keyOf, manifestName, pinnedName, runName } from './layout.js'
 import {
   compressionLevel,
   headLine,
@@ -40,6 +42,8 @@ export interface RunWorld {
   readonly signal: AbortSignal
   emit?(event: BackupEvent): void
   readonly onRetry?: ((error: SkeinError) => void) | undefined
+  /** Exempts the run from retention. */
+  readonly pin?: boolean | undefined
   /** Called before the first object is written. */
   begin?(run: string): Promise<void>
 }
@@ -54,6 +58,10 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
   const { clock, key } = world
   const target = outlastingOutages(world.target, clock, world.onRetry)
   const plan = await planOf(world)
+  if (world.pin && plan.level < pinsLevel) {
+    const words = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  }
   world.emit?.({ type: 'plan', ...shownPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
   const [salt = '', check = ''] = [key.salt, seal(key.key, run, new Uint8Array())].map((bytes) =>
@@ -269,7 +277,7 @@ async function saveGroup(
 }
 
 /** Deletes the objects of streams that were given up, and writes the manifest if all others are whole. Resolves with the run's size. */
-async function finish({ target, key, signal }: RunWorld, head: string, manifest: Manifest): Promise<number> {
+async function finish({ target, key, signal, pin }: RunWorld, head: string, manifest: Manifest): Promise<number> {
   const { run, missing } = manifest
   const needed = new Map([[headName, toBytes(head).length], ...streamsOf(manifest).flatMap(objectSizesOf)])
   const objects = await checkedObjects(target, run, needed, signal)
@@ -279,8 +287,11 @@ async function finish({ target, key, signal }: RunWorld, head: string, manifest:
   for (const [each, object] of objects)
     if (needed.has(each)) sizeBytes += object.sizeBytes
     else await target.delete(object.key, signal).catch(() => undefined) // a key that may not delete still makes backups
+  // The pin comes first, so that retention never sees the finished run without it.
+  if (pin) await target.put(keyOf(run, pinnedName), [], signal)
   await target.put(keyOf(run, name), [sealed], signal)
-  await checkedObjects(target, run, new Map([[name, sealed.length]]), signal)
+  const sizes = new Map([[name, sealed.length]])
+  await checkedObjects(target, run, pin ? sizes.set(pinnedName, 0) : sizes, signal)
   return sizeBytes
 }
 

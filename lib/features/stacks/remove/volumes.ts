@@ -32,7 +32,8 @@ export async function removeVolume(flow: Workflow, name: string, write: Call): P
   const { volumes } = flow.cluster
   try {
     const { restorePoints = [] } = await volumes.get(name, flow.call)
-    await volumes.remove(name, write)
+    // A global service's volume is meant to go from every node.
+    await volumes.remove(name, { ...write, onWarning: () => undefined })
     if (restorePoints.length > 0)
       flow.note(
         'removal',

@@ -7,6 +7,8 @@ import { legIdsOf } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { isActive, type Spare } from '../../../model/data/transfer.js'
 import { isPath, ownerOfData, sourceOf } from '../../../model/data/volume.js'
+import { pinsLevel } from '../../../model/data/volume-backup.js'
+import { levelOf } from '../../../model/level.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { scopeOf } from '../../../model/tenants/scope.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -38,6 +40,7 @@ const noteSchema = v.pipe(
     sizeBytes: count,
     atMs: v.pipe(v.number(), v.minValue(0)),
     keep: v.exactOptional(count),
+    isPinned: v.exactOptional(v.boolean()),
     undoUntilMs: v.exactOptional(v.pipe(v.number(), v.finite(), v.minValue(1))),
   }),
 )
@@ -65,16 +68,19 @@ export function goneSpares(view: View, inventory: Inventory): readonly Spare[] {
 export function missingNotes(view: View, inventory: Inventory): readonly { readonly id: string; readonly note: string }[] {
   const present = new Set(inventory.volumes.map(({ name }) => name))
   return settledIn(view, inventory).flatMap((spare) => {
-    const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep } = spare
+    const { id, kind, isUndo, expiresAtMs: undoUntilMs, names, sources, sizeBytes, atMs, keep, isPinned } = spare
     if (kind !== 'copy' || !present.has(copyVolumeOf(id)) || present.has(noteVolumeOf(id))) return []
     if (isUndo ? isInUse(view, spare) : undoUntilMs !== undefined) return []
-    return { id, note: JSON.stringify({ clusters: lineageOf(view), names, sources, sizeBytes, atMs, keep, undoUntilMs }) }
+    return {
+      id,
+      note: JSON.stringify({ clusters: lineageOf(view), names, sources, sizeBytes, atMs, keep, isPinned, undoUntilMs }),
+    }
   })
 }
 
 /** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
 export function foundOps(view: View, inventory: Inventory): readonly Op[] {
-  return notesIn(view, inventory).flatMap(({ id, hasData, note: { clusters: _, ...note } }): Op[] => {
+  return notesIn(view, inventory).flatMap(({ id, hasData, note: { clusters: _, isPinned, ...note } }): Op[] => {
     const known = view.spare(id)
     const namespace = inNamespace(namespaceOfData(view, note.names[0] ?? ''))?.namespace
     const holder = known && nodeOfSpare(view, known)?.id
@@ -82,7 +88,11 @@ export function foundOps(view: View, inventory: Inventory): readonly Op[] {
       known === undefined
         ? !inventory.before.some((spare) => spare.id === id) && isPlausible(view, note)
         : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
-    return hasData && isNews ? [{ op: 'spare.found', id, node: inventory.node, ...note }] : []
+    if (!hasData || !isNews) return []
+    const found: Op = { op: 'spare.found', id, node: inventory.node, ...note }
+    // A note is written once, so a record knows better whether its snapshot is pinned now.
+    const pins = isPinned && known === undefined && note.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel
+    return pins ? [found, { op: 'spare.pin', id, isPinned }] : [found]
   })
 }
 

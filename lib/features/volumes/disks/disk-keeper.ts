@@ -9,7 +9,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { knowsDisks, lineageOf } from '../../../protocol/store/nouns/disk/queries.js'
-import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
+import { isKeptCopy, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
@@ -110,8 +110,15 @@ export class DiskKeeper {
     const [{ signal }, { id: node }] = [this.loop, record]
     const before = [...store.view().spares()]
     const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
-    const gone = goneSpares(store.view(), inventory).map(({ id }): Op => ({ op: 'spare.forget', id }))
-    await this.loop.submit([...gone, ...foundOps(store.view(), inventory).slice(0, foundAtOnceMax)])
+    const gone = goneSpares(store.view(), inventory)
+    const forgotten = gone.map(({ id }): Op => ({ op: 'spare.forget', id }))
+    await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory).slice(0, foundAtOnceMax)])
+    const snapshots = gone.filter(isKeptCopy).map(({ id }) => id)
+    if (snapshots.length > 0)
+      this.#world.logger.warn(
+        { node: record.name, snapshots },
+        'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
+      )
     for (const note of measures(record) ? missingNotes(store.view(), inventory) : [])
       await engines.ask(node, 'noteCopy', note, askWithinMs, signal)
     for (const name of strayNotes(store.view(), inventory)) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)

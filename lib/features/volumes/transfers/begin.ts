@@ -5,9 +5,11 @@ import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
+import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { TransferPlan } from '../../../model/data/transfer.js'
-import { dataWords, shellName, sourceOf } from '../../../model/data/volume.js'
+import { bindCommand, dataWords, shellName, sourceOf } from '../../../model/data/volume.js'
+import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { refuseBusy } from '../../../protocol/store/nouns/transfer/ends.js'
 import { checkPlan, taken } from '../../../protocol/store/nouns/transfer/ops.js'
@@ -109,7 +111,10 @@ export function returnPlan(view: View, id: string, name: string): TransferPlan {
   const obstacle = absenceOf(to)
   if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot go back: ${obstacle}`)
   const parts = spare.sources.map((source) => ({ source }))
+  const lacks = `the ${dataWords(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
+  const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
   return {
+    ...(spare.isTried && levelOf(view.cluster) >= safeguardsLevel && { warnings: [warning] }),
     id,
     kind: 'return',
     names: spare.names,

@@ -54,6 +54,7 @@ import { arrivalOps, placesInPlace } from './in-place.js'
 import { leavingData } from './leaving.js'
 import { bytesLeftIn, placesOf } from './places.js'
 import { restorePlan } from './restore-plan.js'
+import { shownRetention } from './retention-note.js'
 import { destinationOf } from './seen-data.js'
 
 const askWithinMs = 30_000
@@ -70,9 +71,10 @@ export function transferHandlers(
   const begin = async (
     context: CallContext,
     plan: (id: string) => Promise<TransferPlan> | TransferPlan,
+    more: readonly Op[] = [],
   ): Promise<VolumeTransfer> => {
     const id = idFrom(context.requestId)
-    await once(context, async () => submit([{ op: 'transfer.begin', ...(await plan(id)) }], context))
+    await once(context, async () => submit([{ op: 'transfer.begin', ...(await plan(id)) }, ...more], context))
     return shown(view(), view().transfer(id) ?? missing('transfer', id))
   }
   /** A deletion that the leader has just ordered takes a moment. */
@@ -159,7 +161,7 @@ export function transferHandlers(
         each.kind === 'move' && each.from.node === from.id && (isActive(each) || each.phase === 'starting')
       return [...view().transfers()].filter(isLeaving).map((each) => shown(view(), each))
     },
-    'volumes.copy': async ({ name: given, to, forExport }, context) => {
+    'volumes.copy': async ({ name: given, to, forExport, pin }, context) => {
       const name = bindingNamed(view(), context, given)
       // A backup's copy ends with its own reader, so it cannot be shared.
       const isBackedUp = () => isRunCopy(activeTransferOf(view(), [name]) ?? { id: '' })
@@ -170,9 +172,12 @@ export function transferHandlers(
       )
       if (forExport && writers.length === 0) return null
       const running = activeTransferOf(view(), [name])
-      if (running?.kind === 'copy' && !isRunCopy(running) && (forExport || running.keep !== undefined))
-        return shown(view(), running)
-      return await begin(context, (id) => {
+      const pinning = (id: string): readonly Op[] => (pin ? [{ op: 'spare.pin', id, isPinned: true }] : [])
+      if (running?.kind === 'copy' && !isRunCopy(running) && (forExport || running.keep !== undefined)) {
+        if (pin) await submit(pinning(running.id), context)
+        return shown(view(), view().transfer(running.id) ?? running)
+      }
+      const planned = (id: string): TransferPlan => {
         const serving = writers.filter(isServing)
         const task = serving.find(({ service }) => view().service(service)?.spec.backup !== undefined) ?? serving[0]
         const target = forExport ? from : (nodeNamed(to) ?? copyTargetFor(view(), task, from))
@@ -184,8 +189,15 @@ export function transferHandlers(
         if (obstacle !== undefined || plan.parts.length === 0)
           throw refusal(`the ${dataWords(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
         return forExport || keep === undefined ? plan : { ...plan, keep }
-      })
+      }
+      return await begin(context, planned, pinning(idFrom(context.requestId)))
     },
+    'volumes.pin': ({ id, isPinned }, context) =>
+      once(context, () => {
+        const { namespace } = view().spare(id) ?? view().transfer(id) ?? missing('copy', id)
+        if (!sees(context, { ...inNamespace(namespace) })) missing('copy', id)
+        return submit([{ op: 'spare.pin', id, isPinned }], context)
+      }),
     'volumes.restore': async ({ name: given, copy, to, force, all }, context) => {
       const name = bindingNamed(view(), context, given)
       const running = activeTransferOf(view(), [name])
@@ -378,12 +390,15 @@ function shown(view: View, transfer: Transfer): VolumeTransfer {
     ...(transfer.pausedMs && { pausedMs: transfer.pausedMs }),
     ...(transfer.omissions?.length && { omissions: transfer.omissions }),
     ...(kind === 'restore' && shownOfRestore(view, transfer)),
+    ...(kind === 'copy' && shownRetention(view, transfer)),
+    ...(kind === 'return' && transfer.warnings && { warnings: transfer.warnings }),
     ...(transfer.scheduledAtMs !== undefined && { isScheduled: true }),
     startedAt: new Date(startedAtMs),
   }
 }
 
-function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, retired, expiresAtMs }: Spare): SpareCopy {
+function shownSpare(spare: Spare): SpareCopy {
+  const { id, namespace, kind, names, nodeName, sizeBytes, atMs, isUndo, isPinned, retired, expiresAtMs } = spare
   // The data of an earlier namespace keeps its full name.
   const volumes = names.map(namespace === undefined ? withoutEngineName : unscopedData)
   return {
@@ -395,6 +410,7 @@ function shownSpare({ id, namespace, kind, names, nodeName, sizeBytes, atMs, isU
     sizeBytes,
     takenAt: new Date(atMs),
     ...(retired && { isRetired: true }),
+    ...(isPinned && { isPinned }),
     ...(expiresAtMs && { expiresAt: new Date(expiresAtMs) }),
   }
 }

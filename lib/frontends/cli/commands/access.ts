@@ -79,7 +79,8 @@ async function list(session: Session): Promise<ExitCode> {
 
 async function revoke(session: Session, refs: readonly string[]): Promise<ExitCode> {
   const { access } = await session.cluster()
-  return await removeEach(session, refs, (ref) => access.revoke(ref, session.call))
+  const onWarning = (text: string): void => session.output.say(`warning: ${text}`)
+  return await removeEach(session, refs, (ref) => access.revoke(ref, { ...session.call, onWarning }))
 }
 
 function minuteOf(at: Date | undefined): string {

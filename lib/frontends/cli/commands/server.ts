@@ -242,7 +242,8 @@ async function restoreOf(session: Session, flags: RestoreFlags) {
   if (target === undefined) return undefined
   output.say(cautionOf(flags.rehearse === true))
   const onProgress = rebuildPrinter(world, (line) => output.say(line))
-  return { ...target, passphrase: await passphraseOf(session), run: flags.run, rehearse: flags.rehearse, onProgress }
+  const { run, rehearse, skipCompletedJobs } = flags
+  return { ...target, passphrase: await passphraseOf(session), run, rehearse, skipCompletedJobs, onProgress }
 }
 
 /** The new servers are probably reached in the same way as the lost ones. */

@@ -16,6 +16,8 @@ skein backups ls s3://backups/shop
 skein backups verify s3://backups/shop
 skein backups resume
 skein backups unschedule
+skein backups pin BACKUP_NAME
+skein backups unpin BACKUP_NAME
 skein ca show
 skein ca rotate
 skein cache show
@@ -195,6 +197,8 @@ skein volume bind shop_db h1
 skein volume transfers
 skein volume snapshot ls shop_db
 skein volume snapshot rm SNAPSHOT_ID
+skein volume snapshot pin SNAPSHOT_ID
+skein volume snapshot unpin SNAPSHOT_ID
 skein volume copy shop_db --to h2
 skein volume copies shop_db
 skein volume discard SNAPSHOT_ID

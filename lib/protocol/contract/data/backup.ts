@@ -11,6 +11,8 @@ export interface BackupOptions {
   readonly passphrase: string
   /** Also holds the images of the built-in registry. The files of services are always held. Default false. */
   readonly images?: boolean | undefined
+  /** Called at the end with the volumes and stored images that the file lacks. Default: the logger gets these warnings. */
+  readonly onWarning?: ((text: string) => void) | undefined
   /** Stops the backup with ERR_SKEIN_ABORTED. */
   readonly signal?: AbortSignal | undefined
 }

@@ -43,6 +43,8 @@ export interface StoredRun {
   readonly sizeBytes: number
   /** `incomplete`: it lacks a volume. `unfinished`: it has no manifest. `damaged`: an object is gone, or a verification has failed. */
   readonly state: 'complete' | 'incomplete' | 'unfinished' | 'damaged'
+  /** Set for a backup that retention never deletes. */
+  readonly isPinned?: boolean
 }
 
 /** A mount, a VOLUME of the image or a process's folder whose data no backup holds. */
@@ -77,6 +79,13 @@ export interface BackupPlan {
 export interface BackupRun extends Omit<StoredRun, 'state'>, Omit<BackupPlan, 'pauses'> {
   /** What else the backup lacks, such as ACLs, a lost image, or a volume that was removed meanwhile. */
   readonly warnings: readonly string[]
+  /** Set by `backups.run` if the schedule's retention applies to this backup. */
+  readonly retention?: {
+    /** When the schedule deletes it. Manual backups bring this forward. Absent if that is more than 700 backups away. */
+    readonly expiresAt?: Date
+    /** The names of the older backups that the next scheduled one deletes because of it. */
+    readonly displaces: readonly string[]
+  }
 }
 
 /** What `backups.run` reports. The `plan` comes before any task pauses. */
@@ -89,6 +98,8 @@ export type BackupEvent =
 export interface BackupRunOptions extends LongCall<BackupEvent> {
   /** Called when a request to the target keeps failing. The backup retries it for up to 15 minutes. */
   readonly onRetry?: ((error: SkeinError) => void) | undefined
+  /** Exempts the backup from retention until it is unpinned. Needs feature level 8. Default false. */
+  readonly pin?: boolean | undefined
 }
 
 /** When the leader writes backups, and which it keeps. A setting that is left out stays as it is, or begins with its default. */
@@ -171,6 +182,13 @@ export interface Backups {
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_STORAGE
    */
   list(o?: Call): Promise<readonly StoredRun[]>
+  /**
+   * Exempts a backup on the schedule's target from retention. It no longer counts towards `keep`.
+   * @throws ERR_SKEIN_NOT_FOUND (no schedule, or no such backup), ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (the feature level is below 8)
+   */
+  pin(name: string, o?: Call): Promise<void>
+  /** Returns a pinned backup to retention, so that the next scheduled backup may delete it. @throws as `pin` */
+  unpin(name: string, o?: Call): Promise<void>
   /** Reads the backup schedule and the last good backup. */
   status(o?: Call): Promise<BackupStatus>
 }
@@ -304,6 +322,12 @@ export const offSiteVerbs = {
   }),
   'backups.resume': verb({ ...writes, target: [], params: nothing }),
   'backups.unschedule': verb({ ...writes, target: [], params: nothing }),
+  'backups.pin': verb({
+    ...writes,
+    level: 8,
+    target: ['name'],
+    params: v.strictObject({ name: shortText, isPinned: v.boolean() }),
+  }),
   'backups.list': verb({ ...reads, result: returns<readonly StoredRun[]>() }),
   'backups.status': verb({ ...reads, result: returns<BackupStatus>(), stale: 'marked', access: 'everybody', keyRole: 'viewer' }),
   /** The marker that this manager sees in a directory. Empty if it sees none. */

@@ -1,7 +1,7 @@
 /** Bringing data back from an off-site run, and rehearsals. */
 
 import * as v from 'valibot'
-import type { Call } from '../call.js'
+import type { Call, WarningCall } from '../call.js'
 import { returns, verb } from '../define.js'
 import { nothing, shortText } from '../schemas.js'
 import type { RunSource } from './off-site.js'
@@ -15,6 +15,8 @@ export interface RebuildStatus {
   readonly waiting: number
   /** True while services, schedules, ACME and the webhook are paused. */
   readonly isRehearsal: boolean
+  /** During a rehearsal: names the waiting queue jobs that a started app would run. Absent if there are none. */
+  readonly warning?: string
 }
 
 /** Where a volume or a bound path goes. */
@@ -89,8 +91,11 @@ export interface Rebuilds {
    * @throws ERR_SKEIN_NOT_FOUND (the backup lacks it), ERR_SKEIN_CORRUPT, ERR_SKEIN_LOCKED, and the errors of `volumes.import`
    */
   restoreVolume(name: string, source: RunSource, o?: Omit<ImportCall, 'outsideLinks'>): Promise<VolumeTransfer>
-  /** Lets one service run during a rehearsal. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no rehearsal) */
-  start(service: string, o?: Call): Promise<void>
+  /**
+   * Lets one service run during a rehearsal. It warns first if queue jobs are waiting.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no rehearsal)
+   */
+  start(service: string, o?: WarningCall): Promise<void>
   /** Ends the rehearsal, so that all services, schedules, ACME and the webhook run. @throws ERR_SKEIN_PRECONDITION (no rehearsal) */
   endRehearsal(o?: Call): Promise<void>
 }

@@ -38,11 +38,22 @@ export interface VolumeTransfer {
   readonly failedTask?: string
   /** Set for a copy that a service's `backup` has begun. */
   readonly isScheduled?: boolean
+  /** Set for a copy that retention never deletes. */
+  readonly isPinned?: boolean
+  /** What retention means for a manual copy. Absent if it is pinned. */
+  readonly retention?: {
+    /** The copy is deleted once its volumes have this many newer ones. */
+    readonly keep: number
+    /** When the schedule will have taken that many. Manual copies bring this forward. Absent without a schedule. */
+    readonly expiresAt?: Date
+    /** The ids of the older copies that are deleted when this one is complete. */
+    readonly displaces: readonly string[]
+  }
   /** How long a copy has paused the tasks. Absent if none was paused, and below feature level 7. */
   readonly pausedMs?: number
   /** What a restore over existing data is copying now. */
   readonly leg?: RestoreLeg
-  /** What to know before a restore stops a task, such as that it cannot be undone. */
+  /** What to know before it changes data, such as that a restore cannot be undone. */
   readonly warnings?: readonly string[]
   /** The intact volumes in a restore's copy that stay as they are, because `all` was not set. */
   readonly untouched?: readonly string[]
@@ -70,6 +81,8 @@ export interface SpareCopy {
   readonly takenAt: Date
   /** Set for a `replaced` one that was an image's VOLUME or an anonymous volume. It can be restored into any volume. */
   readonly isRetired?: boolean
+  /** Set for a snapshot that retention never deletes. */
+  readonly isPinned?: boolean
   /** When it is deleted, if it goes by itself. */
   readonly expiresAt?: Date
 }
@@ -133,8 +146,18 @@ export interface VolumeTransfers {
   cancel(name: string, o?: Call): Promise<VolumeTransfer>
   /** Lists the transfers under way, and the last of each volume. */
   transfers(o?: Call): Promise<List<VolumeTransfer>>
-  /** Takes a snapshot of a volume now, as a service's `backup` schedule does. */
-  copy(name: string, o?: TransferCall & { readonly to?: string | undefined }): Promise<VolumeTransfer>
+  /** Takes a snapshot of a volume now, as a service's `backup` schedule does. Retention deletes it later, unless `pin` is set. */
+  copy(
+    name: string,
+    o?: TransferCall & { readonly to?: string | undefined; readonly pin?: boolean | undefined },
+  ): Promise<VolumeTransfer>
+  /**
+   * Keeps a snapshot until it is unpinned or discarded. It no longer counts towards `keep`.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PRECONDITION (the feature level is below 8)
+   */
+  pin(id: string, o?: Call): Promise<void>
+  /** Returns a pinned snapshot to retention, so that the volume's next snapshot may delete it. @throws ERR_SKEIN_NOT_FOUND */
+  unpin(id: string, o?: Call): Promise<void>
   /** Lists the snapshots and other unused volume data, newest first. With `retired`, lists the retired volumes instead. */
   copies(o?: Call & { readonly retired?: boolean | undefined }): Promise<List<SpareCopy>>
   /**
@@ -190,7 +213,7 @@ export const transferVerbs = {
   /** With `forExport`, the answer is null unless a task writes the data. */
   'volumes.copy': verb({
     ...forDeployers,
-    params: v.strictObject({ name, to: maybe, forExport: v.boolean() }),
+    params: v.strictObject({ name, to: maybe, forExport: v.boolean(), pin: v.optional(v.boolean()) }),
     result: returns<VolumeTransfer | null>(),
     effect: 'write',
     target: ['name'],
@@ -228,6 +251,14 @@ export const transferVerbs = {
   'volumes.discard': verb({
     ...forDeployers,
     params: v.strictObject({ id: shortText }),
+    result: returns<null>(),
+    effect: 'write',
+    target: ['id'],
+  }),
+  'volumes.pin': verb({
+    ...forDeployers,
+    level: 8,
+    params: v.strictObject({ id: shortText, isPinned: v.boolean() }),
     result: returns<null>(),
     effect: 'write',
     target: ['id'],

@@ -6,7 +6,7 @@ import { reportedPathsMax } from '../../../model/data/files.js'
 import type { RestorePoint } from '../../../model/data/restore-point.js'
 import type { Admission } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
-import type { Call } from '../call.js'
+import type { Call, WarningCall } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { shortText, spec } from '../schemas.js'
@@ -99,7 +99,7 @@ export interface Volumes extends VolumeTransfers {
    * forgotten, even if a service mounts it.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (in use, or its node does not respond)
    */
-  remove(name: string, o?: Call & { readonly force?: boolean | undefined }): Promise<void>
+  remove(name: string, o?: WarningCall & { readonly force?: boolean | undefined }): Promise<void>
 }
 
 /** A path, with the name of a service and a slot. */
@@ -149,7 +149,8 @@ export const volumeVerbs = {
   }),
   'volumes.remove': verb({
     params: v.strictObject({ name, force: v.boolean() }),
-    result: returns<null>(),
+    /** Set if an unbound volume was deleted on several nodes. */
+    result: returns<{ readonly nodes: readonly string[] } | null>(),
     effect: 'write',
     target: ['name'],
     access: 'operators',

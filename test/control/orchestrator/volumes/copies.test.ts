@@ -2,10 +2,11 @@
 import t from 'tap'
 import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-copies.js'
 import { keepOf, overdueCopies, tasksToPrepare } from '../../../../lib/control/orchestrator/volumes/schedules.js'
+import { planSpace } from '../../../../lib/control/orchestrator/volumes/snapshot-space.js'
 import { WaitingBackups } from '../../../../lib/features/backup/leader/waiting-backups.js'
 import { foundOps, goneSpares, missingNotes, strayNotes } from '../../../../lib/features/volumes/disks/copies.js'
 import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../../lib/model/data/copy-volume.js'
-import type { Spare } from '../../../../lib/model/data/transfer.js'
+import type { Spare, Transfer } from '../../../../lib/model/data/transfer.js'
 import { isActive } from '../../../../lib/model/data/transfer.js'
 import { volumeMetrics } from '../../../../lib/peer/status/workload-metrics.js'
 import { copiesOf } from '../../../../lib/protocol/store/nouns/transfer/queries.js'
@@ -22,7 +23,10 @@ const scheduled = (replicas: number, sources: readonly string[], keep: number, c
 function site(level = 6) {
   const cluster = new BenchCluster({ level })
   const { tables } = cluster
-  const [home, far] = [cluster.node('home', engine), cluster.node('far', engine)]
+  const [home, far] = ['home', 'far'].map((name) => cluster.node(name, { ...engine, supports: Math.max(6, level) })) as [
+    string,
+    string,
+  ]
   const plan = () => [...planCopies(tables, { nowMs: cluster.nowMs, wallMs: cluster.nowMs })].flatMap(({ ops }) => ops)
   /** Returns the number of attempts. */
   const minutes = (count: number): number => {
@@ -207,4 +211,33 @@ t.test('the only engine keeps its own scheduled snapshots from level 8, unless a
   t.equal(firstAttempt(8, { drivers: ['process'] }), 'home')
   t.match(firstAttempt(7, { drivers: ['process'] }), /^no other node/)
   t.match(firstAttempt(8, { drivers: ['docker'] }), /^no other node/)
+})
+
+t.test('a pinned snapshot survives the schedule, a full disk and the loss of its record', async (t) => {
+  const { cluster, tables, far, minutes, plan } = site(8)
+  cluster.service('db', scheduled(1, ['rows'], 2))
+  minutes(1)
+  const [{ id }] = copiesOf(tables, 'rows') as [Spare]
+  cluster.apply({ op: 'spare.pin', id, isPinned: true })
+  minutes(4)
+  t.same(
+    copiesOf(tables, 'rows').map((copy) => copy.id === id),
+    [false, false, true],
+  )
+
+  const data = { name: copyVolumeOf(id), labels: {} }
+  const [{ note = '' } = {}] = missingNotes(tables, { node: far, before: [...tables.spares()], volumes: [data] })
+  const volumes = [data, { name: noteVolumeOf(id), labels: { [noteLabel]: note } }]
+  cluster.apply({ op: 'spare.forget', id })
+  cluster.apply(...foundOps(tables, { node: far, before: [], volumes }))
+  t.equal(tables.spare(id)?.isPinned, true)
+
+  for (const { id } of [...tables.spares()].filter(({ isDropped }) => isDropped)) cluster.apply({ op: 'spare.forget', id })
+  for (const spare of copiesOf(tables, 'rows'))
+    tables.write({ kind: 'spare', key: spare.id, record: { ...spare, sizeBytes: 10 } })
+  cluster.nowMs += 60_000
+  cluster.apply(...plan())
+  const transfer = [...tables.transfers()].find(isActive) as Transfer
+  t.match(planSpace(tables, transfer, 'incomplete', 10).deleted, [{ id: copiesOf(tables, 'rows')[1]?.id }])
+  t.same(planSpace(tables, transfer, 'incomplete', 20), { deleted: [], lackingBytes: 20 })
 })

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
+import { retentionOf } from '../../../../lib/features/backup/off-site/forecast.js'
 import { keyOf, type ListedRun, runName, runsIn } from '../../../../lib/features/backup/off-site/layout.js'
 import { expiredRuns, type Policy, removeRun } from '../../../../lib/features/backup/off-site/retention.js'
 import { isOverdue, nextRunMs as nextRunAt, type ScheduleRecord } from '../../../../lib/model/data/off-site.js'
@@ -135,4 +136,26 @@ t.test('when a run is due, and when it is overdue', async (t) => {
   t.same(overdueAt({}), [false, true, true])
   t.same(overdueAt({ running: 'long' }), [false, false, true])
   t.same(overdueAt({ succeeded: { run: 'a', atMs: dueMs + minute } }), [false, false, false])
+})
+
+t.test('a pinned run neither goes nor counts, unless it was never finished', async (t) => {
+  const sketches = runsOf([[0], [hour], [2 * hour], [3 * hour], [4 * hour, 'unfinished']])
+  const pins = sketches.flatMap(({ name }, at) =>
+    [0, 3, 4].includes(at) ? { key: keyOf(name, 'pinned'), sizeBytes: 0, modifiedAtMs: 0 } : [],
+  )
+  const runs = runsIn([...sketches.flatMap(({ objects }) => [...objects.values()]), ...pins])
+  const expired = expiredRuns(runs, { cluster, wallMs, timezone: 'UTC', keep: { last: 1, daily: 0, weekly: 0 } })
+  t.same(
+    expired.map((run) => runs.indexOf(run)),
+    [2, 4],
+  )
+})
+
+t.test('the forecast says when a manual run goes and what it displaces, within a bound', async (t) => {
+  const runs = runsOf([[0], [9 * hour], [33 * hour], [40 * hour]])
+  const [manual, keep] = [runs[0] as ListedRun, { last: 3, daily: 0, weekly: 0 }]
+  const { expiresAt, displaces } = retentionOf(runs, manual, { cron: '0 3 * * *', timezone: 'UTC', keep })
+  t.same([expiresAt?.getTime(), displaces], [wallMs + 15 * hour + 2 * day, [runs[2]?.name]])
+  t.same(retentionOf(runs, manual, { cron: '* * * * *', timezone: 'UTC', keep: { last: 1, daily: 0, weekly: 0 } }).displaces, [])
+  t.equal(retentionOf(runs, manual, { cron: '* * * * *', timezone: 'UTC', keep: { ...keep, last: 10_000 } }).expiresAt, undefined)
 })

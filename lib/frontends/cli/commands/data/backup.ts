@@ -11,6 +11,7 @@ import { printable } from '../../print/print.js'
 import { dataDir, passphraseIn, type Session } from '../../session.js'
 import type { CliWorld } from '../../world.js'
 import { addOffSiteCommands, backUpTo, targetWords } from './backups.js'
+import { skipJobsFlag } from './rebuild.js'
 
 export function addBackupCommands(program: Command, act: Act): void {
   const passphrase = 'reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin'
@@ -20,7 +21,8 @@ export function addBackupCommands(program: Command, act: Act): void {
       .description(`back up the cluster state to an encrypted file, or the state and volumes to a URL; ${passphrase}`)
       .argument('[file]', 'output file, or - for stdout; an existing backup is replaced only when the new one is complete')
       .option('--images', 'include images stored in the cluster')
-      .option('--to <url>', `write an off-site backup, including images and all bound volumes, to ${targetWords}`),
+      .option('--to <url>', `write an off-site backup, including images and all bound volumes, to ${targetWords}`)
+      .option('--pin', 'with --to: keep the backup until you unpin it; otherwise retention may delete it'),
   ).action(act(backup))
   addOffSiteCommands(program, act)
   program
@@ -29,6 +31,7 @@ export function addBackupCommands(program: Command, act: Act): void {
     .argument('<file>', 'file created by skein backup, or - for stdin')
     .option('--dir <dir>', 'data directory to create; must be empty if it exists (env SKEIN_DIR, default ./.skein)')
     .option('--name <name>', 'name of the first manager; reuse a node name from the old cluster to inherit its labels')
+    .option(...skipJobsFlag)
     .addOption(formatOption())
     .action(act(restore))
 }
@@ -36,13 +39,15 @@ export function addBackupCommands(program: Command, act: Act): void {
 async function backup(
   session: Session,
   given: string | undefined,
-  { images, to }: { readonly images?: true; readonly to?: string },
+  { images, to, ...flags }: { readonly images?: true; readonly to?: string; readonly pin?: true },
 ): Promise<ExitCode> {
-  if (to !== undefined && given === undefined) return await backUpTo(session, to)
+  if (to !== undefined && given === undefined) return await backUpTo(session, to, flags)
   if (to !== undefined || given === undefined) throw invalidOption('file', 'give either a file or --to URL', undefined)
+  if (flags.pin) throw invalidOption('pin', 'it needs --to URL; retention never deletes a backup file', undefined)
   if (given === '-') refuseTerminal(session.world, 'backup')
   const passphrase = await passphraseOf(session)
-  const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, ...(images && { images }) })
+  const onWarning = (text: string): void => session.output.say(`warning: ${text}`)
+  const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, onWarning, ...(images && { images }) })
   if (given === '-') {
     await writeBytes(session.world, pieces)
     return exitCodes.done
@@ -55,16 +60,21 @@ async function backup(
   return exitCodes.done
 }
 
-async function restore(session: Session, given: string, { name }: { readonly name?: string }): Promise<ExitCode> {
+async function restore(
+  session: Session,
+  given: string,
+  flags: { readonly name?: string; readonly skipCompletedJobs?: true },
+): Promise<ExitCode> {
   const dir = dataDir(session.world, session.options)
   if (given === '-' && passphraseIn(session.world) === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE, because stdin carries the backup')
   const passphrase = await passphraseOf(session)
   const { restoreBackup, restoreChunks } = await import('../../../../peer/offline/restore.js')
-  const options = { dir, passphrase, name }
+  const options = { dir, passphrase, name: flags.name, skipCompletedJobs: flags.skipCompletedJobs }
   const restored = await (given === '-'
     ? restoreChunks(stdinOf(session.world), 'stdin', options)
     : restoreBackup(resolve(session.world.cwd, given), options))
+  for (const text of restored.warnings ?? []) session.output.say(`warning: ${text}`)
   const start = `start its first manager, ${restored.name}, which prints how to join other nodes: skein up --dir ${dir}`
   session.output.value(restored, foundedLines(restored).toSpliced(2, 0, printable(start)), dir)
   return exitCodes.done

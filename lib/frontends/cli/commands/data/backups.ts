@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { memory } from '../../../../base/text/size-text.js'
 import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
+import { ageText } from '../../../../model/data/transfer.js'
 import { invalidOption } from '../../../../model/options.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { BackupPlan, BackupRun, BackupTarget, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
@@ -45,6 +46,8 @@ export function addOffSiteCommands(program: Command, act: Act): void {
   add('ls', 'list off-site backups, newest first')
     .argument('[url]', 'backup location, read without a cluster (default: the leader lists the scheduled location)')
     .action(act(list))
+  add('pin <run>', 'keep a backup in the scheduled location until you unpin it').action(act(pin))
+  add('unpin <run>', 'let retention delete a pinned backup').action(act(unpin))
   backups
     .command('verify')
     .description('read a whole backup and verify its integrity; requires the passphrase, but no cluster')
@@ -54,12 +57,13 @@ export function addOffSiteCommands(program: Command, act: Act): void {
     .action(act(verify))
 }
 
-export async function backUpTo(session: Session, url: string): Promise<ExitCode> {
+export async function backUpTo(session: Session, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {
   const { output, signal } = session
   const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
   let named: readonly string[] = []
   const run = await (await session.cluster()).backups.run(target, {
     signal,
+    pin: flags.pin,
     onRetry: ({ message }) => output.say(`warning: retrying for up to 15 minutes: ${message}`),
     onProgress(event) {
       if (event.type === 'saved') {
@@ -72,6 +76,29 @@ export async function backUpTo(session: Session, url: string): Promise<ExitCode>
   })
   for (const line of lackLines(run)) if (!named.includes(line)) output.say(line)
   output.value(run, `✔ ${runText(run)}. Store the passphrase separately: you cannot restore the backup without it`, run.name)
+  if (!output.options.quiet) for (const line of retentionLines(run, session.world.clock.wallMs())) output.say(line)
+  return exitCodes.done
+}
+
+function retentionLines({ name, retention }: BackupRun, nowMs: number): readonly string[] {
+  if (retention === undefined) return []
+  const { expiresAt, displaces } = retention
+  const when = expiresAt ? `in about ${ageText(expiresAt.getTime() - nowMs)}` : 'like a scheduled backup'
+  return [
+    `retention deletes it ${when}; to keep it, run skein backups pin ${name}`,
+    ...displaces.map((older) => `because of it, the next scheduled backup deletes ${older}`),
+  ]
+}
+
+async function pin(session: Session, name: string): Promise<ExitCode> {
+  await (await session.cluster()).backups.pin(name, session.call)
+  session.output.value({ name, isPinned: true }, `✔ ${name} is pinned: retention never deletes it`, name)
+  return exitCodes.done
+}
+
+async function unpin(session: Session, name: string): Promise<ExitCode> {
+  await (await session.cluster()).backups.unpin(name, session.call)
+  session.output.value({ name, isPinned: false }, `✔ ${name} is unpinned: the next scheduled backup may delete it`, name)
   return exitCodes.done
 }
 
@@ -132,7 +159,11 @@ async function list(session: Session, url: string | undefined): Promise<ExitCode
     { head: 'RUN', text: ({ name }) => name },
     { head: 'AGE', text: ({ startedAt }) => age(startedAt, nowMs) },
     { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
-    { head: 'STATE', text: ({ state }) => state, tone: ({ state }) => (state === 'complete' ? 'good' : 'bad') },
+    {
+      head: 'STATE',
+      text: ({ state, isPinned }) => (isPinned ? `${state}, pinned` : state),
+      tone: ({ state }) => (state === 'complete' ? 'good' : 'bad'),
+    },
   ]
   output.list({ items, version: 0, stale: false }, columns, ({ name }) => name)
   return exitCodes.done

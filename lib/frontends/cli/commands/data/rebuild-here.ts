@@ -27,7 +27,7 @@ export async function prepareRebuild(
   world: CliWorld,
   target: { readonly url: string },
   { dir, join, signal }: { readonly dir: string; readonly join?: unknown; readonly signal?: AbortSignal | undefined },
-  { name, run, rehearse, restoreNodes: nodes }: Flags,
+  { name, run, rehearse, skipCompletedJobs, restoreNodes: nodes }: Flags,
 ): Promise<(peer: PeerHandle, ended: AbortSignal) => Promise<void>> {
   if (join !== undefined)
     throw invalidOption('restore', 'it bootstraps a new cluster, so omit it on a node that joins one', target.url)
@@ -40,10 +40,10 @@ export async function prepareRebuild(
   }
   const sourceOf = async () => ({ ...target, passphrase: passphraseIn(world) ?? (await passphrase()) })
   const isRehearsal = rehearse === true
-  if (!(await isFounded(dir, { url: target.url, run, isRehearsal }))) {
+  if (!(await isFounded(dir, { url: target.url, run, isRehearsal, skipCompletedJobs }))) {
     say(cautionOf(isRehearsal))
     const onWarning = (text: string): void => say(`warning: ${text}`)
-    const restored = await restoreRun({ ...(await sourceOf()), run, dir, name, rehearse, onWarning, signal })
+    const restored = await restoreRun({ ...(await sourceOf()), run, dir, name, rehearse, skipCompletedJobs, onWarning, signal })
     for (const line of restored === undefined ? [] : foundedLines(restored)) say(line)
     if (passphraseIn(world) !== undefined) say("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
   }
@@ -69,12 +69,13 @@ export async function foundFromStdin(
   const input = stdinOf(world)
   const start = await takeUntil(input, (bytes) => bytes.includes('\n'))
   if (!start.includes('\n')) throw invalidOption('file', 'only skein server add --restore runs this command', undefined)
-  const { url, key, facts } = JSON.parse(start.toString('utf8', 0, start.indexOf('\n'))) as RunHead
+  const { url, key, facts, skipCompletedJobs } = JSON.parse(start.toString('utf8', 0, start.indexOf('\n'))) as RunHead
   async function* state(): AsyncGenerator<Uint8Array> {
     yield start.subarray(start.indexOf('\n') + 1)
     yield* input
   }
-  const founding = { dir: place.dir, name: place.name, url, facts, key: Buffer.from(key, 'base64') }
-  if (!(await isFounded(place.dir, { url, ...facts }))) await foundFromRun(state(), founding)
+  const founding = { dir: place.dir, name: place.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
+  if (await isFounded(place.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
+  for (const text of (await foundFromRun(state(), founding)).warnings ?? []) world.stdout.write(`${visible(text)}\n`)
   return exitCodes.done
 }

@@ -19,7 +19,10 @@ export interface RestoreFlags {
   readonly restore?: string
   readonly run?: string
   readonly rehearse?: true
+  readonly skipCompletedJobs?: true
 }
+
+export const skipJobsFlag = ['--skip-completed-jobs', 'do not run the jobs again that had completed before the backup'] as const
 
 const progressEveryMs = 5_000
 
@@ -33,18 +36,19 @@ export function addRestoreFlags(command: Command): Command {
     .addOption(
       new Option('--rehearse', 'with --restore: run a test restore, with services, schedules, ACME and the webhook paused'),
     )
+    .option(skipJobsFlag[0], `with --restore: ${skipJobsFlag[1]}`)
 }
 
 /** Undefined without `--restore`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function targetOf(world: CliWorld, { restore: url, run, rehearse }: RestoreFlags) {
-  if (url === undefined && (run ?? rehearse) !== undefined)
+export function targetOf(world: CliWorld, { restore: url, run, rehearse, skipCompletedJobs }: RestoreFlags) {
+  if (url === undefined && (run ?? rehearse ?? skipCompletedJobs) !== undefined)
     throw invalidOption('restore', 'name the target with --restore URL', url)
   return url === undefined ? undefined : targetAt(world, url)
 }
 
 export function cautionOf(isRehearsal: boolean): string {
   return isRehearsal
-    ? 'this is a test restore: services, schedules, ACME and the webhook stay paused; `skein rehearsal start SERVICE` starts one service'
+    ? 'this is a test restore: services, schedules, ACME and the webhook stay paused; `skein rehearsal start SERVICE` starts one service, which then runs its queue jobs and cron jobs with its real secrets'
     : 'the old cluster must be stopped, or both run its services and schedules; --rehearse runs a test restore alongside it'
 }
 
@@ -92,7 +96,12 @@ export function addRehearsalCommands(program: Command, act: Act): void {
 
 async function start(session: Session, services: readonly string[]): Promise<ExitCode> {
   const { rebuild } = await session.cluster()
-  for (const service of services) await rebuild.start(service, session.call)
+  let said = ''
+  const onWarning = (text: string): void => {
+    if (text !== said) session.output.say(`warning: ${text}`)
+    said = text
+  }
+  for (const service of services) await rebuild.start(service, { ...session.call, onWarning })
   session.output.value({ services }, `✔ may run now: ${services.join(', ')}`, services)
   return exitCodes.done
 }

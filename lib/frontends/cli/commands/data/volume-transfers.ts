@@ -10,6 +10,7 @@ import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { bindCommand, isCalled } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
+import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../../protocol/contract/data/transfers.js'
 import type { Volumes } from '../../../../protocol/contract/data/volumes.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
@@ -51,6 +52,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
   ))
     command
       .option(...to)
+      .option('--pin', 'keep the snapshot until you unpin or remove it; otherwise retention deletes it')
       .option(...detach)
       .action(act(copy))
   for (const command of withOlderName(
@@ -64,6 +66,8 @@ export function addTransferCommands(volume: Command, act: Act): void {
       .addOption(allNamespacesOption())
       .action(act(copies))
   for (const command of withOlderName('rm', 'discard', '<snapshot...>', 'remove snapshots by ID')) command.action(act(discard))
+  add('pin <snapshot>', 'keep a snapshot until you unpin or remove it', snapshot).action(act(pin))
+  add('unpin <snapshot>', 'let retention delete a pinned snapshot', snapshot).action(act(unpin))
   add('restore <volume>', 'restore a volume from a snapshot or an off-site backup, and start its tasks')
     .addOption(
       new Option('--from <url>', 'off-site backup location; reads the passphrase from SKEIN_PASSPHRASE or stdin').conflicts([
@@ -98,6 +102,7 @@ interface Flags {
   readonly run?: string
   readonly output?: string
   readonly detach?: boolean
+  readonly pin?: boolean
   readonly cancel?: boolean
   readonly back?: boolean
   readonly force?: boolean
@@ -132,10 +137,16 @@ async function follow(
   if (transfer.pausedMs && !session.output.options.quiet)
     session.output.say(`its tasks were paused for ${pauseText(transfer.pausedMs)}`)
   if (kind === 'restore') sayOfRestore(session, transfer)
+  if (kind === 'copy' && !session.output.options.quiet) sayOfRetention(session, transfer)
   if (kind !== 'copy' && phase === 'done') {
     const { items } = await volumes.copies(session.call)
     const kept = items.filter((each) => each.kind === 'replaced' && each.volumes.some((name) => transfer.volumes.includes(name)))
     sayKept(session, kept)
+    // A volume's source is deleted, so a restored cluster would wait for it. An old directory would be used.
+    if (kind === 'move' && transfer.volumes.some((name) => name.startsWith('/')))
+      session.output.say(
+        `if you use skein backup FILE, repeat it: an earlier file restores the outdated directory on ${transfer.from}`,
+      )
     const left = kind === 'restore' ? kept.find((each) => each.id === id) : undefined
     const binds = left?.volumes.map((name) => `\`${bindCommand(name, left.nodeName)}\``)
     if (binds !== undefined) session.output.say(`to undo this, stop its services and run ${binds.join(' and ')}`)
@@ -148,6 +159,16 @@ function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: Vol
   if (leg === 'revert') output.say('the earlier data will be put back; to abandon that and restore on another node, cancel again')
   else if (undo !== undefined) output.say(undoWords(undo))
   if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume in the snapshot`)
+}
+
+function sayOfRetention({ output, world }: Session, { id, namespace, phase, retention }: VolumeTransfer): void {
+  if (retention === undefined) return
+  const { keep, expiresAt, displaces } = retention
+  const when = expiresAt ? `, in about ${ageText(expiresAt.getTime() - world.clock.wallMs())}` : ''
+  const command = withNamespaceFlag(`skein volume snapshot pin ${id}`, namespace)
+  output.say(`retention deletes it after ${keep} newer snapshot${keep === 1 ? '' : 's'}${when}; to keep it, run ${command}`)
+  if (displaces.length > 0)
+    output.say(`retention ${phase === 'done' ? 'has deleted' : 'will delete'} the older snapshot ${displaces.join(', ')}`)
 }
 
 /** Names the spare copies that stay until an operator deletes them. */
@@ -168,7 +189,19 @@ function move(session: Session, name: string, flags: Flags): Promise<ExitCode> {
 }
 
 function copy(session: Session, name: string, flags: Flags): Promise<ExitCode> {
-  return follow(session, flags, (volumes, o) => volumes.copy(name, { ...o, ...(flags.to && { to: flags.to }) }))
+  return follow(session, flags, (volumes, o) => volumes.copy(name, { ...o, ...(flags.to && { to: flags.to }), pin: flags.pin }))
+}
+
+async function pin(session: Session, id: string): Promise<ExitCode> {
+  await (await session.cluster()).volumes.pin(id, session.call)
+  session.output.value({ id, isPinned: true }, `✔ ${id} is pinned: retention never deletes it`, id)
+  return exitCodes.done
+}
+
+async function unpin(session: Session, id: string): Promise<ExitCode> {
+  await (await session.cluster()).volumes.unpin(id, session.call)
+  session.output.value({ id, isPinned: false }, `✔ ${id} is unpinned: the next snapshot may delete it`, id)
+  return exitCodes.done
 }
 
 async function restore(session: Session, name: string, flags: Flags): Promise<ExitCode> {
@@ -271,7 +304,8 @@ async function copies(
     { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
     {
       head: 'EXPIRES',
-      text: ({ expiresAt }) => (expiresAt ? `in ${ageText(expiresAt.getTime() - session.world.clock.wallMs())}` : ''),
+      text: ({ expiresAt, isPinned }) =>
+        expiresAt ? `in ${ageText(expiresAt.getTime() - session.world.clock.wallMs())}` : isPinned ? 'never (pinned)' : '',
     },
   ]
   const all = await (await session.cluster()).volumes.copies({ ...session.call, retired })

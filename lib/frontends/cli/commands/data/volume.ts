@@ -20,7 +20,7 @@ export function addVolumeCommands(program: Command, act: Act): void {
   add('bind <volume> <node>', 'bind a volume to the node that has its data')
     .option('--empty', 'start with an empty volume if the node does not have the data')
     .action(act(bind))
-  add('rm <volume...>', 'remove unused volumes and delete their data')
+  add('rm <volume...>', 'remove unused volumes and delete their data; an unbound volume is deleted on every node')
     .option('-f, --force', 'remove a volume even if its node is down or removed; its services restart with an empty volume')
     .action(act(remove))
   addTransferCommands(volume, act)
@@ -71,5 +71,6 @@ async function remove(
   { force = false }: { readonly force?: boolean },
 ): Promise<ExitCode> {
   const { volumes } = await session.cluster()
-  return removeEach(session, names, (name) => volumes.remove(name, { ...session.call, force }))
+  const onWarning = (text: string): void => session.output.say(`warning: ${text}`)
+  return removeEach(session, names, (name) => volumes.remove(name, { ...session.call, force, onWarning }))
 }

@@ -1,6 +1,6 @@
 /** Says whether an access key still counts. Pure. */
 import { SkeinError } from '../../../../base/errors.js'
-import { holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
+import { type AccessKey, holderOf, type KeyHolder, labelOfKey } from '../../../../model/tenants/access-key.js'
 import type { View } from '../../view.js'
 
 type KeyView = Pick<View, 'accessKey' | 'revokedKey'>
@@ -12,6 +12,18 @@ export function refusalOfKey(view: KeyView, id: string, wallMs: number): SkeinEr
     return wallMs >= (key.expiresAtMs ?? Infinity) ? ended('expired', holderOf(key), key.expiresAtMs) : undefined
   const revoked = view.revokedKey(id)
   return revoked === undefined ? unknownKey() : ended('revoked', revoked, revoked.revokedAtMs)
+}
+
+/** The unexpired keys that an admin's key has created, and those that these have created. */
+export function keysCreatedBy(view: Pick<View, 'accessKeys'>, key: AccessKey, wallMs: number): readonly AccessKey[] {
+  const found = new Set([key])
+  for (const creator of found) {
+    if (creator.role !== 'admin') continue
+    const label = labelOfKey(holderOf(creator))
+    // An earlier key may have had the same name.
+    for (const each of view.accessKeys()) if (each.createdBy === label && each.version > creator.version) found.add(each)
+  }
+  return [...found].filter((each) => each !== key && (each.expiresAtMs ?? Infinity) > wallMs)
 }
 
 export function unknownKey(): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {

@@ -15,6 +15,7 @@ import {
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
 import { dataWords, isPath, sourceOf } from '../../../../model/data/volume.js'
+import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { operation } from '../../operation.js'
@@ -25,6 +26,7 @@ import { homeOf, namespaceOfData } from '../volume/queries.js'
 import { holdForTransfer } from '../volume/slot-ops.js'
 import { abandon, busy, enterPhase, makeWay, writeSpare, writeTransfer } from './ends.js'
 import { abandonRestore, endLeg, forgoUndo, markOverwritten } from './legs.js'
+import { pinCopy } from './pins.js'
 import { activeTransferOf, copiesDisplacedBy, isInUse, nodeOfSpare, occupantOf, standsFor } from './queries.js'
 import { transferKind, transferParts, transferPhase } from './rows.js'
 import { keepCopy, switchBindings } from './switch.js'
@@ -205,6 +207,12 @@ export const transferOps = {
         ...inNamespace(namespace),
       })
     },
+  ),
+  /** Pins or unpins a snapshot, also one that is still being taken. */
+  'spare.pin': operation(
+    { level: pinsLevel, fields: { id: string, isPinned: boolean } },
+    (draft, { id, isPinned }) => pinCopy(draft, id, isPinned),
+    () => ({ what: 'a pinned snapshot', level: pinsLevel }),
   ),
   'spare.tried': operation({ level: 5, fields: { id: string } }, (draft, { id }) => {
     const was = draft.tables.spare(id)

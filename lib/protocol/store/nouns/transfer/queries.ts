@@ -152,7 +152,8 @@ export function copiesOf(view: View, name: string): readonly Spare[] {
   return [...view.spares()].filter((spare) => isKeptCopy(spare) && spare.names.includes(name)).sort((a, b) => b.atMs - a.atMs)
 }
 
-function isKeptCopy({ kind, isDropped, expiresAtMs }: Spare): boolean {
+/** True for a snapshot, as opposed to the temporary copy of an export or a restore. */
+export function isKeptCopy({ kind, isDropped, expiresAtMs }: Spare): boolean {
   return kind === 'copy' && !isDropped && !expiresAtMs
 }
 
@@ -170,10 +171,13 @@ function isWithinReach(view: View, spare: Spare): boolean {
   return (nodeOfSpare(view, spare)?.state ?? 'down') !== 'down'
 }
 
-/** The copies that go when this copy is complete: each of their bindings then has `keep` newer copies within reach. */
-export function copiesDisplacedBy(view: View, { names, keep }: Pick<Transfer, 'names' | 'keep'>): readonly Spare[] {
-  if (keep === undefined) return []
-  const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))].sort((a, b) => b.atMs - a.atMs)
+/** The copies that go when this copy is complete: each of their bindings then has `keep` newer, unpinned copies within reach. */
+export function copiesDisplacedBy(view: View, newest: Pick<Transfer, 'names' | 'keep' | 'isPinned'>): readonly Spare[] {
+  const { names, keep } = newest
+  if (keep === undefined || newest.isPinned) return []
+  const all = [...new Set(names.flatMap((name) => copiesOf(view, name)))]
+    .filter(({ isPinned }) => !isPinned)
+    .sort((a, b) => b.atMs - a.atMs)
   if (!knowsDisks(view)) return all.filter((copy) => coversNames({ names }, copy)).slice(keep - 1)
   return all.filter((copy, index) => {
     // Workers are not trusted, so a copy that a node has only reported never displaces one that the cluster took.

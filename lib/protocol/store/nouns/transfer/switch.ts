@@ -3,6 +3,8 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../model/data/transfer.js'
 import { dataWords, sourceOf } from '../../../../model/data/volume.js'
+import { pinsLevel } from '../../../../model/data/volume-backup.js'
+import { levelOf } from '../../../../model/level.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { recordsRestorePoints } from '../backup/restore-points.js'
@@ -20,18 +22,21 @@ import { awaitedTasks, copiesDisplacedBy, leftBehindBy } from './queries.js'
 const exportKeptMs = 3_600_000
 
 export function keepCopy(draft: Draft, transfer: Transfer): void {
-  const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage } = transfer
+  const { id, names, parts, to, keep, namespace, totalBytes: sizeBytes, pausedMs, shortage, isPinned } = transfer
   const { atMs } = draft
-  for (const old of copiesDisplacedBy(draft.tables, transfer)) writeSpare(draft, { ...old, isDropped: true })
+  const displaced = copiesDisplacedBy(draft.tables, transfer)
+  for (const old of displaced) writeSpare(draft, { ...old, isDropped: true })
   const rest = {
     ...(keep === undefined ? { expiresAtMs: atMs + exportKeptMs } : knowsDisks(draft.tables) && { keep }),
     ...(recordsRestorePoints(draft.tables) && { isScheduled: transfer.scheduledAtMs !== undefined }),
     ...(pausedMs && { pausedMs }),
     ...(shortage && { shortage }),
+    ...(isPinned && { isPinned }),
     ...inNamespace(namespace),
   }
   writeSpare(draft, { id, kind: 'copy', names, sources: parts.map(({ source }) => source), ...to, sizeBytes, atMs, ...rest })
-  enterPhase(draft, transfer, 'done')
+  const isTold = displaced.length > 0 && transfer.scheduledAtMs === undefined && levelOf(draft.tables.cluster) >= pinsLevel
+  enterPhase(draft, isTold ? { ...transfer, displaced: displaced.map((old) => old.id) } : transfer, 'done')
 }
 
 /** @param marks Of the data on the target, by source. @throws {SkeinError} ERR_SKEIN_PRECONDITION */

@@ -1,0 +1,32 @@
+/** Names what a backup file leaves out, unless scheduled off-site backups hold it. */
+import type { Calls } from '../../control/client/calls.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { qualifiedName } from '../../model/tenants/namespace.js'
+import type { BackupOptions } from '../../protocol/contract/data/backup.js'
+
+/** The file is complete by now, so it must not wait long for these answers. */
+const askWithinMs = 15_000
+
+export async function omissionsOfFile({ call }: Calls, { images, signal }: BackupOptions): Promise<readonly string[]> {
+  const o = { signal, deadlineMs: askWithinMs }
+  // A cluster of an older release refuses some of these calls.
+  const [status, plan, stored] = await Promise.all([
+    call('backups.status', {}, o).catch(() => undefined),
+    call('backups.plan', {}, o).catch(() => undefined),
+    images ? undefined : call('images.list', {}, o).catch(() => undefined),
+  ])
+  const isCovered = status?.lastGood !== undefined && ['waiting', 'running'].includes(status.schedule?.state ?? '')
+  const volumes = (plan?.bindings ?? [])
+    .filter(({ isUnchanged }) => !isUnchanged)
+    .map((each) => qualifiedName(each, each.name))
+    .filter((name) => !isCovered || status?.unsaved?.includes(name))
+  const names = isCovered ? [] : (stored?.items ?? []).map((each) => qualifiedName(each, each.name))
+  return [
+    ...(volumes.length > 0
+      ? [`a backup file holds no volume data, so it lacks ${listOf(volumes)}; skein backup --to URL includes it`]
+      : []),
+    ...(names.length > 0
+      ? [`the backup file lacks the stored images ${listOf([...new Set(names)])}; --images includes them`]
+      : []),
+  ]
+}

@@ -1,0 +1,38 @@
+/** Says what retention means for a manual snapshot: when it goes, and which older ones go for it. Pure. */
+
+import { dueAfter, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
+import { wasScheduled } from '../../../control/orchestrator/volumes/snapshot-space.js'
+import { coversNames, isActive, type Transfer } from '../../../model/data/transfer.js'
+import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
+import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
+import { copiesDisplacedBy } from '../../../protocol/store/nouns/transfer/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export function shownRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
+  const { id, keep, phase, namespace } = transfer
+  if (keep === undefined || !(isActive(transfer) || phase === 'done')) return {}
+  if ((view.spare(id) ?? transfer).isPinned) return { isPinned: true }
+  if (transfer.scheduledAtMs !== undefined) return {}
+  const doomed = isActive(transfer) ? copiesDisplacedBy(view, transfer) : []
+  const warnings = doomed
+    .filter((copy) => !wasScheduled(copy))
+    .map((copy) => {
+      const command = withNamespaceFlag(`skein volume snapshot pin ${copy.id}`, namespace)
+      return `retention deletes the manual snapshot ${copy.id} once this one is complete; to keep it, run ${command} now`
+    })
+  const expiresAtMs = expiryOf(view, transfer, keep)
+  const displaces = transfer.displaced ?? doomed.map((copy) => copy.id)
+  return {
+    retention: { keep, displaces, ...(Number.isFinite(expiresAtMs) && { expiresAt: new Date(expiresAtMs) }) },
+    ...(warnings.length > 0 && { warnings }),
+  }
+}
+
+/** The time of the scheduled snapshot that displaces this one. Infinity without a schedule. */
+function expiryOf(view: View, transfer: Transfer, keep: number): number {
+  const schedules = schedulesOf(view).filter((schedule) => coversNames(schedule, transfer))
+  let atMs = transfer.startedAtMs
+  for (let newer = 0; newer < keep && Number.isFinite(atMs); newer++)
+    atMs = Math.min(...schedules.map((schedule) => dueAfter(schedule, atMs)))
+  return atMs
+}

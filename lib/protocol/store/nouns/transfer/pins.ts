@@ -1,0 +1,26 @@
+/** Exempts a snapshot from retention, or returns it there. Pure. */
+
+import { SkeinError } from '../../../../base/errors.js'
+import { isActive, sharesName } from '../../../../model/data/transfer.js'
+import type { Draft } from '../../draft.js'
+import { refuseOverQuota } from '../namespace/quotas.js'
+import { writeSpare, writeTransfer } from './ends.js'
+import { copiesDisplacedBy, isKeptCopy } from './queries.js'
+
+/** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_OVER_QUOTA */
+export function pinCopy(draft: Draft, id: string, isPinned: boolean): void {
+  const { tables } = draft
+  const running = [...tables.transfers()].filter((each) => isActive(each) && each.keep !== undefined)
+  const [spare, transfer] = [tables.spare(id), running.find((each) => each.id === id)]
+  const pinned = transfer ?? (spare !== undefined && isKeptCopy(spare) ? spare : undefined)
+  if (pinned === undefined) {
+    const words = `snapshot ${id}: there is none; only those of the kind copy in \`skein volume snapshot ls\` can be pinned`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'copy', ref: id })
+  }
+  // A snapshot that is being taken has passed the quota on the condition that it displaces another.
+  const affected = running.filter((each) => sharesName(each, pinned) && copiesDisplacedBy(tables, each).length > 0)
+  if (isPinned && !pinned.isPinned && affected.length > 0)
+    refuseOverQuota(tables, pinned.namespace, 'volumeCopies', { subject: `the pinned snapshot ${id}`, more: 1 })
+  if ('phase' in pinned) writeTransfer(draft, { ...pinned, isPinned })
+  else writeSpare(draft, { ...pinned, isPinned })
+}

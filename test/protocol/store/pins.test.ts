@@ -1,0 +1,31 @@
+import t from 'tap'
+import { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
+
+t.test('a pin cannot take a namespace past its quota of snapshots', async (t) => {
+  for (const id of ['old', 'new']) {
+    const cluster = new BenchCluster({ level: 8 })
+    const at = { node: cluster.node('h1', { supports: 8 }), nodeName: 'h1' }
+    cluster.apply({ op: 'namespace.create', id: 'ns1', name: 'shop', labels: {}, settings: { quota: { volumeCopies: 1 } } })
+    const common = { kind: 'copy', names: ['rows'], namespace: 'shop' } as const
+    cluster.tables.write({
+      kind: 'spare',
+      key: 'old',
+      record: { ...common, ...at, id: 'old', sources: ['rows'], sizeBytes: 1, atMs: 1 },
+    })
+    const progress = {
+      pass: 0,
+      isCaughtUp: false,
+      interruptions: 0,
+      copiedBytes: 0,
+      totalBytes: 0,
+      reason: '',
+      startedAtMs: 2,
+      phaseAtMs: 2,
+    }
+    const record = { ...common, ...progress, id: 'new', parts: [], from: at, to: at, keep: 1, phase: 'copying' } as const
+    cluster.tables.write({ kind: 'transfer', key: 'new', record })
+    t.throws(() => cluster.apply({ op: 'spare.pin', id, isPinned: true }), { message: /over the quota volumeCopies/ }, id)
+    cluster.apply({ op: 'transfer.forget', id: 'new' }, { op: 'spare.pin', id: 'old', isPinned: true })
+    t.equal(cluster.tables.spare('old')?.isPinned, true, 'a pin alone adds nothing')
+  }
+})

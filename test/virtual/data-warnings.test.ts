@@ -1,0 +1,237 @@
+/** Retention, backups and restores say what they delete, leave out or bring back. */
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import t, { type Test } from 'tap'
+import { createQueue } from '../../lib/features/queues/index.js'
+import {
+  type Cluster,
+  inlineDriver,
+  makeFoundingToken,
+  type Peer,
+  restoreBackup,
+  restoreRun,
+  writeBackup,
+} from '../../lib/index.js'
+import { holdLabel } from '../../lib/model/level.js'
+import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { FileHost } from './file-hosts.js'
+import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from './support.js'
+import '../../lib/features/backup/backup-file.js'
+import '../../lib/features/backup/off-site/calls.js'
+
+const passphrase = 'correct horse'
+const image = `registry.test/app@sha256:${'0'.repeat(64)}`
+
+async function commandsOf(t: Test, peer: Peer) {
+  const [cwd, env] = [freshDir(t), { SKEIN_CONNECT: await peer.invite('manager'), SKEIN_PASSPHRASE: passphrase }]
+  return async (line: string) => {
+    const world = fakeWorld({ cwd, env, clock, connect })
+    return { code: await run(world, line), out: world.out(), err: world.err() }
+  }
+}
+
+/** The stack `shop` runs a database on h1, and h2 is idle. */
+async function shop(t: Test, db: object = {}) {
+  const logged: string[] = []
+  const note = (_: object, line: string): void => void logged.push(line)
+  const logger = { debug() {}, info() {}, warn: note, error: note }
+  const peer = await startPeer(t, { listen: '127.0.0.1:0', logger })
+  const [h1, h2, file] = [new FileHost(t), new FileHost(t), join(freshDir(t), 'compose.yaml')]
+  const enter = async (name: string, host: FileHost) => {
+    await startPeer(t, { name, dir: freshDir(t), join: await peer.invite('worker'), drivers: [host.driver()] })
+    await eventually(`${name} is ready`, async () => (await peer.nodes.get(name)).state === 'ready')
+  }
+  const deploy = (more: object) => {
+    const service = { image, command: 'serve', volumes: ['db:/db'], deploy: { update_config: { monitor: '1s' } }, ...more }
+    writeFileSync(file, JSON.stringify({ services: { db: service }, volumes: { db: {} } }))
+    return peer.stacks.deploy({ name: 'shop', file })
+  }
+  await enter('h1', h1)
+  await deploy(db)
+  h1.write('shop_db/rows', 'order')
+  await enter('h2', h2)
+  return { peer, h1, h2, logged, deploy, skein: await commandsOf(t, peer) }
+}
+
+const snapshotsOf = async (cluster: Cluster) => (await cluster.volumes.copies()).items.map(({ id }) => id)
+
+t.test('a manual snapshot says when it expires and what it displaces, and a pinned one stays', async (t) => {
+  const { peer, skein } = await shop(t, { 'x-skein-snapshots': { cron: '@yearly', keep: 2 } })
+  const take = (pin = false) => peer.volumes.copy('shop_db', { wait: true, pin })
+  const first = await take()
+  t.match(first.retention, { keep: 2, displaces: [], expiresAt: Date })
+  t.equal(first.retention?.expiresAt?.getUTCFullYear(), new Date(clock.wallMs()).getUTCFullYear() + 2)
+  t.equal(first.warnings, undefined)
+  const [second, pinned] = [await take(), await take(true)]
+  t.match(pinned, { isPinned: true, retention: undefined })
+  t.same(await snapshotsOf(peer), [pinned.id, second.id, first.id], 'a pinned snapshot displaces none')
+
+  const { err } = await skein('volume snapshot create shop_db')
+  t.match(err, `warning: retention deletes the manual snapshot ${first.id} once this one is complete`)
+  t.match(err, /retention deletes it after 2 newer snapshots, in about \d+ days; to keep it, run skein volume snapshot pin \w+/)
+  t.match(err, `retention has deleted the older snapshot ${first.id}`)
+
+  t.match(await skein(`volume snapshot pin ${second.id}`), { code: 0, out: /is pinned/ })
+  const later = [await take(), await take()].map(({ id }) => id).reverse()
+  t.same(await snapshotsOf(peer), [...later, pinned.id, second.id], 'pinned snapshots do not count')
+  t.match((await skein('volume snapshot ls')).out, new RegExp(`${pinned.id} .*never \\(pinned\\)`))
+  await skein(`volume snapshot unpin ${second.id}`)
+  await peer.volumes.discard(pinned.id)
+  const last = await take()
+  t.same(await snapshotsOf(peer), [last.id, later[0]])
+  t.notMatch((await skein('volume snapshot create shop_db --pin')).err, /retention|warning/)
+  await t.rejects(peer.volumes.pin(first.id), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await peer.namespaces.create({ name: 'other' })
+  await t.rejects(peer.namespace('other').volumes.pin(last.id), { code: 'ERR_SKEIN_NOT_FOUND' })
+})
+
+t.test('a manual backup says when it expires and what it displaces, and a pinned one stays', async (t) => {
+  const peer = await startPeer(t, { listen: '127.0.0.1:0' })
+  const [skein, target] = [await commandsOf(t, peer), { url: pathToFileURL(freshDir(t)).href, passphrase }]
+  const names = async () => (await peer.backups.list()).map(({ name }) => name)
+  const first = await peer.backups.run(target)
+  t.equal(first.retention, undefined, 'nothing deletes it without a schedule')
+  const { nextAt = new Date() } = await peer.backups.schedule({
+    ...target,
+    cron: '@hourly',
+    keep: { last: 2, daily: 0, weekly: 0 },
+  })
+  const second = await peer.backups.run(target)
+  t.same(second.retention, { expiresAt: new Date(nextAt.getTime() + 3_600_000), displaces: [first.name] })
+  t.match(
+    (await skein(`backup --to ${target.url}`)).err,
+    /retention deletes it in about .*; to keep it, run skein backups pin \w/,
+  )
+  const pinned = await skein(`backup --to ${target.url} --pin -q`)
+  t.notMatch(pinned.err, /retention|warning/)
+  t.match(await skein(`backups pin ${first.name}`), { code: 0 })
+  await peer.backups.schedule({ ...target, cron: '*/20 * * * * *' })
+  await eventually('the unpinned ones go', () => pass(5_000).then(async () => (await names())[2] === pinned.out.trim()))
+  await eventually('only they go', async () => (await names()).slice(2).join() === [pinned.out.trim(), first.name].join())
+  t.match((await skein('backups ls')).out, new RegExp(`${first.name} .*complete, pinned`))
+  await skein(`backups unpin ${first.name}`)
+  await eventually('the unpinned one goes', () => pass(5_000).then(async () => !(await names()).includes(first.name)))
+  await t.rejects(peer.backups.pin(first.name), { code: 'ERR_SKEIN_NOT_FOUND' })
+  t.match(await skein('backup a.backup --pin'), { code: 2, err: /needs --to/ })
+})
+
+t.test('pins are refused by name below feature level 8', async (t) => {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }
+  const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...founding, listen })))) as [Peer]
+  await eventually('level 7', async () => (await peer.clusterStatus()).level === 7)
+  const refusal = { code: 'ERR_SKEIN_PRECONDITION', message: /a pinned backup.*level 8/ }
+  await t.rejects(peer.backups.run({ url: pathToFileURL(freshDir(t)).href, passphrase }, { pin: true }), refusal)
+  await t.rejects(peer.backups.pin('any'), refusal)
+})
+
+t.test('a backup file names the volumes that it lacks, unless scheduled backups hold them', async (t) => {
+  const { peer, skein, logged } = await shop(t)
+  t.match(await skein('backup a.backup'), { code: 0, err: /^warning: .* lacks shop_db; skein backup --to URL/ })
+  await writeBackup(join(freshDir(t), 'b.backup'), peer.backup({ passphrase }))
+  t.match(logged, [/lacks shop_db/])
+  const target = { url: pathToFileURL(freshDir(t)).href, passphrase }
+  await peer.backups.schedule(target)
+  await peer.backups.run(target)
+  t.match(await skein('backup a.backup'), { code: 0, err: /^$/ })
+})
+
+t.test('a scheduled backup script without set -e is listed as a problem', async (t) => {
+  const script = (command: string) => ({ 'x-skein-backup': { volumes: { db: { command } } } })
+  const { peer, deploy } = await shop(t, script('dump > /tmp/a; tar -cC /tmp a'))
+  const listed = async () => (await peer.problems()).items.filter(({ id }) => id.startsWith('backupScript/'))
+  await peer.backups.schedule({ url: pathToFileURL(freshDir(t)).href, passphrase, cron: '@yearly' })
+  t.match(await eventually('listed', async () => (await listed())[0]), { title: /shop_db can hide a failure/, remedy: /set -e/ })
+  await deploy(script('set -e; dump > /tmp/a; tar -cC /tmp a'))
+  await eventually('resolved', async () => (await listed()).length === 0)
+})
+
+t.test('a snapshot that is deleted outside skein is logged', async (t) => {
+  const { peer, h2, logged } = await shop(t)
+  const { id } = await peer.volumes.copy('shop_db', { wait: true })
+  await pass(120_000)
+  const lost = () => logged.filter((line) => line.includes('docker volume prune'))
+  t.same(lost(), [])
+  rmSync(h2.at(`skein-copy-${id}`), { recursive: true })
+  await eventually('it is missed', () => pass(30_000).then(() => lost().length === 1))
+})
+
+t.test('the removal of an unbound volume names its nodes if there are several', async (t) => {
+  const { h1, h2, skein } = await shop(t)
+  for (const host of [h1, h2]) host.write('everywhere/file', '')
+  h1.write('here/file', '')
+  t.match(await skein('volume rm everywhere'), { code: 0, err: /^warning: .*deleted on h1, h2\n$/ })
+  t.match(await skein('volume rm here'), { code: 0, err: /^$/ })
+})
+
+t.test('a restore names the completed jobs and the access keys, and can keep those jobs completed', async (t) => {
+  let runs = 0
+  const drivers = () => [inlineDriver({ functions: { seed: async () => void runs++ } })]
+  const [old, file] = [await startPeer(t, { drivers: drivers() }), join(freshDir(t), 'a.backup')]
+  const restore = async (skipCompletedJobs = false) => {
+    await writeBackup(file, old.backup({ passphrase }))
+    return await restoreBackup(file, { dir: freshDir(t), passphrase, skipCompletedJobs })
+  }
+  const task = { driver: 'inline', command: ['seed'] }
+  await old.services.create({ name: 'nightly', task, mode: { job: {}, schedule: { cron: '@yearly' } } })
+  await pass(1_000)
+  t.equal((await restore()).warnings, undefined)
+
+  await old.services.create({ name: 'seed', task, mode: { job: {} } }, { wait: true })
+  await old.access.create({ name: 'ci', role: 'viewer' })
+  await pass(1_000)
+  const again = await restore()
+  t.match(again.warnings, [
+    /completed jobs run again.*: seed; .*--skip-completed-jobs/,
+    /access keys work again.*: ci; .*access revoke/,
+  ])
+  await startPeer(t, { dir: again.dir, drivers: drivers() })
+  await eventually('it runs again', async () => runs === 2)
+
+  const kept = await restore(true)
+  t.match(kept.warnings, [/access keys/])
+  const peer = await startPeer(t, { dir: kept.dir, drivers: drivers() })
+  const dependsOn = [{ service: 'seed', condition: 'service_completed_successfully' } as const]
+  await pass(10_000)
+  t.same([runs, (await peer.services.get('seed')).job?.state], [2, 'succeeded'])
+  await peer.services.create({ name: 'after', task, mode: { job: {} }, dependsOn }, { wait: true })
+  await peer.services.restart('seed', { wait: true })
+  t.equal(runs, 4, 'its dependants start, and it can be run by hand')
+
+  const source = { url: pathToFileURL(freshDir(t)).href, passphrase, dir: freshDir(t) }
+  await old.backups.run({ url: source.url, passphrase })
+  const said: string[] = []
+  await restoreRun({ ...source, onWarning: (text) => said.push(text) })
+  t.match(said, [/: seed;/, /: ci;/])
+  await t.rejects(restoreRun({ ...source, skipCompletedJobs: true }), { message: /restored without --skip-completed-jobs/ })
+  t.match((await restoreRun({ ...source, dir: freshDir(t), skipCompletedJobs: true }))?.warnings, [/: ci;/])
+})
+
+t.test('a restore names a one-shot service that others await', async (t) => {
+  const [old, file] = [await startPeer(t, {}), join(freshDir(t), 'a.backup')]
+  const [task, restart] = [{ driver: 'process', command: ['sleep'] }, { when: 'none' } as const]
+  await old.services.create({ name: 'seed', task, restart })
+  await old.services.create({
+    name: 'web',
+    task,
+    restart,
+    dependsOn: [{ service: 'seed', condition: 'service_completed_successfully' }],
+  })
+  await writeBackup(file, old.backup({ passphrase }))
+  t.match((await restoreBackup(file, { dir: freshDir(t), passphrase })).warnings, [/one-shot services run again: seed; /])
+})
+
+t.test('a test restore counts the waiting queue jobs before a service starts', async (t) => {
+  const [old, source, dir] = [await startPeer(t, {}), { url: pathToFileURL(freshDir(t)).href, passphrase }, freshDir(t)]
+  await old.services.create({ name: 'app', task: { driver: 'process', command: ['sleep'] } })
+  await createQueue(old, 'mail').addMany([{ data: 1 }, { data: 2, delayMs: 3_600_000 }])
+  await old.backups.run(source)
+  t.equal((await restoreRun({ ...source, dir: freshDir(t) }))?.warnings, undefined, 'a real restore is meant to run them')
+  t.match((await restoreRun({ ...source, dir, rehearse: true }))?.warnings, [/\(2 in mail\).*skein queue pause/])
+  const peer = await startPeer(t, { dir, listen: '127.0.0.1:0' })
+  const skein = await commandsOf(t, peer)
+  t.match(await skein('rehearsal start app app'), { code: 0, err: /^warning: [^\n]*2 in mail[^\n]*\n$/ })
+  await skein('queue pause mail')
+  t.match(await skein('rehearsal start app'), { code: 0, err: /^$/ })
+})
