@@ -1,0 +1,40 @@
+import t from 'tap'
+import { systemClock } from '../../../../lib/base/system.js'
+import { backupModesOf, type ModeChoice } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
+import { UnpausedData } from '../../../../lib/features/backup/leader/unpaused-data.js'
+import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
+
+/** @param checkCode The exit code of the check for pipefail. */
+async function omissionsOf(script: string, checkCode: number) {
+  const { cluster } = clusterOfThree(7)
+  const backupModes = [{ target: '/0', mode: 'command', command: ['/bin/sh', '-c', script], file: 'dump' } as const]
+  cluster.service('db', { ...mounting(1, ['rows']), backupModes })
+  cluster.settle()
+  const { signal } = new AbortController()
+  const answers = {
+    inspectData: [{ state: 'unknown', writers: [] }],
+    lookAtData: [{ top: { mode: 0o755, uid: 0, gid: 0 } }],
+  }
+  const world = {
+    clock: systemClock,
+    store: { view: () => cluster.tables },
+    engines: {
+      ask: async (_node: string, call: keyof typeof answers) => answers[call],
+      within: (_ms: number, act: (overdue: AbortSignal) => unknown) => act(signal),
+    },
+    async *askTask(_node: string, _task: string, { backupKey }: { readonly backupKey?: string }) {
+      if (backupKey !== undefined) yield { type: 'output', stream: 'stdout', data: Buffer.from('rows') }
+      yield { type: 'exit', code: backupKey === undefined ? checkCode : 0 }
+    },
+  }
+  const choice = backupModesOf(cluster.tables)('rows').by as ModeChoice
+  for await (const item of new UnpausedData(world as never).read('rows', choice, signal))
+    if (item.type === 'archived') return item.omissions
+  return undefined
+}
+
+t.test('a backup warns of a pipeline that has run without pipefail', async (t) => {
+  t.match(await omissionsOf('dump | gzip', 3), [/script of db runs without pipefail/])
+  t.same(await omissionsOf('dump | gzip', 0), [])
+  t.same(await omissionsOf('dump', 3), [])
+})
