@@ -8,8 +8,8 @@ import type { Images } from '../../protocol/contract/data/images.js'
 import type { PushOptions } from '../../protocol/contract/data/stored-images.js'
 import { Engine, findEngineSocket } from '../../runtime/drivers/docker/engine.js'
 import { fitOf } from '../../runtime/drivers/docker/images/image-platform.js'
-import { inspectImage } from '../../runtime/drivers/docker/images/image-requests.js'
-import { saveImage } from '../../runtime/drivers/docker/images/image-save.js'
+import { hasContainerdStore, inspectImage } from '../../runtime/drivers/docker/images/image-requests.js'
+import { type SavedVariant, saveImage } from '../../runtime/drivers/docker/images/image-save.js'
 import { failureOf, send } from '../blobs/client.js'
 import { sourceOfFile } from '../blobs/index.js'
 
@@ -42,17 +42,23 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
       const words = `image ${name}: the engine at ${socket} has none; build or pull it first`
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'image', ref: name })
     }
-    const platform = `${found.Os}/${found.Architecture}`
-    if (o.platform !== undefined && fitOf(found, o.platform) !== 'exact') {
-      const words = `image ${name}: wrong platform: it is built for ${platform}, not for ${o.platform}`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform', reason: 'wrong-platform' })
+    const misfitOf = async (platform: string): Promise<SkeinError | undefined> => {
+      if (o.platform !== undefined) return wrongPlatform(name, platform, o.platform)
+      return await calls.call('images.fit', { name, platform }, step).then(() => undefined, misfitOrFailure(name))
     }
-    if (o.platform === undefined) await calls.call('images.fit', { name, platform }, step).catch(failureOfLevel(name))
+    const misfit = await misfitOf(`${found.Os}/${found.Architecture}`)
+    // containerd's store describes only this host's variant. Its archive has the others too.
+    if (misfit !== undefined && !(await hasContainerdStore(engine, signal).catch(ofEngine))) throw misfit
     const saved = await saveImage(engine, name, tmpdir(), signal).catch(ofEngine)
+    const chooseVariant = async (): Promise<SavedVariant> => {
+      for (const variant of await saved.variants()) if ((await misfitOf(variant.platform)) === undefined) return variant
+      throw misfit
+    }
     try {
-      const sources = await Promise.all(saved.blobs.map((blob) => sourceOfFile(blob.path, signal, blob)))
+      const { digest, blobs } = misfit === undefined ? saved : await chooseVariant()
+      const sources = await Promise.all(blobs.map((blob) => sourceOfFile(blob.path, signal, blob)))
       const sentBytes = await send(calls, `image ${name}`, sources, o)
-      return { ...(await calls.call('images.store', { name, digest: saved.digest, isBuilt: false }, step)), sentBytes }
+      return { ...(await calls.call('images.store', { name, digest, isBuilt: false }, step)), sentBytes }
     } finally {
       await saved[Symbol.asyncDispose]()
     }
@@ -61,8 +67,16 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
   }
 }
 
-function failureOfLevel(name: string): (cause: unknown) => never {
+function wrongPlatform(name: string, platform: string, wanted: string): SkeinError | undefined {
+  const [Os = '', Architecture = ''] = platform.split('/')
+  if (fitOf({ Os, Architecture }, wanted) === 'exact') return undefined
+  const words = `image ${name}: wrong platform: it is built for ${platform}, not for ${wanted}`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform', reason: 'wrong-platform' })
+}
+
+function misfitOrFailure(name: string): (cause: unknown) => SkeinError {
   return (cause) => {
+    if (isSkeinError(cause, 'ERR_SKEIN_PRECONDITION') && cause.detail.reason === 'wrong-platform') return cause
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) return failureOf(`image ${name}`)(cause)
     throw cause
   }

@@ -30,7 +30,7 @@ export interface StoredImage {
 
 /** The local engine and the platform from which `images.push` takes an image. */
 export interface PushOptions extends TransferOptions {
-  /** The Unix socket of the engine that has the image. Default: the one in DOCKER_HOST, or a usual one. */
+  /** The Unix socket of the engine that has the image. Default: the one in DOCKER_HOST, a usual one, or the Docker context's. */
   readonly socket?: string | undefined
   /** The image's platform. Naming it allows an image that the nodes can only emulate. */
   readonly platform?: string | undefined

@@ -36,6 +36,8 @@ export function hidesBridges(info: EngineInfo): boolean {
 /** Running containers notice a lost engine at once, so this period matters only for idle nodes, hangs and disks. */
 const healthyPeriodMs = 5_000
 const troubledPeriodMs = 1_000
+/** A reload of the engine can enable `live-restore`, so its settings are read again about once a minute. */
+const checksPerReading = 12
 /** With a shorter deadline, an engine that starts many containers on a small host would count as slow. */
 export const answerWithinMs = 10_000
 /** Below this, containers fail in obscure ways. A larger reserve would shut out nodes that can still run small images. */
@@ -50,6 +52,7 @@ export class EngineWatch {
   #info: EngineInfo | undefined
   #checking: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
+  #checks = 0
 
   /** @param checked Called after each check. */
   constructor(engine: Engine, checked: (hasChanged: boolean) => void) {
@@ -89,8 +92,11 @@ export class EngineWatch {
     let { runtime = '' } = this.#status
     try {
       // The engine spawns processes to answer /version and /info. The periodic check asks for something cheaper.
-      if (this.#info !== undefined) await this.#engine.read('/containers/json', { query: { limit: 1 }, timeoutMs })
-      else {
+      if (this.#info !== undefined) {
+        await this.#engine.read('/containers/json', { query: { limit: 1 }, timeoutMs })
+        // The check does not wait for this, because a busy engine is slow to answer it.
+        if (++this.#checks % checksPerReading === 0) void this.#readLiveRestore()
+      } else {
         runtime = await this.#engine.greet(timeoutMs)
         const info = await this.#engine.read<EngineInfo>('/info', { timeoutMs })
         this.#info = { ...info, isPodman: runtime.startsWith('Podman'), layersDir: await separateLayersDir(info) }
@@ -103,6 +109,11 @@ export class EngineWatch {
     const { DockerRootDir, layersDir } = this.#info
     const trouble = (await diskTrouble(DockerRootDir)) ?? (layersDir && (await diskTrouble(layersDir)))
     return { runtime, ...(trouble !== undefined && { trouble }) }
+  }
+
+  async #readLiveRestore(): Promise<void> {
+    const info = await this.#engine.read<EngineInfo>('/info', { timeoutMs: answerWithinMs }).catch(() => undefined)
+    if (info !== undefined) this.hasLiveRestore = info.LiveRestoreEnabled === true
   }
 }
 

@@ -9,7 +9,7 @@ import { defaultSocket, engineHostIn, findEngineSocket } from './socket.js'
 
 /** Which engine `dockerDriver` uses, and what it allows containers on this node. */
 export interface DockerDriverOptions {
-  /** The engine's Unix socket. Default: the one in DOCKER_HOST, or else the first usual socket that exists. */
+  /** The engine's Unix socket. Default: the one in DOCKER_HOST, or else the first usual socket that exists, or the Docker context's. */
   readonly socket?: string | undefined
   /** Whether this node runs containers with `container.privileged`. Default false. */
   readonly allowPrivileged?: boolean | undefined

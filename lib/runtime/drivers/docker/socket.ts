@@ -1,5 +1,6 @@
 /** Finds the socket of this host's engine. */
-import { accessSync, constants, statSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { ownSocketMtime } from '../../../base/own-socket.js'
 
@@ -9,12 +10,19 @@ export const defaultSocket = '/var/run/docker.sock'
  * Returns the Unix socket in DOCKER_HOST, or else the first usual socket that this user may open. Failing that, returns a
  * socket that is closed to this user, so that the driver names the cause. A DOCKER_HOST of another kind gives undefined,
  * because secrets and ports need the engine on the peer's host. The socket of `skein docker-socket` is passed over.
+ *
+ * The socket of the current Docker context comes last, so that `docker context use` never takes a peer away from its containers.
  */
 export function findEngineSocket(env: Readonly<Record<string, string | undefined>> = process.env): string | undefined {
   const { XDG_RUNTIME_DIR: runtime, HOME: home } = env
   const host = engineHostIn(env)
   if (host) return host.startsWith('unix://') ? host.slice('unix://'.length) || defaultSocket : undefined
-  const usual = [defaultSocket, runtime && join(runtime, 'docker.sock'), home && join(home, '.docker/run/docker.sock')]
+  const usual = [
+    defaultSocket,
+    runtime && join(runtime, 'docker.sock'),
+    home && join(home, '.docker/run/docker.sock'),
+    contextSocket(env),
+  ]
   return (
     usual.find((path) => path && isSocket(path, constants.R_OK | constants.W_OK)) ??
     usual.find((path) => path && isSocket(path, constants.F_OK))
@@ -24,6 +32,20 @@ export function findEngineSocket(env: Readonly<Record<string, string | undefined
 /** DOCKER_HOST, unless it is empty or names skein's own socket. */
 export function engineHostIn({ DOCKER_HOST: host }: Readonly<Record<string, string | undefined>>): string | undefined {
   return !host || (host.startsWith('unix://') && isOwn(host.slice('unix://'.length) || defaultSocket)) ? undefined : host
+}
+
+/** The Unix socket of the current Docker context, by which Colima, OrbStack and Rancher Desktop announce their engines. */
+export function contextSocket(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const dir = env.DOCKER_CONFIG || (env.HOME && join(env.HOME, '.docker'))
+  if (!dir) return undefined
+  const read = (...path: string[]) => JSON.parse(readFileSync(join(dir, ...path), 'utf8'))
+  try {
+    const name = env.DOCKER_CONTEXT || read('config.json').currentContext
+    const { Host } = read('contexts/meta', createHash('sha256').update(name).digest('hex'), 'meta.json').Endpoints.docker
+    return /^unix:\/\/(.+)/.exec(Host)?.[1]
+  } catch {
+    return undefined // no context is chosen, or its files are missing or damaged
+  }
 }
 
 function isOwn(path: string): boolean {

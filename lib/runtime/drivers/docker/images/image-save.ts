@@ -17,12 +17,26 @@ interface SavedBlob {
   readonly path: string
 }
 
-/** Disposing removes the files. */
-export interface SavedImage extends AsyncDisposable {
+/** The image for one platform. */
+export interface SavedVariant {
+  /** Such as `linux/amd64`. */
+  readonly platform: string
   /** That of the configuration. */
   readonly digest: string
   /** The configuration comes last, so that it is stored only after its layers. */
   readonly blobs: readonly SavedBlob[]
+}
+
+/** The variant that the engine prefers. Disposing removes the files. */
+export interface SavedImage extends SavedVariant, AsyncDisposable {
+  /** All complete variants in the archive's index. containerd's store may have several. */
+  variants(): Promise<readonly SavedVariant[]>
+}
+
+/** The fields of an OCI index and of an OCI manifest. */
+interface Listing {
+  readonly manifests?: readonly { readonly digest: string }[]
+  readonly config?: { readonly digest: string }
 }
 
 const bufferBytes = 1024 * 1024
@@ -47,7 +61,7 @@ export async function saveImage(engine: Engine, name: string, parent: string, si
 export async function unpackImage(
   archive: AsyncIterable<Uint8Array>,
   dir: string,
-): Promise<Pick<SavedImage, 'digest' | 'blobs'>> {
+): Promise<Omit<SavedImage, keyof AsyncDisposable>> {
   const files = new Map<string, SavedBlob>()
   let count = 0
   for await (const { path, type, content } of readTar(archive))
@@ -57,14 +71,26 @@ export async function unpackImage(
     return await readFile(blob.path)
   }
   const manifest = JSON.parse(String(await bytesOf(files.get('manifest.json')))) as readonly { Config?: string }[] | null
-  const config = files.get(manifest?.[0]?.Config ?? '')
   const byDigest = new Map([...files.values()].map((blob) => [blob.digest, blob]))
-  const layers = [...new Set(readImageConfig(await bytesOf(config)).layers)].map((digest) => {
-    const layer = byDigest.get(digest)
-    if (layer === undefined) throw unusable(`its layer ${digest.slice(0, 19)} is missing, or not compressed with gzip`)
-    return layer
-  })
-  return { digest: (config as SavedBlob).digest, blobs: [...layers, config as SavedBlob] }
+  const variantOf = async (config: SavedBlob | undefined): Promise<SavedVariant> => {
+    const { platform, layers: digests } = readImageConfig(await bytesOf(config))
+    const layers = [...new Set(digests)].map((digest) => {
+      const layer = byDigest.get(digest)
+      if (layer === undefined) throw unusable(`its layer ${digest.slice(0, 19)} is missing, or not compressed with gzip`)
+      return layer
+    })
+    return { platform, digest: (config as SavedBlob).digest, blobs: [...layers, config as SavedBlob] }
+  }
+  const variantsIn = async (blob: SavedBlob | undefined): Promise<readonly SavedVariant[]> => {
+    try {
+      const { manifests = [], config } = JSON.parse(String(await bytesOf(blob))) as Listing
+      if (config !== undefined) return [await variantOf(byDigest.get(config.digest))]
+      return (await Promise.all(manifests.map(({ digest }) => variantsIn(byDigest.get(digest))))).flat()
+    } catch {
+      return [] // an index also lists the variants that were never pulled
+    }
+  }
+  return { ...(await variantOf(files.get(manifest?.[0]?.Config ?? ''))), variants: () => variantsIn(files.get('index.json')) }
 }
 
 async function spool(content: AsyncIterable<Buffer>, path: string): Promise<SavedBlob> {
