@@ -104,6 +104,7 @@ const impure = [
   'chaos/',
   'frontends/cli/',
   'features/stacks/compose/readings/',
+  'frontends/servers/node-check',
   'frontends/servers/parcel',
   'cluster/',
   'docs',

@@ -55,3 +55,13 @@ t.test('a removal keeps the quorum, even with force', async (t) => {
   t.equal(await verdictOn(client, ['m3']), '')
   t.equal(await verdictOn(client, ['m2', 'm3']), '')
 })
+
+t.test('a removal names the services without tasks that no other server can start', async (t) => {
+  const { client } = await startCluster(t, { managers: 1, workers: 2 })
+  const mode = { job: {}, schedule: { cron: '@yearly' } } as const
+  await client.services.create({ name: 'report', mode, task, placement: { constraints: ['node.name==w1'] } })
+  await client.services.create({ name: 'prune', mode, task, placement: { constraints: ['node.role==manager'] } })
+  t.match(await verdictOn(client, ['w1']), /^service report cannot start again: no remaining server meets node.name==w1.*$/)
+  t.equal(await verdictOn(client, ['w2']), '')
+  t.equal(await verdictOn(client, ['m1']), '', 'a worker becomes the manager')
+})

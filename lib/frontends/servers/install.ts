@@ -17,6 +17,12 @@ const finishPart = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv $
 
 const dockerConfig = '/etc/docker/daemon.json'
 
+/** Sets `version` from `bin/node`, or calls `fail`. The official builds of Node 25 and later need a library that minimal servers lack. */
+export const readNodeVersion = `version=$(bin/node -p process.versions.node) || case $(bin/node -v 2>&1) in
+      *libatomic*) fail 'needs libatomic; run apt-get install libatomic1 on the server, and try again' ;;
+      *) fail "does not run on $(uname -sm); it is damaged, or built for another system" ;;
+    esac`
+
 /** Docker's config with `live-restore`. Undefined if the file already decides that, or is not a JSON object. */
 export function withLiveRestore(text: string): string | undefined {
   try {
@@ -74,7 +80,7 @@ export async function upload(
     if [ "$(head -c 4 node.file | tail -c 3)" = ELF ]; then mv node.file bin/node
     else tar -xOf node.file --wildcards '*bin/node' >bin/node || fail 'is damaged, or is neither the program nor an archive with bin/node'; fi
     rm -f node.file; chmod 755 bin/node
-    version=$(bin/node -p process.versions.node) || fail "does not run on $(uname -sm); it is damaged, or built for another system"
+    ${readNodeVersion}
     # With binfmt_misc, a program for another architecture runs in an emulator.
     [ "$(bin/node -p process.arch)" = "$3" ] || fail "is not a Node for $3"
     printf '%s\\n' ${oldestNode} "$version" | sort -CV || fail "is $version, and skein needs ${oldestNode}"`

@@ -3,8 +3,9 @@
 import { isSkeinError } from '../../base/errors.js'
 import { linesOfFates } from '../../model/data/fate-lines.js'
 import { describeFindingReason } from '../../model/reasons/finding.js'
+import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
-import { qualifiedName } from '../../model/tenants/namespace.js'
+import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Status } from '../../protocol/contract/status.js'
@@ -25,8 +26,24 @@ export async function checkRemoval(client: Client | undefined, removal: Removal)
   const links = quorum.length > 0 ? [] : await Promise.all(removal.leavers.map((leaver) => checkLinks(client, leaver, removal)))
   return {
     obstacles: [...quorum, ...links.flat(), ...drains.flatMap(({ obstacles }) => obstacles)],
-    notes: drains.flatMap(({ notes }) => notes),
+    notes: [...drains.flatMap(({ notes }) => notes), ...(await checkIdleServices(client, removal))],
   }
+}
+
+/** A drain's plan has only the services with tasks. A sleeping, stopped or scheduled one would fail at its next start. */
+async function checkIdleServices(client: Client, removal: Removal): Promise<readonly string[]> {
+  const { leavers, staying } = removal
+  const { items } = await client.namespace(allNamespaces).services.list()
+  return items.flatMap((service) => {
+    const { name, spec, asleep, stopped, running } = service
+    if (running > 0 || !(asleep || stopped || spec.mode?.schedule)) return []
+    const { constraints = [] } = spec.placement ?? {}
+    const fits = (node: Node | undefined): boolean => node !== undefined && meetsConstraints(node, constraints)
+    // A worker that replaces a leaving manager meets a constraint on that role.
+    const promoted = (node: Node): Node => (successorsOf(removal).includes(node) ? { ...node, role: 'manager' } : node)
+    if (staying.map(promoted).some(fits) || !leavers.some(({ node }) => fits(node))) return []
+    return `service ${qualifiedName(service, name)} cannot start again: no remaining server meets ${constraints.join(', ')}; change its constraints, or label another server`
+  })
 }
 
 /** Judges the cluster's own plan for the node's drain. `services` are the qualified names of those that have tasks there. */

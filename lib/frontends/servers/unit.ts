@@ -40,7 +40,9 @@ export interface UnitSetup {
 }
 
 const orderLines = `# At shutdown, the peer moves its tasks while these units still run. It detects the shutdown through D-Bus.
-After=network-online.target docker.service dbus.service`
+After=network-online.target docker.service dbus.service
+# The nodes may reach each other through one of these VPNs. A unit that does not exist is ignored.
+After=wg-quick@wg0.service tailscaled.service zerotier-one.service netbird.service nebula.service`
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', s: ' ' }
 
