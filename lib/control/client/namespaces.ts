@@ -5,7 +5,7 @@ import type { Namespaces } from '../../protocol/contract/namespaces.js'
 import { type Calls, filterOf, shownKeys } from './calls.js'
 import { removalsOver } from './purge.js'
 
-const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight']
+const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight', 'blockMetadata']
 
 export function namespacesOver(calls: Calls): Namespaces {
   const { call } = calls

@@ -65,6 +65,17 @@ export class CatalogSource {
     return this.#version > before
   }
 
+  /** Call after a write to a namespace, which `apply` does not see. Returns whether an entry changed. */
+  readNamespaces(view: View): boolean {
+    const before = this.#version
+    for (const { id, tenant, blocksMetadata = false } of [...this.#services.values()]) {
+      const service = tenant && view.service(id)
+      if (service && blocksMetadata !== (view.namespace(service.namespace ?? '')?.blockMetadata ?? false))
+        this.#readService(view, id, service)
+    }
+    return this.#version > before
+  }
+
   get isEmpty(): boolean {
     return this.#services.size === 0
   }
@@ -158,6 +169,7 @@ function serviceEntryOf(view: View, id: string): Omit<CatalogService, 'ports'> |
     // A name with a dot would hide a public host. Only the task's own node can fill in the other templates.
     ...(/^[-\w#]+$/.test(host) && { hostname: host.toLowerCase() }),
     networks,
+    ...(namespace !== undefined && view.namespace(namespace)?.blockMetadata && { blocksMetadata: true }),
     ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),
     ...(service && canaryEntryOf(service)),

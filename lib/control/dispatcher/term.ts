@@ -408,7 +408,7 @@ export class Term {
     await followRows({ rows, clock, view: () => store.view(), record }, this.#ending.signal)
   }
 
-  /** Workers delete the logs of a removed namespace. */
+  /** Workers delete the logs of a removed namespace, and follow its `blockMetadata`. */
   #followNamespaces(): void {
     const { store } = this.#world
     if (store.onWrite === undefined) return
@@ -420,6 +420,7 @@ export class Term {
         feed.removedNamespaces.push(...removed)
         woken.resolve()
       }
+      if (this.#catalog.readNamespaces(store.view())) this.#sendCatalogSoon()
     }
     this.#cleanups.push(store.onWrite(['namespace'], compare))
   }

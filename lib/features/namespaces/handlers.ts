@@ -9,9 +9,10 @@ import { refuseForeign } from '../../control/manager/api/visibility.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
+import { levelOf } from '../../model/level.js'
 import { checkLabels } from '../../model/nodes/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/tenants/namespace.js'
-import { checkSettings } from '../../model/tenants/namespace-settings.js'
+import { blockMetadataLevel, checkSettings } from '../../model/tenants/namespace-settings.js'
 import type { CheckedChange, Namespace, NamespaceDetail, namespaceVerbs } from '../../protocol/contract/namespaces.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
@@ -45,7 +46,10 @@ export function namespaceHandlers(
       const adopted = adopt === undefined || view().namespace(name) !== undefined ? [] : adoptOps(view(), answers, name, adopt)
       await submit([create, ...adopted], context)
       const earlier = earlierData(view(), answers).get(name)
-      return { ...shown(name), ...(earlier && { earlier }) }
+      const isUndecided =
+        settings.blockMetadata === undefined && engines.nodes().length > 0 && levelOf(view().cluster) >= blockMetadataLevel
+      const warning = `in a cloud, the containers of ${name} can reach the metadata service, which may hold credentials or a join string; block it with skein namespace update ${name} --block-metadata`
+      return { ...shown(name), ...(earlier && { earlier }), ...(isUndecided && { warning }) }
     },
     'namespaces.get': async ({ name }, { principal }) => {
       refuseForeign(principal, name, 'namespaces.get')

@@ -4,6 +4,7 @@ import { bytesFrom, cpus, priority } from '../spec/spec-values.js'
 import {
   anything,
   check,
+  flag,
   invalid,
   listOf,
   nullable,
@@ -50,6 +51,8 @@ export interface NamespaceSettings {
   readonly priorityMax?: number
   /** Its part of a full cluster, relative to other namespaces. Default 1, which is also the weight of `default`. */
   readonly weight?: number
+  /** Keeps its containers from reaching a cloud's metadata service. Needs feature level 8. Default false. */
+  readonly blockMetadata?: boolean
 }
 
 /** New values for some settings of a namespace. Null removes a quota or a default. */
@@ -61,6 +64,8 @@ export interface SettingsChange extends Omit<NamespaceSettings, 'quota' | 'defau
   /** The ports that it may publish, each like `8080` or `'8000-8099'`. */
   readonly ports?: readonly (string | number)[]
 }
+
+export const blockMetadataLevel = 8
 
 /** Every grant is compared with those of all other namespaces. */
 const hostsMax = 1_000
@@ -97,6 +102,7 @@ export function checkSettings(given: unknown, quotas: Readonly<Record<string, Pi
     ports: optional(listOf(anything(), rangesMax, 'ports or ranges')),
     priorityMax: optional(priority),
     weight: optional(number(0.001, 1_000, 'relative to other namespaces')),
+    blockMetadata: optional(flag()),
   })
   const change = plainData(given, '') as SettingsChange
   check(schema, change, '')

@@ -31,6 +31,8 @@ export interface CatalogService extends InNamespace {
   /** Set if the service may sleep: how long a client waits for a task. */
   readonly wakeTimeoutMs?: number
   readonly isAsleep?: true
+  /** The service's namespace has `blockMetadata`. Releases before 0.8.0 ignore it. */
+  readonly blocksMetadata?: true
   /** No task will come, so no client waits for one. */
   readonly isStopped?: true
   /** Set while a canary holds the service's rollout back. */

@@ -27,6 +27,8 @@ export interface NamespaceDetail extends Namespace {
   readonly usage: { readonly [Name in keyof Quota]-?: QuotaUse }
   /** From `create` only: what earlier namespaces of this name have left on the nodes. The new namespace gets none of it. */
   readonly earlier?: readonly EarlierData[]
+  /** From `create` only, if the cluster runs containers and `blockMetadata` was left out. */
+  readonly warning?: string
 }
 
 /** The data of a namespace that was removed, or that is newer than the backup from which the cluster was restored. */

@@ -81,6 +81,8 @@ function addAmounts(command: Command): Command {
     )
     .option('--priority-max <number>', 'maximum service priority (default: 0)', integer)
     .option('--weight <number>', 'share of capacity when the cluster is full, relative to other namespaces (default: 1)', weight)
+    .option('--block-metadata', "keep containers from reaching a cloud's metadata service")
+    .option('--no-block-metadata', 'let containers reach it, as by default, without a warning')
 }
 
 function items(text: string, before: readonly string[] = []): readonly string[] {
@@ -118,6 +120,7 @@ function amountsOf(flags: Flags): SettingsChange {
     ...(Object.keys(defaults).length > 0 && { defaults }),
     ...(flags.priorityMax !== undefined && { priorityMax: flags.priorityMax as number }),
     ...(flags.weight !== undefined && { weight: flags.weight as number }),
+    ...(flags.blockMetadata !== undefined && { blockMetadata: flags.blockMetadata as boolean }),
   }
 }
 
@@ -133,6 +136,7 @@ async function create(session: Session, name: string, flags: Flags): Promise<Exi
   }
   const made = await (await session.cluster()).namespaces.create(spec, session.call)
   session.output.value(made, `created namespace ${name}`, name)
+  if (made.warning !== undefined) session.output.say(`warning: ${made.warning}`)
   for (const { id, volumes, nodeNames } of made.earlier ?? [])
     session.output.say([
       `warning: an earlier namespace ${name} has left the volumes ${listOf(volumes)} on ${listOf(nodeNames)}; this one starts without them`,
@@ -197,6 +201,7 @@ function settingLines({
   defaults = {},
   priorityMax = 0,
   weight = 1,
+  blockMetadata,
   isPurging,
 }: NamespaceDetail): string[] {
   const shown = defaultFlags.flatMap(({ flag, field }) => {
@@ -209,6 +214,7 @@ function settingLines({
     ...(isPurging && { state: ['being removed'] }),
     labels: labelTexts(labels),
     ...(name === 'default' ? { allowed: ['everything'] } : walled),
+    ...(blockMetadata && { metadata: ['blocked'] }),
   }
   return Object.entries(rows).map(([head, values = []]) => `${head.padEnd(14)}${values.join(', ') || 'none'}`)
 }

@@ -5,7 +5,7 @@ import { anything, natural, optional, type Reader, record, string } from '../../
 import { nameKey } from '../../../../model/apps/lease.js'
 import { disksLevel } from '../../../../model/nodes/disk.js'
 import { defaultNamespace, namespacesMax } from '../../../../model/tenants/namespace.js'
-import { type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
+import { blockMetadataLevel, type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import { labelChange, mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
@@ -91,6 +91,7 @@ export const namespaceOps = {
 }
 
 function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): Need | undefined {
+  if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: blockMetadataLevel }
   return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
 }
 

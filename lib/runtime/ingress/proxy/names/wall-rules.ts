@@ -2,12 +2,14 @@
  * Writes and reads the iptables rules that confine the bridges of namespaces. They lie in the table `mangle`, which a packet passes
  * before the engine's rules can accept or translate it. Pure.
  */
+import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
 
 export interface WalledBridge {
   readonly device: string
   /** The subnet of its virtual addresses. */
   readonly range: string
+  readonly blocksMetadata?: true
 }
 
 export interface WallPlan {
@@ -21,6 +23,9 @@ export interface WallPlan {
   /** The subnet of the node's addresses for tasks. The proxy decides which container reaches which of them. */
   readonly taskRange?: string | undefined
 }
+
+/** The link-local range, which most clouds use, then Alibaba Cloud's address and Azure's WireServer. */
+const metadataRanges = ['169.254.0.0/16', '100.100.100.200/32', '168.63.129.16/32'] as const
 
 const hooks = ['PREROUTING', 'FORWARD'] as const
 const parts = [...hooks, 'OUT', 'NODE', 'OTHERS'] as const
@@ -53,8 +58,9 @@ function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallP
   return [
     ...hooks.map((hook) => `-I ${hook} -j ${chainOf(node, hook)}`),
     `-A ${arriving} -m conntrack --ctstate ESTABLISHED,RELATED -j RETURN`,
-    ...walled.flatMap(({ device, range }) => [
+    ...walled.flatMap(({ device, range, blocksMetadata: isBlocking }) => [
       `-A ${arriving} -d ${range} -i ${device} -j RETURN`,
+      ...(isBlocking ? metadataRanges.map((each) => metadataRule(node, device, each)) : []),
       `-A ${arriving} -i ${device} -g ${out}`,
     ]),
     ...(taskRange === undefined ? [] : [`-A ${out} -d ${taskRange} -j RETURN`]),
@@ -71,9 +77,27 @@ function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallP
   ]
 }
 
+/** In the spelling of iptables-save. Several clouds serve DNS and the time at the same addresses. */
+function metadataRule(node: string, device: string, range: string): string {
+  return `-A ${chainOf(node, 'PREROUTING')} -d ${range} -i ${device} -p tcp -m tcp ! --dport 53 -j DROP`
+}
+
+/**
+ * Whether a network's bridge blocks the metadata service. The containers of a removed service still run for their grace period,
+ * so a network without services stays as it was.
+ */
+export function blocksMetadata(network: string, services: readonly CatalogService[], was: WalledBridge | undefined): boolean {
+  const users = services.filter(({ networks }) => networks.some(({ id }) => id === network))
+  return users.length === 0 ? was?.blocksMetadata === true : users.some((service) => service.blocksMetadata)
+}
+
 /** The bridges that the node's wall confines. Empty if one of its hooks is missing. */
 export function walledIn(node: string, saved: string): readonly WalledBridge[] {
   if (!hooks.every((hook) => saved.includes(`-A ${hook} -j ${chainOf(node, hook)}\n`))) return []
   const rules = saved.matchAll(new RegExp(`^-A ${chainOf(node, 'PREROUTING')} -d (\\S+) -i (\\S+) -j RETURN$`, 'gm'))
-  return Array.from(rules, ([, range = '', device = '']) => ({ device, range }))
+  return Array.from(rules, ([, range = '', device = '']) => ({
+    device,
+    range,
+    ...(saved.includes(metadataRule(node, device, metadataRanges[0])) && { blocksMetadata: true as const }),
+  }))
 }

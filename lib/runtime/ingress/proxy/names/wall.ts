@@ -9,7 +9,7 @@ import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
 import { ignore } from '../splice.js'
 import { hasDevice, restore, savedRules } from './firewall.js'
-import { type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
+import { blocksMetadata, type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
 
 export interface WallWorld {
   readonly node: string
@@ -27,6 +27,8 @@ export class Wall {
   readonly #world: WallWorld
   /** The bridges of an earlier proxy that the peer has not named again. Their containers may still run. */
   #inherited: readonly WalledBridge[] | undefined
+  /** The bridges as they were last confined. Unlike `#installed`, they outlast a reload of the firewall. */
+  #last: readonly WalledBridge[] | undefined
   #installed: WallPlan | undefined
   #isUp = false
 
@@ -38,6 +40,7 @@ export class Wall {
   check(saved: string): void {
     const found = walledIn(this.#world.node, saved)
     this.#inherited ??= found
+    this.#last ??= found
     this.#isUp = found.length > 0
     if (!this.#isUp) this.#installed = undefined
   }
@@ -48,11 +51,9 @@ export class Wall {
     this.#inherited &&= this.#inherited.filter(
       ({ device }) => !own.some((bridge) => bridge.device === device) && hasDevice(device),
     )
-    const walled = [
-      ...own.map((each) => ({ device: each.device, range: formatSubnet(virtualRangeOf(each)) })),
-      ...(this.#inherited ?? []),
-    ]
+    const walled = [...own.map((bridge) => this.#confined(bridge)), ...(this.#inherited ?? [])]
     if (walled.length === 0 && !this.#isUp) return
+    this.#last = walled
     const plan = { ...this.#planFor(walled, bridges), taskRange }
     if (isDeepStrictEqual(plan, this.#installed)) return
     await restore(wallScript(this.#world.node, plan, await savedRules()))
@@ -60,6 +61,13 @@ export class Wall {
     for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignore)
     this.#installed = plan
     this.#isUp = walled.length > 0
+  }
+
+  #confined(bridge: NetworkBridge): WalledBridge {
+    const { device, network } = bridge
+    const was = this.#last?.find((each) => each.device === device)
+    const isBlocking = blocksMetadata(network, this.#world.services(), was)
+    return { device, range: formatSubnet(virtualRangeOf(bridge)), ...(isBlocking && { blocksMetadata: true }) }
   }
 
   #planFor(walled: readonly WalledBridge[], bridges: readonly NetworkBridge[]): WallPlan {
