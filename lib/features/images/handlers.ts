@@ -23,6 +23,7 @@ import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { imageVolumeWarning } from '../volumes/transfers/foresee.js'
 import { checkLogin } from './check-login.js'
+import { expiryWarning } from './expiring-logins.js'
 import { credentialsFor, findImagePin } from './pin-image.js'
 import { lastBuild } from './stored-pin.js'
 
@@ -95,9 +96,19 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login', reason: 'credentials-rejected' })
       }
       const key = loginIdOf(context.namespace, id)
+      // Whoever renews the token on a schedule is told only once.
+      const isRenewal = store.view().registry(id, context.namespace)?.username === username
+      const warning = isRenewal ? undefined : expiryWarning(id, username, inNamespace(context.namespace)?.namespace)
       await submit([{ op: 'registry.login', id: key, username, sealed: world.sealSecret(key, toBytes(password)) }], context)
       const updatedAt = new Date(store.view().registry(id, context.namespace)?.updatedAtMs ?? world.clock.wallMs())
-      return { registry: id, ...inNamespace(context.namespace), username, updatedAt, ...(refusal && { unchecked: refusal.why }) }
+      return {
+        registry: id,
+        ...inNamespace(context.namespace),
+        username,
+        updatedAt,
+        ...(refusal && { unchecked: refusal.why }),
+        ...(warning && { warning }),
+      }
     },
     'registries.logout': ({ registry }, context) =>
       once(context, () =>

@@ -26,8 +26,8 @@ export async function storeLogin(
       return [
         `the credentials of ${present.username} for ${registry} are unchanged; to replace them, run skein registry login ${registry}`,
       ]
-    await cluster.registries.login({ registry, ...credentials }, call)
-    return []
+    const { warning } = await cluster.registries.login({ registry, ...credentials }, call)
+    return warning === undefined ? [] : [warning]
   } catch (error) {
     if (!isOneOf(error, ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_PRECONDITION'])) throw error
     return [`the credentials for ${registry} were not stored: ${messageOf(error)}`]

@@ -97,9 +97,10 @@ export interface Registry {
 export interface Registries {
   /**
    * Stores credentials for the tasks and builds of this namespace. If the leader cannot reach the registry, `unchecked` says why.
+   * The first login with a token that expires within hours, such as Amazon ECR's, has a `warning`.
    * @throws ERR_SKEIN_PRECONDITION (the registry refuses the password), ERR_SKEIN_INVALID_SPEC
    */
-  login(spec: LoginSpec, o?: Call): Promise<Registry & { readonly unchecked?: string }>
+  login(spec: LoginSpec, o?: Call): Promise<Registry & { readonly unchecked?: string; readonly warning?: string }>
   /**
    * Deletes the credentials for a registry's host.
    * @throws ERR_SKEIN_NOT_FOUND
@@ -205,7 +206,7 @@ export const imageVerbs = {
   }),
   'registries.login': verb({
     params: v.strictObject({ registry: shortText, username: shortText, password }),
-    result: returns<Registry & { readonly unchecked?: string }>(),
+    result: returns<Registry & { readonly unchecked?: string; readonly warning?: string }>(),
     effect: 'write',
     target: ['registry'],
     access: 'operators',
