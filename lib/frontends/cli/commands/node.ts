@@ -11,7 +11,7 @@ import { type Act, addSharedOptions } from '../command.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { duration, gathered } from '../flags.js'
 import { namespaceColumn } from '../print/output.js'
-import { planLines } from '../print/plan-text.js'
+import { planLines, strandedLines } from '../print/plan-text.js'
 import { type Column, labelTexts, printable } from '../print/print.js'
 import { shownCall } from '../print/progress.js'
 import { TransferProgress } from '../print/transfer-progress.js'
@@ -131,9 +131,11 @@ async function drain(
     return await nodes.drain(ref, { ...session.call, ...(hold !== undefined && { timeoutMs: hold }), ...moves })
   }
   const { volumes } = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
-  const warnings = await dataLinesOf(volumes, moveVolumes ? 'move' : 'drain', { ...session.call, node: ref })
+  // The drain itself reports why it cannot be planned.
+  const plans = await nodes.planDrain(ref, session.call).catch(() => [])
+  const ofData = await dataLinesOf(volumes, moveVolumes ? 'move' : 'drain', { ...session.call, node: ref })
+  for (const line of [...strandedLines(plans, ref, { moveVolumes }), ...ofData]) session.output.say(`warning: ${line}`)
   let node = await begin()
-  for (const line of warnings) session.output.say(`warning: ${line}`)
   if (moveVolumes) {
     const { items } = await volumes.copies(session.call)
     sayKept(

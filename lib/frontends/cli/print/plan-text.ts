@@ -1,5 +1,7 @@
 /** The plan of a change as lines for people. Pure. */
-import type { FieldChange, PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
+
+import type { DrainedService, FieldChange, PlannedStep, ServicePlan } from '../../../model/tasks/service-plan.js'
+import { qualifiedName } from '../../../model/tenants/namespace.js'
 import { type ExitCode, exitCodes } from '../exit-codes.js'
 import { cut, printable } from './print.js'
 
@@ -25,6 +27,24 @@ export function planLines({
     ...(unplaced?.remedy ? [`  to free capacity: ${unplaced.remedy}`] : []),
   ]
   return [`${name}: ${action === 'none' ? 'no change' : action}`, ...lines.map((line) => `  ${printable(line)}`)]
+}
+
+/** The services whose tasks a drain stops without a replacement. */
+export function strandedLines(
+  plans: readonly DrainedService[],
+  node: string,
+  { moveVolumes }: { readonly moveVolumes?: boolean | undefined },
+): readonly string[] {
+  return plans.flatMap((plan) => {
+    const { unplaced, data = [] } = plan
+    const waitsForData = data.some(({ fate }) => fate === 'waits')
+    if (unplaced === undefined || (waitsForData && moveVolumes)) return []
+    const tasks = `${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of ${qualifiedName(plan, plan.name)}`
+    const move = waitsForData ? `skein node drain ${node} --move-volumes moves the data, and ` : ''
+    return printable(
+      `the drain stops ${tasks} that no other node can run: ${unplaced.why}; ${move}skein node activate ${node} ends the drain`,
+    )
+  })
 }
 
 /** A plan for `--format json`. The spec is left out, because its variables may be secret. */

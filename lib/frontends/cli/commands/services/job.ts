@@ -15,6 +15,7 @@ export function addJobCommands(program: Command, act: Act): void {
   add('runs <job>', 'list recent runs of a job, newest first').action(act(listRuns))
   add('run <job>', 'run a job now, replacing any run in progress, and wait for the result')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
+    .option('--if-idle', 'if a run is in progress, wait for it instead of replacing it')
     .action(act(runNow))
   add('suspend <job>', 'suspend the schedule of a job; a run in progress continues').action(
     act((session, ref: string) => setSuspended(session, ref, { suspended: true })),
@@ -84,11 +85,21 @@ async function listRuns(session: Session, ref: string): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function runNow(session: Session, ref: string, options: WaitOptions): Promise<ExitCode> {
-  const { id, name, stopped } = await jobOf(session, ref)
+async function runNow(session: Session, ref: string, options: WaitOptions & { readonly ifIdle?: boolean }): Promise<ExitCode> {
+  const service = await jobOf(session, ref)
+  const { id, name, stopped, job } = service
   if (stopped) {
     const words = `job ${name} is stopped; start it first with skein service start ${name}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+  }
+  if (job?.state === 'running') {
+    const startedAt = job.runs?.[0]?.startedAt
+    const run = `the run of ${name} that ${startedAt ? `started at ${timeText(startedAt)}` : 'is in progress'}`
+    if (options.ifIdle) {
+      session.output.say(`${run} continues; no new run was started`)
+      return waitFor(session, [service], options, 'restart')
+    }
+    session.output.say(`warning: ${run} is stopped, and the job starts over; --if-idle lets a run finish`)
   }
   return waitFor(session, [await (await session.cluster()).services.restart(id, session.call)], options, 'restart')
 }
