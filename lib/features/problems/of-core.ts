@@ -9,6 +9,7 @@ import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findRelease
 import { endOfLag, findElections, findLag } from './of-overload.js'
 import { endOfListener, endOfPorts, endOfReach, findPorts } from './of-ports.js'
 import { endOfJob, endOfRollout, findServices } from './of-services.js'
+import { endOfTakeover, findTakeovers } from './of-takeovers.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
 
@@ -22,6 +23,7 @@ export const coreProblems = {
     findElections,
     findPorts,
     findDials,
+    findTakeovers,
     findReleases,
     findKeepers,
     findWebhook,
@@ -37,6 +39,7 @@ export const coreProblems = {
     host: endOfHost,
     lag: endOfLag,
     dial: endOfDial,
+    takeover: endOfTakeover,
     ports: endOfPorts,
     releases: endOfReleases,
     tasks: endOfTasks,

@@ -1,0 +1,35 @@
+/** Finds the services that a deploy has stopped for a successor, and that no deploy is going to start or remove. Pure. */
+
+import { type Answer, askService, recovered } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+import { isSetAside } from '../../model/traffic/handover.js'
+import { unfinishedRelease } from '../../protocol/store/nouns/release/queries.js'
+
+/** A client of an earlier release runs its takeover itself, and the leader does not see that it is still at work. */
+const graceMs = 60_000
+
+export function* findTakeovers({ view }: Facts): Generator<Found> {
+  for (const service of view.services()) {
+    const { id, spec, namespace, updatedAtMs } = service
+    const stack = spec.labels?.[stackLabel]
+    if (stack === undefined || !isSetAside(spec) || unfinishedRelease(view, { stack, ...(namespace && { namespace }) })) continue
+    yield {
+      id: `takeover/${id}`,
+      kind: 'tasks',
+      severity: 'warning',
+      title: `${qualifiedName(service, spec.name)} stays stopped after an interrupted deploy`,
+      detail: 'the deploy stopped it for its successor, and neither started nor removed it afterwards',
+      remedy: `deploy the stack again, or run skein stack rollback ${stack}`,
+      scope: namespaceOf(service),
+      service: id,
+      sinceMs: updatedAtMs,
+      graceMs,
+    }
+  }
+}
+
+export function endOfTakeover(facts: Facts, id: string): Answer {
+  return askService(facts, id, () => recovered)
+}
