@@ -46,6 +46,12 @@ export class OptionWarnings {
     this.#logger.warn({}, words)
   }
 
+  /** Logs a warning of a write once, because an app may call `ensure` in a loop. */
+  ofWrite(words: string): void {
+    if (!this.#reported.has(words)) this.#logger.warn({}, words)
+    this.#reported.add(words)
+  }
+
   #warn(call: string, option: string, words: string): void {
     const key = `${call} ${option}`
     if (this.#reported.has(key)) return

@@ -56,9 +56,14 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
   /** Like `done`, but reads the service again after waiting, and waits for its routes. */
   const changed = async (o: WaitingCall | undefined, act: () => Promise<Service>, kind?: ChangeKind): Promise<Service> => {
     const beganMs = clock.now()
-    const written = await done(o, act, (answer) => goalUnlessStopped(kind ?? kindOfWrite(answer), answer))
+    const write = async (): Promise<Service> => {
+      const answer = await act()
+      for (const text of answer.warnings ?? []) warnings.ofWrite(text)
+      return answer
+    }
+    const written = await done(o, write, (answer) => goalUnlessStopped(kind ?? kindOfWrite(answer), answer))
     if (o?.wait !== true) return written
-    const service = await services.get(written.id, signalOf(o))
+    const service = { ...(await services.get(written.id, signalOf(o))), ...(written.warnings && { warnings: written.warnings }) }
     if (kind === 'scale' || kind === 'restart') return service
     const left = o.deadlineMs !== undefined && { deadlineMs: Math.max(1, beganMs + o.deadlineMs - clock.now()) }
     const warning = await unconfirmedRoutes(calls, [service], { ...signalOf(o), ...left })

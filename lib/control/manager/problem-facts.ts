@@ -82,6 +82,7 @@ export type Topic =
   | 'ports'
   | 'reach'
   | 'switch'
+  | 'proxy'
   | 'takeover'
   | 'listener'
   | 'blobs'

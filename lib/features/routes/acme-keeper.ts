@@ -59,6 +59,8 @@ export class AcmeKeeper {
   readonly #spentOf = new Map<string, string>()
   /** The hosts whose renewal a user has asked for. */
   readonly #asked = new Set<string>()
+  /** The hosts whose certificate's authority this leader has checked. */
+  readonly #checked = new Set<string>()
   #ordering: string | undefined
   readonly #budget = new OrderBudget()
 
@@ -106,6 +108,7 @@ export class AcmeKeeper {
     const hosts = this.#hosts()
     for (const host of this.#failures.keys()) if (!hosts.has(host)) this.#failures.delete(host)
     for (const host of this.#asked) if (!hosts.has(host)) this.#asked.delete(host)
+    for (const host of hosts.keys()) this.#warnOfOtherAuthority(host)
     await this.#removeRecord()
     // An order may take minutes, so a namespace gets one in each round.
     const served = new Set<string>()
@@ -121,6 +124,19 @@ export class AcmeKeeper {
       await this.#removeRecord()
     }
     return { againMs: Math.max(pollMs, this.#planNext() - clock.wallMs()) }
+  }
+
+  /** Browsers reject a staging authority's certificate, which would stay for two months. */
+  #warnOfOtherAuthority(host: string): void {
+    const { store, acme, clock, logger } = this.#world
+    if (acme === undefined || this.#checked.has(host)) return
+    this.#checked.add(host)
+    const issuer = store.view().secretByName(acmeSecretName(host))?.labels[directoryLabel]
+    if (!issuer || issuer === acme.directory || this.#dueMs(host) <= clock.wallMs()) return
+    logger.warn(
+      {},
+      `${host} keeps its certificate from ${issuer} until it is due; to replace it now, run skein certificate renew ${host}`,
+    )
   }
 
   /** A host that returns to ACME may still have a certificate from before, and then needs no order. */

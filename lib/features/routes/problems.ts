@@ -4,11 +4,12 @@ import { type Answer, closed, headOf, recovered, unknown } from '../../control/m
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { renewalMs } from './certificates.js'
+import { endOfUntrustedProxy, findUntrustedProxies } from './proxy-problems.js'
 import { endOfSwitch, findSwitches } from './switch-problems.js'
 
 export const routeProblems = {
-  finders: [findCertificates, findSwitches],
-  endings: { certificate: endOfCertificate, switch: endOfSwitch },
+  finders: [findCertificates, findSwitches, findUntrustedProxies],
+  endings: { certificate: endOfCertificate, switch: endOfSwitch, proxy: endOfUntrustedProxy },
 }
 
 function* findCertificates({ view, certificates }: Facts): Generator<Found> {

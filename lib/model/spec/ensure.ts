@@ -58,6 +58,22 @@ export function planEnsure(
   }
 }
 
+/** For a spec that `planEnsure` has left alone. A scale or a suspended schedule is an operator's choice, and no difference. */
+export function ignoredSpecWarnings(given: ServiceSpec, { spec, ensured }: Pick<Service, 'spec' | 'ensured'>): readonly string[] {
+  const [asked, running] = [givenReplicas(given), givenReplicas(spec)]
+  const hasOtherCount = asked !== undefined && asked !== running && running === ensured?.replicas
+  if (!hasOtherCount && shapesOf(unsuspended(spec)).includes(shapeOf(unsuspended(given)))) return []
+  return [
+    `services.ensure changed nothing: ${spec.name} has had this spec before, and now has another; to return to it, call services.update('${spec.name}', () => spec)`,
+  ]
+}
+
+function unsuspended(spec: ServiceSpec): ServiceSpec {
+  const { mode } = spec
+  if (typeof mode !== 'object' || mode.schedule === undefined) return spec
+  return { ...spec, mode: { ...mode, schedule: { ...mode.schedule, suspended: false } } }
+}
+
 /** The shapes that a caller may have given for this stored spec: the leader may have pinned its image. */
 function shapesOf(stored: ServiceSpec): readonly string[] {
   const [tag, pin] = stored.task.image?.split('@') ?? []

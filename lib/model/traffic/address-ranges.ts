@@ -22,3 +22,7 @@ export function addressMatcher(ranges: readonly string[]): (address: string) => 
 function familyOf(address: string): 'ipv4' | 'ipv6' {
   return address.includes(':') ? 'ipv6' : 'ipv4'
 }
+
+export function isLoopback(address: string): boolean {
+  return /^127\.|^::1$/.test(address)
+}

@@ -30,6 +30,25 @@ export function guardWarnings(was: ServiceSpec | undefined, now: ServiceSpec): r
   ]
 }
 
+/** For a deploy, which replaces whole specs and so drops what `service update` has added. */
+export function droppedGuardWarnings(was: ServiceSpec, now: ServiceSpec): readonly string[] {
+  return guardChanges(was.routes, now.routes).flatMap(({ key, before, after, guards }) =>
+    guards.flatMap((guard) => {
+      if (!guardsOf(after).includes(guard))
+        return `${now.name}: this deploy removes ${guard} from route ${key}; to keep it, add it to the route in the stack file`
+      // A new password file gives the secret a new name, and a new rate admits nobody else.
+      const isRoutine = guard === 'rateLimit' || (guard === 'basicAuth' && firstSecretOf(before) === firstSecretOf(after))
+      return isRoutine
+        ? []
+        : `${now.name}: this deploy changes ${guard} of route ${key}, which may admit other clients; a rule that was set with skein service update stays only if the stack file has it too`
+    }),
+  )
+}
+
+function firstSecretOf({ basicAuth }: Route): string | undefined {
+  return basicAuth?.secret.replace(/(?:-\d+)+$/, '')
+}
+
 /** Gives `restored` the guards of `present`, wherever it serves the same requests. @param source The restored version as it was. */
 export function keepingGuards(present: readonly Route[] | undefined, restored: ServiceSpec, source: ServiceSpec): ServiceSpec {
   const [routes, original] = [byKey(restored), byKey(source)]

@@ -93,6 +93,7 @@ function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
   if (sinceMs >= loadPeriodMs || isOtherwiseReserved(told, now) || !isDeepStrictEqual(told.closedPorts, now.closedPorts))
     return true
   if (told.isReplaced !== now.isReplaced || told.certificateEndsMs !== now.certificateEndsMs) return true
+  if (told.untrustedProxies?.length !== now.untrustedProxies?.length) return true
   return sinceMs >= pauseMs && differs(told, now)
 }
 

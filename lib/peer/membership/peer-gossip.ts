@@ -212,6 +212,7 @@ export class PeerGossip implements AsyncDisposable {
       ...(datagrams !== undefined && { datagrams }),
       ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
       ...(closedPorts && { closedPorts }),
+      ...(said.untrustedProxies && { untrustedProxies: said.untrustedProxies }),
       ...(isReplaced && { isReplaced }),
       ...(said.nodeVersion !== undefined && { nodeVersion: said.nodeVersion }),
       ...(said.mtu && { mtu: said.mtu }),

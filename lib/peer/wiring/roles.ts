@@ -170,10 +170,12 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   })
   gossip.meterLoad(peer.agent, (lag) => {
     const closedPorts = peer.ingress?.closedPorts()
+    const untrustedProxies = peer.ingress?.untrustedProxies.read(peer.clock.now()) ?? []
     return {
       ...health.sample(lag),
       ...platform(),
       ...(closedPorts && { closedPorts }),
+      ...(untrustedProxies.length > 0 && { untrustedProxies }),
       ...(isReplaced() && { isReplaced: true }),
     }
   })

@@ -7,6 +7,7 @@ import type { Availability, NodeDescription, NodeRole, NodeState, ShutdownProgre
 import type { NodeReason } from '../../model/reasons/node.js'
 import type { DrainedService } from '../../model/tasks/service-plan.js'
 import type { ClosedPort } from '../../model/traffic/closed-port.js'
+import type { UntrustedProxy } from '../../model/traffic/untrusted-proxy.js'
 import type { Call, WaitingCall } from './call.js'
 import type { VolumeTransfer } from './data/transfers.js'
 import { returns, verb } from './define.js'
@@ -89,6 +90,7 @@ export interface NodeLoad {
 /** A node's load as the managers have it. @internal */
 export interface ReportedLoad extends NodeLoad {
   readonly closedPorts?: readonly ClosedPort[]
+  readonly untrustedProxies?: readonly UntrustedProxy[]
   readonly isReplaced?: boolean
 }
 

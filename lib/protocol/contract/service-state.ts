@@ -20,6 +20,8 @@ export interface Service extends Meta {
   readonly ports?: readonly ResolvedPort[]
   /** The spec before the last update. */
   readonly previous?: ServiceSpec
+  /** Only in the result of `create`, `ensure`, `update` and `replace`: what needs your attention. The client logs these too. */
+  readonly warnings?: readonly string[]
   /** Absent until the service is updated. */
   readonly rollout?: Rollout
   /** The rollout in Swarm's words: updating, paused, completed, rollback_started, rollback_paused or rollback_completed. */

@@ -77,6 +77,7 @@ export interface Services extends ServiceRollouts {
   /**
    * Creates the service, or updates it to a spec that it has never had. Keeps a replica count that was set by other means. Every
    * process of an app may call this at its start. Resolves with the service as it is, which may have a newer spec.
+   * Its `warnings` then say so.
    * @throws ERR_SKEIN_FORBIDDEN with a worker's key, if something would have to change. Also ERR_SKEIN_NOT_FOUND (a secret,
    *   config or network in the spec), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_INVALID_SPEC,
    *   ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_PORT_IN_USE,

@@ -3,7 +3,7 @@
 import { nanoid } from 'nanoid'
 import { isOneOf, SkeinError } from '../../../base/errors.js'
 import { retry } from '../../../base/retry.js'
-import { planEnsure } from '../../../model/spec/ensure.js'
+import { ignoredSpecWarnings, planEnsure } from '../../../model/spec/ensure.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { Service as ServiceRecord, ServiceSpec } from '../../../model/spec/service.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -12,7 +12,7 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { CallContext, Handlers } from './handlers.js'
-import { presentService } from './present/present.js'
+import { presentService, withWarnings } from './present/present.js'
 import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
@@ -37,7 +37,8 @@ export function ensureHandler(
         : [{ op: 'service.ensured', name: spec.name, ensured: plan.ensured, ...inNamespace(context.namespace) }]
     if (plan.type !== 'write') {
       if (noted.length > 0 && !restrictedTo) await submit(noted, context)
-      return presentService(view, service as ServiceRecord)
+      const record = service as ServiceRecord
+      return withWarnings(presentService(view, record), plan.type === 'leave' ? ignoredSpecWarnings(spec, record) : [])
     }
     if (restrictedTo) throw notConfirmed(spec.name, service, restrictedTo)
     const writes = writesOver((ops, its) => submit([...ops, ...noted], its))

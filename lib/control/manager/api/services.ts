@@ -13,6 +13,7 @@ import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { hasEnded } from '../../../model/tasks/rollout.js'
 import { defaultNamespace, inNamespace, namespaceOf, type Visibility } from '../../../model/tenants/namespace.js'
 import { claimsOf, contest, yielding } from '../../../model/traffic/handover.js'
+import { openPortWarnings } from '../../../model/traffic/open-ports.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { List } from '../../../protocol/contract/objects.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -37,7 +38,7 @@ import { prepareSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
-import { presentService } from './present/present.js'
+import { presentService, withWarnings } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
 import type { ControlWorld } from './world.js'
 import { callerName, stackOps, submissionOf, type Writer } from './writer.js'
@@ -65,7 +66,7 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
         ],
         context,
       )
-      return shown(id, context)
+      return withWarnings(shown(id, context), openPortWarnings(undefined, spec))
     },
     'services.get': async ({ ref }, context) => {
       const record = find(ref, context)
@@ -98,7 +99,7 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
         ],
         context,
       )
-      return shown(record.id, context)
+      return withWarnings(shown(record.id, context), openPortWarnings(record.spec, spec))
     },
     'services.restart': async ({ ref }, context) => {
       const service = find(ref, context)

@@ -46,10 +46,10 @@ export async function createService(world: ApiWorld, request: ApiRequest): Promi
     sent,
     toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }),
   )
-  const { id } = await world.cluster.services
+  const created = await world.cluster.services
     .create(spec, asDeploy(request, spec))
     .catch((error: unknown) => inSwarmWords(world, error))
-  return { id, warnings }
+  return { id: created.id, warnings: [...warnings, ...(created.warnings ?? [])] }
 }
 
 export async function updateService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
@@ -77,7 +77,7 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
   const ofStop = now.stopped && !isForced ? [`${now.name} stays stopped; start it with skein service start ${now.name}`] : []
-  return [...warnings, ...ofPromises, ...ofStop, ...(isForced ? [] : jobWarnings(was, now))]
+  return [...warnings, ...(now.warnings ?? []), ...ofPromises, ...ofStop, ...(isForced ? [] : jobWarnings(was, now))]
 }
 
 /** Swarm's nodes would read the tag for these tasks, so a fix under the same tag arrives with an unchanged deploy. */

@@ -17,6 +17,7 @@ import {
 import type { TaskState } from '../../../model/tasks/task.js'
 import { reportedStatus, type TaskStatus } from '../../../model/tasks/task-status.js'
 import { type ClosedPort, closedPortsMax } from '../../../model/traffic/closed-port.js'
+import { type UntrustedProxy, untrustedProxiesMax } from '../../../model/traffic/untrusted-proxy.js'
 import { reportedStates, type TaskReport } from './session.js'
 
 /** The gossip scope that every manager replicates and to which workers send their rows. */
@@ -47,6 +48,8 @@ export interface OwnHealth {
   readonly certificateEndsMs?: number
   /** Absent if they are not known, as before release 0.6.0. */
   readonly closedPorts?: readonly ClosedPort[]
+  /** Absent if there are none, and before release 0.8.0. */
+  readonly untrustedProxies?: readonly UntrustedProxy[]
   /** True if skein's files were replaced since the peer started. */
   readonly isReplaced?: boolean
   /** See `NodeLoad` for both. Absent before release 0.7.0. */
@@ -97,6 +100,7 @@ const latestMs = 8.64e15
 const moment = refine(natural, (ms) => Math.min(ms, latestMs))
 
 const closedPort = object({ name: shortened, why: shortened, isIntended: boolean })
+const untrustedProxy = object({ service: shortened, address: shortened })
 
 export const readLoadRow = object({
   count: natural,
@@ -112,6 +116,7 @@ export const readLoadRow = object({
   datagrams: optional(boolean),
   certificateEndsMs: optional(moment),
   closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
+  untrustedProxies: optional(refine(array(untrustedProxy), (proxies) => proxies.slice(0, untrustedProxiesMax))),
   isReplaced: optional(boolean),
   nodeVersion: optional(refine(string, (version) => version.slice(0, 16))),
   mtu: optional(object({ host: natural, containers: natural })),

@@ -30,6 +30,7 @@ import { type NamesWorld, NodeNames } from './node-names.js'
 import { ProxyTraffic } from './proxy-traffic.js'
 import { takeOver } from './take-over.js'
 import { portInUse, TaskPorts } from './task-ports.js'
+import { UntrustedProxies } from './untrusted-proxies.js'
 import { watchProxy } from './watchdog.js'
 
 export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
@@ -83,6 +84,7 @@ export class Ingress implements TaskTraffic {
   /** Aborts when a stopping peer may not wait for connections any longer. */
   readonly #overdue = new AbortController()
   /** Includes proxies that are no longer needed and only finish their connections. */
+  readonly untrustedProxies = new UntrustedProxies()
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
   /** Set if this peer's proxies outlive it. */
@@ -449,6 +451,7 @@ export class Ingress implements TaskTraffic {
       wake: (service) => this.#world.wake(service),
       storeAccessRecords: (records) => this.#accessLogs.append(records),
       reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#world.clock.now()),
+      sawUntrustedProxy: (proxy) => this.untrustedProxies.take(proxy, this.#world.clock.now()),
       report: (metrics) => {
         if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
       },

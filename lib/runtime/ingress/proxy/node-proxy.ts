@@ -7,6 +7,7 @@ import { addressMatcher } from '../../../model/traffic/address-ranges.js'
 import { type CatalogTask, type CatalogUpdate, isPublic } from '../../../model/traffic/catalog.js'
 import type { ClosedPort } from '../../../model/traffic/closed-port.js'
 import type { HttpPorts } from '../../../model/traffic/http-route.js'
+import type { UntrustedProxy } from '../../../model/traffic/untrusted-proxy.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../protocol/contract/peers/proxy.js'
 import { Balancer, Catalog } from '../../discovery/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
@@ -24,6 +25,7 @@ import { Drains } from './drains.js'
 import { HttpRoutes } from './http/http-routes.js'
 import { answerLeader } from './http/leader-requests.js'
 import { passwordChecks } from './http/options/password-checks.js'
+import { ProxyWatch } from './http/proxy-watch.js'
 import { type AccessRecords, RequestTrace } from './http/request-trace.js'
 import { loadParser } from './http/upstream/with-undici.js'
 import { Listeners } from './listeners.js'
@@ -62,6 +64,7 @@ export interface PeerCalls {
   /** By the id of a service or a task. */
   reportTraffic(pid: number, byId: ReadonlyMap<string, Traffic>): void
   storeAccessRecords(records: AccessRecords): Promise<void>
+  sawUntrustedProxy(proxy: UntrustedProxy): void
 }
 
 export type ProxyMetrics = Readonly<Record<string, number | Readonly<Record<string, number>>>>
@@ -146,7 +149,8 @@ export class NodeProxy {
     this.#drains = new Drains(this.#context, this.#virtual, (task) => this.#announce(task, 'closeStreams'))
     this.#loopback = new LoopbackPorts(this.#context, (task) => void peer('taskLeft', task).catch(ignore))
     this.#trace = new RequestTrace(this.#context, (records) => peer('storeAccessRecords', records))
-    this.#http = new HttpRoutes(this.#context, this.#trace)
+    const proxies = new ProxyWatch((seen) => void peer('sawUntrustedProxy', seen).catch(ignore))
+    this.#http = new HttpRoutes(this.#context, this.#trace, proxies)
     this.#parts = [this.#published, this.#http, this.#virtual, this.#loopback]
   }
 

@@ -218,10 +218,14 @@ export function reservationsOf(view: View, node: string, counts = (_service: str
   }
 }
 
+export function withWarnings(service: Service, warnings: readonly string[]): Service {
+  return warnings.length === 0 ? service : { ...service, warnings }
+}
+
 /** The reasons for closed ports would not fit into a list of thousands of nodes. */
 function presentLoad(load: ReportedLoad | undefined): ReportedLoad | undefined {
   if (load === undefined) return undefined
-  const { closedPorts: _, isReplaced: __, ...figures } = load
+  const { closedPorts: _, isReplaced: __, untrustedProxies: ___, ...figures } = load
   return figures
 }
 

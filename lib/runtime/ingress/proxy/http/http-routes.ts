@@ -19,6 +19,7 @@ import { mayLeave, type Origin, readTarget, requestHeaders, type Target } from '
 import { accessRulesFor } from './options/other-spellings.js'
 import { RateLimits } from './options/rate-limit.js'
 import { stepsOf } from './options/steps.js'
+import type { ProxyWatch } from './proxy-watch.js'
 import { headerOf, RequestContext, type Step, setHeader } from './request-context.js'
 import type { RequestTrace } from './request-trace.js'
 import { type Upstream, upstreamOf, upstreamOfVersion } from './versions.js'
@@ -42,6 +43,7 @@ export class HttpRoutes implements ProxyPart {
   readonly #context: ProxyContext
   readonly #exchanges: ExchangeWorld
   readonly #trace: RequestTrace
+  readonly #proxies: ProxyWatch
   readonly #rateLimits: RateLimits
   /** The latest ACME challenge of each host (RFC 8555 §8.3). */
   readonly #challenges = new Map<string, { readonly path: string; readonly answer: string }>()
@@ -52,7 +54,8 @@ export class HttpRoutes implements ProxyPart {
   #schemes: readonly Scheme[] = []
   #front: Front | undefined
 
-  constructor(context: ProxyContext, trace: RequestTrace) {
+  constructor(context: ProxyContext, trace: RequestTrace, proxies: ProxyWatch) {
+    this.#proxies = proxies
     this.#trace = trace
     this.#context = context
     this.#rateLimits = new RateLimits(context.counters)
@@ -192,6 +195,7 @@ export class HttpRoutes implements ProxyPart {
     const request = new RequestContext(downstream, target ?? noTarget, origin, this.#ended)
     request.service = entry?.to.service
     counters.add('requests')
+    if (entry !== undefined) this.#proxies.note(entry, entry.service.id, connection, downstream.head.headers)
     if (target === undefined || (entry !== undefined && mayLeaveRoute(entry, target))) {
       const cause = 'the host or path of the request is malformed'
       counters.add('malformed_requests')

@@ -1,0 +1,31 @@
+/** Lists the services whose address rules see a load balancer in place of their clients. Pure. */
+
+import { type Answer, closed } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { qualifiedName } from '../../model/tenants/namespace.js'
+import { mistakesProxy } from '../../model/traffic/untrusted-proxy.js'
+
+/** Only the cluster's admin can trust a proxy, so the problem belongs to no namespace. */
+export function* findUntrustedProxies({ view, load }: Facts): Generator<Found> {
+  const listed = new Set<string>()
+  for (const node of view.nodes())
+    for (const { service: id, address } of load(node.id)?.untrustedProxies ?? []) {
+      const service = view.service(id)
+      if (listed.has(id) || !service?.spec.routes?.some((route) => mistakesProxy(route, address))) continue
+      listed.add(id)
+      yield {
+        id: `proxy/${id}`,
+        kind: 'route',
+        severity: 'warning',
+        title: `${qualifiedName(service, service.spec.name)} gets requests through a proxy that is not trusted`,
+        detail: `${address} sends forwarded headers to ${node.name}; allow, deny and rateLimit see only that address, so they treat all its clients as one`,
+        remedy: `if it is your load balancer, start every node behind it with --trusted-proxy ${address}`,
+        service: id,
+        isLive: true,
+      }
+    }
+}
+
+export function endOfUntrustedProxy(): Answer {
+  return closed('no node reports such requests any more')
+}
