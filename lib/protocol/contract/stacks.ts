@@ -218,7 +218,10 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. `missing` builds only those that the stack lacks. Default true. */
   readonly build?: boolean | 'missing' | undefined
-  /** `missing` keeps the digest that a tag has in this stack, or has got from `stacks.pull`. Default `always`: tags are resolved again. */
+  /**
+   * `missing` keeps the digest that a tag has in this stack, or has got from `stacks.pull`. `always` resolves tags again.
+   * Default: as `always`, with a warning if that changes the image of a service with data.
+   */
   readonly pull?: 'always' | 'missing' | undefined
   /** Deploys only these services, named as in the file or in the cluster, and leaves the others alone. Default: all. */
   readonly services?: readonly string[] | undefined
@@ -438,6 +441,8 @@ export interface RemovedStack {
   readonly networksRemoved: readonly string[]
   /** The names of the deleted volumes. Present only with the option `volumes`. */
   readonly volumesRemoved?: readonly string[]
+  /** What needs your attention, such as a forgotten Compose mode. Absent if there is nothing. */
+  readonly warnings?: readonly string[]
   /** The services whose processes were waited for. */
   readonly ended: readonly GoalOutcome[]
 }

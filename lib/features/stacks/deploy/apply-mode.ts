@@ -17,6 +17,7 @@ import {
   modeOfService,
   type StackMode,
 } from '../../../model/stacks/stack-mode.js'
+import { isLoopback } from '../../../model/traffic/address-ranges.js'
 import { formatClaim } from '../../../model/traffic/port.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
@@ -160,7 +161,7 @@ function notesOn(redirects: readonly Redirect[], words: (to: string) => string):
 
 function firewallWarnings(spec: ServiceSpec): readonly Remark[] {
   const open = portsOf(spec)
-    .filter(({ mode, address = '' }) => isContainer(spec.task) && mode === 'host' && !/^127\.|^::1$/.test(address))
+    .filter(({ mode, address = '' }) => isContainer(spec.task) && mode === 'host' && !isLoopback(address))
     .map(({ published: port, target, protocol = 'tcp', address }) =>
       port ? formatClaim({ port, protocol, address }) : `a free port for ${target}`,
     )

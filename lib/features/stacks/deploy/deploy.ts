@@ -26,6 +26,7 @@ import { runInClient } from './client-run.js'
 import { DeployRecord } from './deploy-record.js'
 import { acceptEmptyData } from './empty-data.js'
 import { intentOf } from './intent.js'
+import { warnOfKeptImages } from './kept-images.js'
 import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
@@ -33,7 +34,7 @@ import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepa
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
-import { remarkOnChange, warningsSoFar } from './warnings.js'
+import { remarkOnChange, warningsSoFar, warnOfInterruptions } from './warnings.js'
 
 const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
@@ -93,6 +94,7 @@ export async function deployLoaded(
   // Builds can take minutes, so the cluster is read again afterwards.
   let prepared = built === given ? first : await prepareAgain()
   refuseChangedStack(prepared, ifVersion)
+  if (prepared !== first) await warnOfInterruptions(flow, prepared)
   const prunesMore = prepared.services.remove.some(({ id }) => !first.services.remove.some((shown) => shown.id === id))
   if (isConfirmed && prunesMore) refuseChangedStack(prepared, versionOf(first))
   flow.throwIfOver()
@@ -223,6 +225,7 @@ async function carryOut(
     } else await runInClient(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.
+    warnOfKeptImages(flow, record.result())
     warnOfZeroReplicas(flow, prepared.stack.services, record.outcomes.services)
     await warnOfLocalSnapshots(flow, record.outcomes.services).catch(() => undefined)
     await noteUnreachableNames(flow, record.outcomes.services).catch(() => undefined)

@@ -22,8 +22,10 @@ import { defined } from '../compose/readers.js'
 import { inStartOrder } from '../compose/service/relations.js'
 import { refuseLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
+import { movedTagWarnings } from '../images/moved-tags.js'
 import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
 import { readMemory, refuseWithoutMemory } from '../memory.js'
+import { accessWarnings } from './access-warnings.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
 import { type AppliedMode, applyMode, type ModeOptions } from './apply-mode.js'
 import { downtimeNotes } from './downtime.js'
@@ -132,6 +134,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     ...sharedVolumeWarnings(stack.name, stack.services, current),
     ...(await admitSecondWriters(flow, secondWriters(services.create, prune ? [] : orphansOf(current, stack)), o)),
   ]
+  const movedTags = o.pull === undefined ? await movedTagWarnings(flow, given, services) : []
   const hasStoppedService = current.some(({ spec }) => spec.labels?.[stackLabel] === stack.name && isSetAside(spec))
   return {
     ...applied,
@@ -140,7 +143,14 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       planned: applied.files.planned.filter(({ services }) => services.length === 0 || services.some(isSelected)),
       uploads: applied.files.uploads.filter(({ service }) => isSelected(service)),
     },
-    remarks: [...joinings, ...applied.remarks, ...stack.services.flatMap(downtimeNotes), ...stopped.remarks],
+    remarks: [
+      ...joinings,
+      ...applied.remarks,
+      ...stack.services.flatMap(downtimeNotes),
+      ...stopped.remarks,
+      ...accessWarnings(services, o),
+      ...movedTags,
+    ],
     stack,
     services,
     networks,

@@ -119,6 +119,9 @@ class FilesPlan {
       },
     )
     if (upload === undefined) throw this.#missing(service, path, 'x-skein-files')
+    const isFirst = !this.#running.some((spec) => spec.name === service && spec.task.files !== undefined)
+    if (isFirst && upload.folder.entries.some((entry) => /^[^/]*\/\.env$/.test(entry.path)))
+      this.#say('warn', `${service}: ${source} is uploaded with its .env file; to leave that out, add .env to .skeinignore`)
     this.#change(service, (task) => withCode(task, path, upload))
     this.#read.push({ path: source, services: [service], upload })
   }

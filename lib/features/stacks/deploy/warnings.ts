@@ -3,6 +3,7 @@
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
+import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { PreparedDeploy } from './prepare.js'
@@ -13,6 +14,12 @@ export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): 
   for (const text of prepared.sharedVolumes) flow.warn('volume', text)
   for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
+  await warnOfInterruptions(flow, prepared)
+}
+
+export async function warnOfInterruptions(flow: Workflow, { services }: PreparedDeploy): Promise<void> {
+  const texts = await interruptionWarnings(services.update, (specs) => flow.cluster.services.planAll(specs, flow.call))
+  for (const text of texts) flow.warn('placement', text)
 }
 
 /** The loader's warnings, and those that the call has emitted. Each of those is placed at the first service that it names. */

@@ -52,7 +52,7 @@ function standsFor(pin: ImagePin, reference: string | undefined): boolean {
   return reference !== undefined && isPinned(pin) && tagOf(pin.image) === tagOf(reference)
 }
 
-function tagOf(image: string): string {
+export function tagOf(image: string): string {
   const reference = readImage(image)
   return reference === undefined ? image : canonicalImage({ ...reference, digest: undefined })
 }

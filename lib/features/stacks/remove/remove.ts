@@ -10,6 +10,7 @@ import { namedSourceOf } from '../../../model/data/volume.js'
 import { bringBackCommand, folderOfCopy } from '../../../model/stacks/folder-copies.js'
 import { removalWaves } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import { withFence } from '../../../protocol/contract/call-options.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
@@ -94,13 +95,20 @@ export async function removeStacks(
     await removeVolume(flow, name, writeOf({ [stackLabel]: stack })).catch((error: unknown) => failed(name, error))
   for (const line of [...ofData, ...(volumes?.kept ?? [])]) flow.note('removal', line)
   for (const stack of stacks) await warnOfCopies(flow, stack)
+  for (const { stack, specs, keepsHistory } of removals)
+    if (!keepsHistory && !o?.keepSettings && specs.some((spec) => modeOfService(spec) === 'compose'))
+      flow.warn(
+        'mode',
+        `the cluster forgets that ${stack} ran in Compose mode; unless its file has \`x-skein-mode: compose\`, deploy it again with --mode compose`,
+      )
+  const warnings = flow.warnings.map(({ text, details = [] }) => [text, ...details].join('\n'))
   const removed = {
     removed: done.service,
     secretsRemoved: done.secret,
     configsRemoved: done.config,
     networksRemoved: done.network,
   }
-  return { ...removed, ...(volumes && { volumesRemoved }), ended }
+  return { ...removed, ...(volumes && { volumesRemoved }), ended, ...(warnings.length > 0 && { warnings }) }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if a node went offline during the removal */

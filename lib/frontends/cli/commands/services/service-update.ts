@@ -5,6 +5,7 @@ import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { ignoredReplicasText, scalesByItself } from '../../../../model/spec/autoscale.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../../../model/spec/service.js'
+import { interruptionWarnings } from '../../../../model/tasks/interruptions.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
 import { changeSpec, missingNames } from '../../service-spec/change.js'
@@ -150,6 +151,7 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   }
   // The write would upload the folder too, but in silence.
   if (options.files) await withFilesSent(session, change((await services.get(ref, session.call)).spec))
+  if (!isScale) await warnOfInterruption(session, ref, change)
   let before: ServiceSpec | undefined
   const pin =
     options.image === undefined ? undefined : await withImagePinned(session, change((await services.get(ref, session.call)).spec))
@@ -173,6 +175,15 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   if (options.force === true && isDeepStrictEqual(before?.task, service.spec.task))
     return waitFor(session, [await services.restart(service.id, session.call)], options, 'restart')
   return waitFor(session, [service], options, before && isScaledOrRelabelled(before, service.spec) ? 'scale' : 'deploy')
+}
+
+async function warnOfInterruption(session: Session, ref: string, change: Edit['change']): Promise<void> {
+  const { services } = await session.cluster()
+  const current = await services.get(ref, session.call)
+  const texts = await interruptionWarnings([{ current, spec: change(current.spec) }], (specs) =>
+    services.planAll(specs, session.call),
+  )
+  for (const text of texts) session.output.say(`warning: ${text}`)
 }
 
 async function printPlan(

@@ -40,6 +40,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
       services: flags.service,
       shareVolumes: flags.shareVolumes,
       start: flags.start,
+      pull: flags.pull,
       build,
       ifVersion,
       wait: !detach,

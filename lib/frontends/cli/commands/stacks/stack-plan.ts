@@ -1,6 +1,6 @@
 /** `skein stack plan`: what a deploy would do. Changes nothing. */
 import type { StackMode } from '../../../../model/stacks/stack-mode.js'
-import type { StackPlan } from '../../../../protocol/contract/stacks.js'
+import type { PlanOptions, StackPlan } from '../../../../protocol/contract/stacks.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
 import { differences } from '../../service-spec/differences.js'
@@ -15,6 +15,7 @@ export interface PlanFlags {
   readonly service?: readonly string[]
   readonly shareVolumes?: boolean
   readonly start?: boolean
+  readonly pull?: PlanOptions['pull']
   /** False with `--no-build`. */
   readonly build?: boolean
 }
@@ -33,6 +34,7 @@ export async function planStack(
       prune: flags.prune,
       shareVolumes: flags.shareVolumes,
       start: flags.start,
+      pull: flags.pull,
       build: flags.build,
       mode: flags.mode,
       services: flags.service,

@@ -43,6 +43,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .addOption(modeOption())
     .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)
     .option('--prune', 'plan a deploy with --prune')
+    .addOption(pullOption())
     .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
     .option('--exit-code', exitCodeWords)
@@ -95,6 +96,7 @@ function addDeployOptions(command: Command): Command {
     .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
     .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', gathered)
     .addOption(startOption())
+    .addOption(pullOption())
     .option('--no-build', 'use existing images instead of building them')
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
@@ -102,6 +104,11 @@ function addDeployOptions(command: Command): Command {
 
 function startOption(): Option {
   return new Option('--start', 'start stopped services; without it, they and their dependents cannot be changed')
+}
+
+function pullOption(): Option {
+  const words = 'missing keeps the images that services run; always resolves tags again, without a warning'
+  return new Option('--pull <policy>', words).choices(['always', 'missing'])
 }
 
 function modeOption(): Option {

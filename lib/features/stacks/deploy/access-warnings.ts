@@ -1,0 +1,19 @@
+/** Names the access rules that a deploy removes, or lets clients bypass. Pure. */
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import { openPortWarnings } from '../../../model/traffic/open-ports.js'
+import { droppedGuardWarnings } from '../../../model/traffic/route-guards.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
+import type { DeployPlan } from '../compose/deploy-plan.js'
+import type { ModeOptions } from './apply-mode.js'
+
+/** A rollback names the rules that it removes in its own words. */
+export function accessWarnings(
+  { create, update }: DeployPlan<{ readonly spec: ServiceSpec }>,
+  { isRollback }: ModeOptions,
+): readonly Remark[] {
+  return [
+    ...create.flatMap((spec) => openPortWarnings(undefined, spec)),
+    ...update.flatMap(({ current, spec }) => openPortWarnings(current.spec, spec)),
+    ...(isRollback ? [] : update.flatMap(({ current, spec }) => droppedGuardWarnings(current.spec, spec))),
+  ].map((text) => ({ type: 'warning', about: 'network', text }))
+}

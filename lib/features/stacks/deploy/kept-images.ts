@@ -1,0 +1,19 @@
+import type { Workflow } from '../../../control/client/workflow.js'
+import { imageText } from '../../../model/stacks/kept-service.js'
+import type { DeployResult } from '../../../protocol/contract/stacks.js'
+
+/** Each service is rolled back alone. A scheduled job has no rollout that could fail, so it would run the broken image later. */
+export function warnOfKeptImages(flow: Workflow, { stack, services }: DeployResult): void {
+  // A job without a schedule has had its run.
+  const lasting = services.map(({ service }) => service).filter(({ job, spec }) => job === undefined || spec.mode?.schedule)
+  for (const { service, state } of services) {
+    const failed = state === 'rolled-back' && service.previous ? imageText(service.previous.task) : undefined
+    if (failed === undefined || failed === imageText(service.spec.task)) continue
+    const names = lasting.flatMap(({ name, spec }) => (imageText(spec.task) === failed ? name : []))
+    if (names.length === 0) continue
+    flow.warn(
+      'rollout',
+      `${names.join(', ')} ${names.length === 1 ? 'keeps' : 'keep'} the image with which ${service.name} failed; to undo the whole deploy, run skein stack rollback ${stack}`,
+    )
+  }
+}

@@ -1,0 +1,39 @@
+/** Warns when a deploy gives a service with data a newer image that its file does not ask for. */
+
+import type { Workflow } from '../../../control/client/workflow.js'
+import { type PlaceKind, placesOf } from '../../../model/data/places.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
+import type { DeployPlan } from '../compose/deploy-plan.js'
+import { tagOf } from './known.js'
+
+const withoutData: readonly PlaceKind[] = ['read-only-host', 'project', 'upload', 'process', 'system', 'scratch']
+
+/** @param files The stack before its tags were resolved. */
+export async function movedTagWarnings(
+  flow: Workflow,
+  files: Stack,
+  { update }: DeployPlan<Service>,
+): Promise<readonly Remark[]> {
+  const stated = new Map(files.services.map(({ name, task }) => [name, task.image]))
+  const built = files.builds.map(({ service }) => stated.get(service))
+  const remarks: Remark[] = []
+  for (const { current, spec } of update) {
+    const [tag, was = '', now = ''] = [stated.get(spec.name), current.spec.task.image, spec.task.image]
+    if (tag === undefined || tag.includes('@') || built.includes(tag) || tagOf(was) !== tagOf(now)) continue
+    const [before, after] = [was.split('@')[1], now.split('@')[1]]
+    if (before === undefined || after === undefined || before === after || !(await hasData(flow, current))) continue
+    const text = `${spec.name} has data, and restarts on another image because the tag ${tag} has moved; deploy with --pull missing to keep running images, or with --pull always to accept new ones`
+    remarks.push({ type: 'warning', about: 'image', text, details: [`until now it ran ${was}`] })
+  }
+  return remarks
+}
+
+async function hasData({ cluster, call }: Workflow, { id, spec }: Service): Promise<boolean> {
+  if (placesOf(resolveServiceSpec(spec).resolved).some(({ kind }) => !withoutData.includes(kind))) return true
+  // Only the cluster knows of a database in the image's VOLUME, and only from feature level 8.
+  const fates = await cluster.volumes.plan('remove', { ...call, services: [id] }).catch(() => [])
+  return fates.some(({ kind }) => kind === 'database')
+}

@@ -1,0 +1,44 @@
+/** Finds the start-first updates that interrupt their service after all, because no node has capacity for a second task. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { isSkeinError } from '../../base/errors.js'
+import { resolveServiceSpec } from '../spec/resolve-service.js'
+import type { ServiceSpec } from '../spec/service.js'
+import type { ServicePlan } from './service-plan.js'
+import { updateOrderOf } from './update-order.js'
+
+interface Update {
+  readonly current: {
+    readonly spec: ServiceSpec
+    readonly desired: number
+    readonly running: number
+    readonly namespace?: string
+  }
+  readonly spec: ServiceSpec
+}
+
+/** Empty if the cluster cannot tell, because the update itself must not fail for that. */
+export async function interruptionWarnings(
+  updates: readonly Update[],
+  plan: (specs: readonly ServiceSpec[]) => Promise<readonly ServicePlan[]>,
+): Promise<readonly string[]> {
+  const specs = updates.filter(mayLackCapacity).map(({ spec }) => spec)
+  if (specs.length === 0) return []
+  const plans = await plan(specs).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
+    return []
+  })
+  return plans
+    .filter(({ leastRunning, steps }) => leastRunning === 0 && steps.some(({ order }) => order === 'stop-first'))
+    .map(
+      ({ name }) =>
+        `${name} is down during this update: no node has capacity for a second task, so its only task stops before the new one is prepared; free some capacity, set minRunning to 1 (--min-running, x-skein-min-running) to wait for it, or accept this with the order stop-first`,
+    )
+}
+
+/** A plan copies the leader's tables, so most updates should need none. A namespace may give reservations by default. */
+function mayLackCapacity({ current, spec }: Update): boolean {
+  if (current.desired !== 1 || current.running !== 1 || isDeepStrictEqual(current.spec.task, spec.task)) return false
+  const isBounded = (spec.task.resources ?? spec.placement ?? current.namespace) !== undefined
+  return isBounded && updateOrderOf(spec, resolveServiceSpec(spec).resolved) === 'start-first'
+}
