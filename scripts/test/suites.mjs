@@ -81,6 +81,7 @@ const named = {
     'system/engine/off-site',
     'system/traffic/vite-shop',
     'system/dashboard-stop',
+    'virtual/deploy-warnings',
     'virtual/stopped-services',
     'virtual/stopped-stacks',
     'virtual/long-migrations',

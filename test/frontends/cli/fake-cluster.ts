@@ -383,7 +383,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
         return listOf(state.nodes)
       },
       checkHosts: async () => [],
-      planDrain: needsPeers,
+      planDrain: async () => [],
       async drain(ref) {
         heard('nodes.drain', ref)
         return { ...find('node', state.nodes, ref), availability: 'drain' }

@@ -5,7 +5,6 @@ import { Command, type ParseOptionsResult } from 'commander'
 import { SkeinError } from '../../../../base/errors.js'
 import { ignoredReplicasText, scalesByItself } from '../../../../model/spec/autoscale.js'
 import { isScaledOrRelabelled, type ServiceSpec } from '../../../../model/spec/service.js'
-import { interruptionWarnings } from '../../../../model/tasks/interruptions.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { planExitCode, planLines, planValue } from '../../print/plan-text.js'
 import { changeSpec, missingNames } from '../../service-spec/change.js'
@@ -180,6 +179,8 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
 async function warnOfInterruption(session: Session, ref: string, change: Edit['change']): Promise<void> {
   const { services } = await session.cluster()
   const current = await services.get(ref, session.call)
+  // Imported lazily because it loads the validation library.
+  const { interruptionWarnings } = await import('../../../../model/tasks/interruptions.js')
   const texts = await interruptionWarnings([{ current, spec: change(current.spec) }], (specs) =>
     services.planAll(specs, session.call),
   )

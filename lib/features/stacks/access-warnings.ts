@@ -1,15 +1,14 @@
 /** Names the access rules that a deploy removes, or lets clients bypass. Pure. */
-import type { ServiceSpec } from '../../../model/spec/service.js'
-import { openPortWarnings } from '../../../model/traffic/open-ports.js'
-import { droppedGuardWarnings } from '../../../model/traffic/route-guards.js'
-import type { Remark } from '../../../protocol/contract/waiting.js'
-import type { DeployPlan } from '../compose/deploy-plan.js'
-import type { ModeOptions } from './apply-mode.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
+import { openPortWarnings } from '../../model/traffic/open-ports.js'
+import { droppedGuardWarnings } from '../../model/traffic/route-guards.js'
+import type { Remark } from '../../protocol/contract/waiting.js'
+import type { DeployPlan } from './compose/deploy-plan.js'
 
 /** A rollback names the rules that it removes in its own words. */
 export function accessWarnings(
   { create, update }: DeployPlan<{ readonly spec: ServiceSpec }>,
-  { isRollback }: ModeOptions,
+  { isRollback }: { readonly isRollback?: boolean },
 ): readonly Remark[] {
   return [
     ...create.flatMap((spec) => openPortWarnings(undefined, spec)),
