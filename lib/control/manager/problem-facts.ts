@@ -86,6 +86,8 @@ export type Topic =
   | 'ports'
   | 'reach'
   | 'switch'
+  | 'proxy'
+  | 'takeover'
   | 'listener'
   | 'blobs'
   | 'unsaved'

@@ -150,6 +150,7 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   }
   // The write would upload the folder too, but in silence.
   if (options.files) await withFilesSent(session, change((await services.get(ref, session.call)).spec))
+  if (!isScale) await warnOfInterruption(session, ref, change)
   let before: ServiceSpec | undefined
   const pin =
     options.image === undefined ? undefined : await withImagePinned(session, change((await services.get(ref, session.call)).spec))
@@ -173,6 +174,17 @@ async function write(session: Session, ref: string, options: UpdateFlags, { chan
   if (options.force === true && isDeepStrictEqual(before?.task, service.spec.task))
     return waitFor(session, [await services.restart(service.id, session.call)], options, 'restart')
   return waitFor(session, [service], options, before && isScaledOrRelabelled(before, service.spec) ? 'scale' : 'deploy')
+}
+
+async function warnOfInterruption(session: Session, ref: string, change: Edit['change']): Promise<void> {
+  const { services } = await session.cluster()
+  const current = await services.get(ref, session.call)
+  // Imported lazily because it loads the validation library.
+  const { interruptionWarnings } = await import('../../../../model/tasks/interruptions.js')
+  const texts = await interruptionWarnings([{ current, spec: change(current.spec) }], (specs) =>
+    services.planAll(specs, session.call),
+  )
+  for (const text of texts) session.output.say(`warning: ${text}`)
 }
 
 async function printPlan(
