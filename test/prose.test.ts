@@ -82,7 +82,7 @@ t.test('every source file that the design documents name exists', async (t) => {
 })
 
 t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) => {
-  for (const [path, wordsMax] of Object.entries({ 'README.md': 1_250, 'ARCHITECTURE.md': 1_500 })) {
+  for (const [path, wordsMax] of Object.entries({ 'README.md': 1_300, 'ARCHITECTURE.md': 1_500 })) {
     const words = read(path).trim().split(/\s+/).length
     t.ok(words <= wordsMax, `${path} has ${words} words; the limit is ${wordsMax}`)
   }

@@ -83,8 +83,8 @@ export class Ingress implements TaskTraffic {
   readonly #challenges = new Map<string, ProxyRequest>()
   /** Aborts when a stopping peer may not wait for connections any longer. */
   readonly #overdue = new AbortController()
-  /** Includes proxies that are no longer needed and only finish their connections. */
   readonly untrustedProxies = new UntrustedProxies()
+  /** Includes proxies that are no longer needed and only finish their connections. */
   readonly #started = new Set<StartedProxy>()
   #proxy: StartedProxy | undefined
   /** Set if this peer's proxies outlive it. */
