@@ -74,7 +74,11 @@ export interface BackupHistory {
   /** `damaged` names the run that has failed, in case its mark could not be written. */
   readonly verified?: { readonly atMs: number; readonly failure: string; readonly damaged?: string }
   readonly pruned?: { readonly atMs: number; readonly failure: string }
+  /** The bindings whose backup script has last run a pipeline without pipefail. */
+  readonly withoutPipefail?: readonly string[]
 }
+
+export const pipefailLevel = 8
 
 export const scheduleId = 'backup schedule'
 export const scheduleDefaults = { cron: '0 3 * * *', keep: { last: 3, daily: 7, weekly: 4 } } as const

@@ -16,7 +16,7 @@ import { namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js
 import { omissionsOf } from './left-out.js'
 import { carelessScripts } from './plan.js'
 import { unsavedFiles } from './project-files.js'
-import { errexitAdvice } from './script-risks.js'
+import { errexitAdvice, pipefailAdvice, pipefailCheck } from './script-risks.js'
 
 /** Without a schedule, backups count as in use for this long after the last one. That covers a weekly cron job. */
 const inUseMs = 8 * 86_400_000
@@ -84,14 +84,21 @@ export function endOfBackupPause(facts: Facts, name: string): Answer {
 export function* findCarelessScripts({ view }: Facts): Generator<Found> {
   if (view.backupSchedule() === undefined) return
   const names = Array.from(view.volumes(), ({ name }) => name)
-  for (const service of new Set(carelessScripts(view, names).map((each) => each.service)))
+  const piped = (view.backupHistory().withoutPipefail ?? [])
+    .map(backupModesOf(view))
+    .flatMap(({ mode, by }) => (mode === 'command' && by && pipefailCheck(by.setting.command ?? []) ? by : []))
+  const causes = new Map<Service, { readonly cause: string; readonly remedy: string }>()
+  for (const { service } of piped) causes.set(service, { cause: 'runs a pipeline without pipefail', remedy: pipefailAdvice })
+  for (const { service } of carelessScripts(view, names))
+    causes.set(service, { cause: 'continues after a failed command', remedy: errexitAdvice })
+  for (const [service, { cause, remedy }] of causes)
     yield {
       id: `backupScript/${service.id}`,
       kind: 'backup',
       severity: 'warning',
       title: `The backup script of ${qualifiedName(service, service.spec.name)} can hide a failure`,
-      detail: 'it continues after a failed command, so a partial dump counts as complete and replaces good backups',
-      remedy: errexitAdvice,
+      detail: `it ${cause}, so a partial dump counts as complete and replaces good backups`,
+      remedy,
       scope: namespaceOf(service),
       service: service.id,
     }

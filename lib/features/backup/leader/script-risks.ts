@@ -40,6 +40,7 @@ export function pipefailCheck(command: readonly string[]): readonly string[] | u
   return ['/bin/sh', '-c', 'for shell; do "$shell" -o pipefail -c : 2>/dev/null && exit 0; done; exit 3', 'sh', ...shells]
 }
 
+export const pipefailAdvice = 'remove the pipe, or give the script as a string and add bash to the image'
 export const errexitAdvice = 'begin it with set -e, or with set +e if it handles failures itself'
 
 function scriptOf([shell = '', ...rest]: readonly string[]): Script | undefined {

@@ -10,8 +10,9 @@ import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { defaultCommandTimeoutMs, tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
+import { pipefailLevel } from '../../../model/data/off-site.js'
 import { sourceOf } from '../../../model/data/volume.js'
-import { nodeLevelOf } from '../../../model/level.js'
+import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { taskId } from '../../../model/tasks/task.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
@@ -26,7 +27,7 @@ import { PermanentError, runBefore } from '../../volumes/transfers/passes.js'
 import { type ArchiveListener, type Directory, directoriesTo, storedArchive, storedFile } from '../command-archive.js'
 import { throwIfAborted } from '../off-site/target.js'
 import { again, atMost, commandOutput } from './command-output.js'
-import { pipefailCheck } from './script-risks.js'
+import { pipefailAdvice, pipefailCheck } from './script-risks.js'
 
 /** An older node archives a vanishing file as zeros, recognises no database, and cannot kill a command. */
 const modesLevel = 7
@@ -136,12 +137,8 @@ export class UnpausedData {
         `the output of its backup command cannot be restored: ${error.message}; print an uncompressed tar archive, or set file`,
       )
     }
-    const check = pipefailCheck(command)
     // The archive is complete, so a failed check must not fail the backup.
-    if (check !== undefined && (await this.#exitCodeOf(check, node, task, signal).catch(() => undefined)) === 3)
-      remarks.omissions.push(
-        `the backup script of ${service.spec.name} runs without pipefail, so a dump that fails within its pipeline counts as complete; remove the pipe, or give the script as a string and add bash to the image`,
-      )
+    await this.#checkPipefail(choice, node, task, remarks, signal).catch(() => undefined)
     const found = marker === undefined ? 'present' : await this.#find(node, task, marker, signal)
     if (found === 'hidden')
       remarks.omissions.push(
@@ -149,6 +146,23 @@ export class UnpausedData {
       )
     if (found === 'missing')
       remarks.misfit = `the archive of its backup command would be restored as ${marker}, but the task keeps its database elsewhere; set path to the database's directory within ${setting.target}`
+  }
+
+  /** Nobody reads the warnings of a scheduled backup, so the finding is also recorded for the list of problems. */
+  async #checkPipefail(choice: ModeChoice, node: Node, task: string, remarks: Remarks, signal: AbortSignal): Promise<void> {
+    const [{ store }, { binding, service, setting }] = [this.#world, choice]
+    const check = pipefailCheck(setting.command ?? [])
+    const isLacking = check !== undefined && (await this.#exitCodeOf(check, node, task, signal)) === 3
+    if (isLacking)
+      remarks.omissions.push(
+        `the backup script of ${service.spec.name} runs without pipefail, so a dump that fails within its pipeline counts as complete; ${pipefailAdvice}`,
+      )
+    const view = store.view()
+    const { withoutPipefail: recorded = [] } = view.backupHistory()
+    if (levelOf(view.cluster) < pipefailLevel || recorded.includes(binding) === isLacking) return
+    const others = recorded.filter((name) => name !== binding && view.volume(name) !== undefined)
+    const withoutPipefail = isLacking ? [...others, binding] : others
+    await store.submit([{ op: 'backups.record', history: { withoutPipefail } }], { by: 'leader', signal })
   }
 
   /** Looks in the task, because an image's VOLUME may cover a part of the volume. */

@@ -1,14 +1,15 @@
 import t from 'tap'
 import { systemClock } from '../../../../lib/base/system.js'
 import { backupModesOf, type ModeChoice } from '../../../../lib/control/orchestrator/volumes/backup-modes.js'
+import { findCarelessScripts } from '../../../../lib/features/backup/leader/mount-problems.js'
 import { UnpausedData } from '../../../../lib/features/backup/leader/unpaused-data.js'
+import type { Op } from '../../../../lib/protocol/store/command.js'
 import { clusterOfThree, mounting } from '../../../scheduler/data-cluster.js'
 
 /** @param checkCode The exit code of the check for pipefail. */
-async function omissionsOf(script: string, checkCode: number) {
-  const { cluster } = clusterOfThree(7)
+async function omissionsOf(script: string, checkCode: number, { cluster } = clusterOfThree(7)) {
   const backupModes = [{ target: '/0', mode: 'command', command: ['/bin/sh', '-c', script], file: 'dump' } as const]
-  cluster.service('db', { ...mounting(1, ['rows']), backupModes })
+  if (!cluster.tables.serviceByName('db')) cluster.service('db', { ...mounting(1, ['rows']), backupModes })
   cluster.settle()
   const { signal } = new AbortController()
   const answers = {
@@ -17,7 +18,7 @@ async function omissionsOf(script: string, checkCode: number) {
   }
   const world = {
     clock: systemClock,
-    store: { view: () => cluster.tables },
+    store: { view: () => cluster.tables, submit: async ([op]: readonly Op[]) => cluster.apply(op as Op) },
     engines: {
       ask: async (_node: string, call: keyof typeof answers) => answers[call],
       within: (_ms: number, act: (overdue: AbortSignal) => unknown) => act(signal),
@@ -37,4 +38,16 @@ t.test('a backup warns of a pipeline that has run without pipefail', async (t) =
   t.match(await omissionsOf('dump | gzip', 3), [/script of db runs without pipefail/])
   t.same(await omissionsOf('dump | gzip', 0), [])
   t.same(await omissionsOf('dump', 3), [])
+})
+
+t.test('with a schedule, that pipeline is a problem until a backup finds pipefail', async (t) => {
+  const world = clusterOfThree(8)
+  const keep = { last: 1, daily: 0, weekly: 0 }
+  const schedule = { sealed: Buffer.of(), target: 'here', cron: '@daily', timezone: 'UTC', keep, sinceMs: 0, updatedAtMs: 0 }
+  world.cluster.apply({ op: 'backups.schedule', schedule })
+  const problems = () => [...findCarelessScripts({ view: world.cluster.tables } as never)]
+  await omissionsOf('dump | gzip', 3, world)
+  t.match(problems(), [{ title: /db can hide a failure/, detail: /without pipefail/, remedy: /add bash/ }])
+  await omissionsOf('dump | gzip', 0, world)
+  t.same(problems(), [])
 })

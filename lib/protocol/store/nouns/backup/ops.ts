@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, object, optional, string } from '../../../../base/wire/decode.js'
 import { knownBackups, withBackup } from '../../../../model/data/known-backups.js'
-import { type BackupHistory, scheduleId as key } from '../../../../model/data/off-site.js'
+import { type BackupHistory, scheduleId as key, pipefailLevel } from '../../../../model/data/off-site.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
 import { projectChecksums } from '../stack/queries.js'
@@ -33,7 +33,7 @@ export const backupOps = {
       const record: BackupHistory = { ...draft.tables.backupHistory(), ...history }
       draft.write({ kind: 'backupHistory', key, record })
     },
-    () => ({ what: 'an off-site backup', level: 6 }),
+    ({ history }) => ({ what: 'an off-site backup', level: history.withoutPipefail === undefined ? 6 : pipefailLevel }),
   ),
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
     const was = draft.tables.backupHistory()

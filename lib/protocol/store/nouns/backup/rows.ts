@@ -26,6 +26,7 @@ export const historyFields = {
   succeeded: optional(object({ run: string, atMs: number })),
   verified: optional(object({ atMs: number, failure: string, damaged: optional(string) })),
   pruned: optional(object({ atMs: number, failure: string })),
+  withoutPipefail: optional(array(string)),
 }
 
 export const knownBackup = object({
