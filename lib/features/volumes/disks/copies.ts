@@ -78,9 +78,16 @@ export function missingNotes(view: View, inventory: Inventory): readonly { reado
   })
 }
 
+/** The notes of snapshots that were pinned or unpinned since. A volume's labels cannot change, so such a note is written anew. */
+export function outdatedNotes(view: View, inventory: Inventory): readonly string[] {
+  if (levelOf(view.cluster) < pinsLevel) return []
+  const pins = new Map(settledIn(view, inventory).map(({ id, isPinned = false }) => [id, isPinned]))
+  return notesIn(view, inventory).flatMap(({ id, note }) => (pins.get(id) === !note.isPinned ? noteVolumeOf(id) : []))
+}
+
 /** Lists the copies that the tables lack, or have under a lost node or an earlier namespace. */
-export function foundOps(view: View, inventory: Inventory): readonly Op[] {
-  return notesIn(view, inventory).flatMap(({ id, hasData, note: { clusters: _, isPinned, ...note } }): Op[] => {
+export function foundOps(view: View, inventory: Inventory, copiesMax = Infinity): readonly Op[] {
+  const byCopy = notesIn(view, inventory).map(({ id, hasData, note: { clusters: _, isPinned, ...note } }): Op[] => {
     const known = view.spare(id)
     const namespace = inNamespace(namespaceOfData(view, note.names[0] ?? ''))?.namespace
     const holder = known && nodeOfSpare(view, known)?.id
@@ -90,10 +97,14 @@ export function foundOps(view: View, inventory: Inventory): readonly Op[] {
         : holder === undefined || (holder === inventory.node && namespace !== undefined && known.namespace !== namespace)
     if (!hasData || !isNews) return []
     const found: Op = { op: 'spare.found', id, node: inventory.node, ...note }
-    // A note is written once, so a record knows better whether its snapshot is pinned now.
+    // A note may lag, so a record knows better whether its snapshot is pinned now.
     const pins = isPinned && known === undefined && note.undoUntilMs === undefined && levelOf(view.cluster) >= pinsLevel
     return pins ? [found, { op: 'spare.pin', id, isPinned }] : [found]
   })
+  return byCopy
+    .filter((ops) => ops.length > 0)
+    .slice(0, copiesMax)
+    .flat()
 }
 
 /** The empty volumes whose copies were deleted behind the cluster's back. */

@@ -14,7 +14,7 @@ import type { Store } from '../../../protocol/store/store.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { explainOps } from '../transfers/admit.js'
 import { askWithinMs } from '../transfers/passes.js'
-import { foundOps, goneSpares, missingNotes, strayNotes } from './copies.js'
+import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from './copies.js'
 import { holdWhy } from './holds.js'
 import { bindingsByNode, measuredOps } from './sizes.js'
 
@@ -62,7 +62,7 @@ export class DiskKeeper {
     const copies = new Map<string | undefined, string>()
     for (const spare of view.spares()) {
       const node = nodeOfSpare(view, spare)?.id
-      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs}`)
+      copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs} ${spare.isPinned}`)
     }
     for (const node of this.#world.engines.nodes()) {
       const { id, stateAtMs } = node
@@ -112,14 +112,17 @@ export class DiskKeeper {
     const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
     const gone = goneSpares(store.view(), inventory)
     const forgotten = gone.map(({ id }): Op => ({ op: 'spare.forget', id }))
-    await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory).slice(0, foundAtOnceMax)])
+    await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory, foundAtOnceMax)])
     const snapshots = gone.filter(isKeptCopy).map(({ id }) => id)
     if (snapshots.length > 0)
       this.#world.logger.warn(
         { node: record.name, snapshots },
         'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
       )
-    for (const note of measures(record) ? missingNotes(store.view(), inventory) : [])
+    const outdated = measures(record) ? outdatedNotes(store.view(), inventory) : []
+    for (const name of outdated) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
+    const volumes = inventory.volumes.filter(({ name }) => !outdated.includes(name))
+    for (const note of measures(record) ? missingNotes(store.view(), { ...inventory, volumes }) : [])
       await engines.ask(node, 'noteCopy', note, askWithinMs, signal)
     for (const name of strayNotes(store.view(), inventory)) await engines.ask(node, 'removeVolume', { name }, askWithinMs, signal)
   }

@@ -4,7 +4,7 @@ import { planCopies } from '../../../../lib/control/orchestrator/volumes/plan-co
 import { keepOf, overdueCopies, tasksToPrepare } from '../../../../lib/control/orchestrator/volumes/schedules.js'
 import { planSpace } from '../../../../lib/control/orchestrator/volumes/snapshot-space.js'
 import { WaitingBackups } from '../../../../lib/features/backup/leader/waiting-backups.js'
-import { foundOps, goneSpares, missingNotes, strayNotes } from '../../../../lib/features/volumes/disks/copies.js'
+import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from '../../../../lib/features/volumes/disks/copies.js'
 import { copyVolumeOf, noteLabel, noteVolumeOf } from '../../../../lib/model/data/copy-volume.js'
 import type { Spare, Transfer } from '../../../../lib/model/data/transfer.js'
 import { isActive } from '../../../../lib/model/data/transfer.js'
@@ -240,4 +240,21 @@ t.test('a pinned snapshot survives the schedule, a full disk and the loss of its
   const transfer = [...tables.transfers()].find(isActive) as Transfer
   t.match(planSpace(tables, transfer, 'incomplete', 10).deleted, [{ id: copiesOf(tables, 'rows')[1]?.id }])
   t.same(planSpace(tables, transfer, 'incomplete', 20), { deleted: [], lackingBytes: 20 })
+})
+
+t.test('a note is outdated once its snapshot is pinned or unpinned', async (t) => {
+  const { cluster, tables, far, minutes } = site(8)
+  cluster.service('db', scheduled(1, ['rows'], 2))
+  minutes(1)
+  const [{ id }] = copiesOf(tables, 'rows') as [Spare]
+  const data = { name: copyVolumeOf(id), labels: {} }
+  const inventoryOf = (...notes: (typeof data)[]) => ({ node: far, before: [...tables.spares()], volumes: [data, ...notes] })
+  const newNote = () => ({ name: noteVolumeOf(id), labels: { [noteLabel]: missingNotes(tables, inventoryOf())[0]?.note ?? '' } })
+  for (const isPinned of [true, false]) {
+    const note = newNote()
+    t.same(outdatedNotes(tables, inventoryOf(note)), [])
+    cluster.apply({ op: 'spare.pin', id, isPinned })
+    t.same(outdatedNotes(tables, inventoryOf(note)), [note.name])
+    t.same(outdatedNotes(tables, inventoryOf(newNote())), [])
+  }
 })
