@@ -1,32 +1,47 @@
 /** Finds the ways in which a backup script can fail and still exit with 0. It reads common scripts, and is no parser. Pure. */
 
-/** Escapes, quotes and comments: what they contain does not separate the script's commands. */
+/** Here-documents, escapes, quotes and comments: what they contain does not separate the script's commands. */
+const heredoc = /<<-?\s*(['"]?)(\w+)\1([^\n]*)\n[\s\S]*?^\s*\2$/gm
 const opaque = /\\[\s\S]|'[^']*'|"(?:\\[\s\S]|[^"\\])*"|(?<!\S)#.*|`[^`]*`/g
 const substitution = /\$\([^()]*\)|\$\{[^{}]*\}/g
+/** Stands for an opaque part that runs a command. */
+const ran = '%'
 /** A statement whose failure is harmless, or that is only a part of a compound command. */
 const harmless =
-  /^(?:(?:export|set|unset|umask|trap|exit|if|elif|for|while|case)\b|\[|(?:\w+=\S*\s*)+$|(?:fi|done|esac|then|else|do)$)/
+  /^(?:(?:export|set|unset|umask|trap|echo|if|elif|for|while|case)\b|\[|(?:\w+=[^\s%]*(?:\s+|$))+$|(?:fi|done|esac)$)/
+const errexit = /^[-+][a-z]*e|^errexit$/
 
 interface Script {
   readonly shell: string
   readonly flags: readonly string[]
-  /** The script's text, with `_` in place of what is opaque. */
+  /** The script's text, with a stand-in in place of what is opaque. */
   readonly code: string
 }
 
-/** True if a command may fail, and a later one then decides the exit code. `set +e` declares that this is intended. */
+/** True if a command may fail, and a later one then decides the exit code. `set +e` or `$?` shows that the script handles failures. */
 export function ignoresFailures(command: readonly string[]): boolean {
   const { flags = [], code = '' } = scriptOf(command) ?? {}
-  const errexit = /^[-+][a-z]*e|^errexit$/
-  const options = [...code.matchAll(/\bset\s+([^;&|\n]*)/g)].flatMap(([, words = '']) => words.split(/\s+/))
-  if ([...flags, ...options].some((word) => errexit.test(word))) return false
+  if (flags.some((word) => errexit.test(word)) || command.join().includes('$?')) return false
   const statements = code
     .replace(/(&&|\|\|?)\s+/g, '$1 ')
     .replace(/\|\| \{[^{}]*\}/g, '|| _')
+    .replace(/(?<=^|[;\n])\s*(then|else|do)\s/g, '$1;')
     .split(/[;\n]/)
     .map((each) => each.trim())
-    .filter((each) => each !== '' && !harmless.test(each))
-  return statements.slice(0, -1).some((each) => !each.includes('||'))
+    .filter((each) => each !== '')
+  let [isUnchecked, isInLoop] = [false, false]
+  for (const statement of statements) {
+    if (statement === 'else' || statement.startsWith('elif ')) isUnchecked = false
+    else if (statement === 'do') isInLoop = true
+    else if (statement === 'done') isInLoop = false
+    else if (/^(?:then|fi|esac)$/.test(statement)) continue
+    else if (isUnchecked) return true
+    else if (/^set\s/.test(statement) && statement.split(/\s+/).some((word) => errexit.test(word))) return false
+    else isUnchecked = !harmless.test(statement) && !/^exit\b|\|\|/.test(statement)
+    // The next turn of a loop hides the failure too.
+    if (isUnchecked && isInLoop) return true
+  }
+  return false
 }
 
 /**
@@ -47,6 +62,11 @@ function scriptOf([shell = '', ...rest]: readonly string[]): Script | undefined 
   const at = rest.findIndex((word) => /^-[a-z]*c[a-z]*$/.test(word))
   const text = rest[at + 1]
   if (!/(?:^|\/)(?:a|ba|da)?sh$/.test(shell) || at < 0 || text === undefined) return undefined
-  const code = text.replace(opaque, (found) => (found.startsWith('#') ? '' : '_')).replace(substitution, '_')
+  const code = text.replace(heredoc, '$3').replace(opaque, standIn).replace(substitution, standIn)
   return { shell, flags: rest.slice(0, at + 1), code }
+}
+
+function standIn(found: string): string {
+  if (found.startsWith('#')) return ''
+  return !found.startsWith("'") && /\$\((?!\()|`/.test(found) ? ran : '_'
 }

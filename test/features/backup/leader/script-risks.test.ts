@@ -17,6 +17,13 @@ t.test('a script is careless if a command before its last one may fail unnoticed
     'set -u\ndump\ntar',
     '# set -e\ndump\ntar',
     'if x; then dump; fi; tar',
+    'for db in a b; do dump $db; done',
+    'for db in a b\ndo\n  dump $db\ndone',
+    'dump; exit 0',
+    'dump; echo done >&2',
+    'D=$(dump); echo "$D"',
+    'D="$(dump)"; echo "$D"',
+    'dump; set -e; tar',
   ])
     t.ok(ignoresFailures(sh(script)), script)
   for (const script of [
@@ -28,6 +35,12 @@ t.test('a script is careless if a command before its last one may fail unnoticed
     'set -eu\ndump\ntar',
     'set -o errexit; dump; tar',
     'set +e; dump; tar',
+    'psql <<EOF\nselect 1;\nselect 2;\nEOF',
+    'if [ -f a ]; then\n  cat a\nelse\n  tar\nfi',
+    'tar; rc=$?; rm a; exit $rc',
+    'echo starting >&2; tar',
+    'for db in a b; do dump $db || exit 1; done',
+    'set -e; for db in a b; do dump $db; done',
     'dump || exit 1; tar',
     'export A=$(cat a; cat b); B="x y"\ndump',
   ])
