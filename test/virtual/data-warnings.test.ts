@@ -116,6 +116,14 @@ t.test('a manual backup says when it expires and what it displaces, and a pinned
   t.match(await skein('backup a.backup --pin'), { code: 2, err: /needs --to/ })
 })
 
+t.test('a new schedule says once that its retention covers earlier backups', async (t) => {
+  const peer = await startPeer(t, { listen: '127.0.0.1:0' })
+  const [skein, url] = [await commandsOf(t, peer), pathToFileURL(freshDir(t)).href]
+  await skein(`backup --to ${url}`)
+  t.match(await skein(`backups schedule ${url}`), { code: 0, err: /retention also deletes earlier backups.*backups pin/ })
+  t.notMatch((await skein(`backups schedule ${url}`)).err, /retention/)
+})
+
 t.test('pins are refused by name below feature level 8', async (t) => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const founding = { join: `skein://${makeFoundingToken()}@${addresses.join()}`, expect: 3, labels: { [holdLabel]: '7' } }

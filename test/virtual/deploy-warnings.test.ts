@@ -150,6 +150,8 @@ t.test('stack rm says that it forgets Compose mode', async (t) => {
   await peer.stacks.deploy(stack)
   t.equal((await peer.stacks.remove('shop')).warnings, undefined)
   await peer.stacks.deploy(stack, { mode: 'compose' })
+  t.equal((await peer.stacks.remove('shop', { volumes: true })).warnings, undefined, 'a removal with its data is final')
+  await peer.stacks.deploy(stack, { mode: 'compose' })
   t.equal((await peer.stacks.remove('shop', { keepHistory: true })).warnings, undefined)
   t.match((await peer.stacks.remove('shop')).warnings, [/shop ran in Compose mode.*--mode compose/])
 })

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/tenants/access-key.js'
-import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
+import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { AccessKey, accessVerbs } from '../../../protocol/contract/access.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
@@ -64,7 +64,9 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       await once(context, () => {
         const key = findKey(keysFor(view(), context), ref)
         const { id, name, namespace } = key
-        survivors = keysCreatedBy(view(), key, world.clock.wallMs()).map((each) => qualifiedName(each, each.name))
+        survivors = keysCreatedBy(view(), key, world.clock.wallMs()).map((each) =>
+          each.namespace === undefined ? each.name : `${each.name} (--namespace ${each.namespace})`,
+        )
         // The cluster's admin need not name the namespace, and may give an id.
         const audit = context.audit && { ...context.audit, name, ...inNamespace(namespace) }
         return submit([{ op: 'access.revoke', id }], { ...context, audit })

@@ -96,7 +96,7 @@ export async function removeStacks(
   for (const line of [...ofData, ...(volumes?.kept ?? [])]) flow.note('removal', line)
   for (const stack of stacks) await warnOfCopies(flow, stack)
   for (const { stack, specs, keepsHistory } of removals)
-    if (!keepsHistory && !o?.keepSettings && specs.some((spec) => modeOfService(spec) === 'compose'))
+    if (!keepsHistory && !o?.keepSettings && volumes === undefined && specs.some((spec) => modeOfService(spec) === 'compose'))
       flow.warn(
         'mode',
         `the cluster forgets that ${stack} ran in Compose mode; unless its file has \`x-skein-mode: compose\`, deploy it again with --mode compose`,

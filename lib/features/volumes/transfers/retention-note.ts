@@ -3,23 +3,22 @@
 import { dueAfter, schedulesOf } from '../../../control/orchestrator/volumes/schedules.js'
 import { wasScheduled } from '../../../control/orchestrator/volumes/snapshot-space.js'
 import { coversNames, isActive, type Transfer } from '../../../model/data/transfer.js'
-import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
 import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
 import { copiesDisplacedBy } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 
 export function shownRetention(view: View, transfer: Transfer): Pick<VolumeTransfer, 'isPinned' | 'retention' | 'warnings'> {
-  const { id, keep, phase, namespace } = transfer
+  const { id, keep, phase } = transfer
   if (keep === undefined || !(isActive(transfer) || phase === 'done')) return {}
   if ((view.spare(id) ?? transfer).isPinned) return { isPinned: true }
   if (transfer.scheduledAtMs !== undefined) return {}
   const doomed = isActive(transfer) ? copiesDisplacedBy(view, transfer) : []
   const warnings = doomed
     .filter((copy) => !wasScheduled(copy))
-    .map((copy) => {
-      const command = withNamespaceFlag(`skein volume snapshot pin ${copy.id}`, namespace)
-      return `retention deletes the manual snapshot ${copy.id} once this one is complete; to keep it, run ${command} now`
-    })
+    .map(
+      (copy) =>
+        `retention deletes the manual snapshot ${copy.id} once this one is complete; a snapshot taken with --pin displaces none`,
+    )
   const expiresAtMs = expiryOf(view, transfer, keep)
   const displaces = transfer.displaced ?? doomed.map((copy) => copy.id)
   return {

@@ -165,6 +165,7 @@ export interface Backups {
   /**
    * Sets or changes the schedule, after the leader has written to the target. The cluster stores the credentials and a key that
    * is derived from the passphrase. `warnings` name a session token, and a passphrase that does not open the last backup.
+   * Retention also deletes the cluster's earlier backups on that target, unless they are pinned.
    * @throws ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION (a manager does not see the same directory, or another call has removed or
    *   moved the schedule meanwhile)
    */

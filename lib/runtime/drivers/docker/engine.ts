@@ -1,5 +1,6 @@
 /** The connection to one Docker engine: version negotiation, deadlines and readable errors. */
 
+import { setMaxListeners } from 'node:events'
 import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http'
 import type { Duplex, Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
@@ -208,6 +209,7 @@ export class Engine {
     const over = new AbortController()
     const abort = (): void => over.abort()
     const timer = Number.isFinite(timeoutMs) ? setTimeout(abort, timeoutMs).unref() : undefined
+    if (signal !== undefined) setMaxListeners(0, signal) // one signal may cover a request for each volume
     signal?.addEventListener('abort', abort)
     try {
       return await abortable(send(over.signal), over.signal, 'engine request')

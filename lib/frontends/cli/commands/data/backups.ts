@@ -114,8 +114,13 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
   }
   const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
   const spec = { ...target, cron, timezone, prune, keep: { last, daily, weekly } }
-  const { warnings } = await (await session.cluster()).backups.schedule(spec, session.call)
-  for (const text of warnings) session.output.say(`warning: ${text}`)
+  const { backups } = await session.cluster()
+  const { schedule: earlier, lastGood } = await backups.status(session.call)
+  const now = await backups.schedule(spec, session.call)
+  for (const text of now.warnings) session.output.say(`warning: ${text}`)
+  const beginsPruning = now.prune !== false && (earlier === undefined || earlier.prune === false || earlier.url !== now.url)
+  if (beginsPruning && lastGood !== undefined)
+    session.output.say('retention also deletes earlier backups in this location; to keep one, run skein backups pin NAME')
   return await show(session)
 }
 
