@@ -1,6 +1,6 @@
 // Makes the published package: lib/ as a few files in dist/npm/, with the types that its entries refer to.
 // Importing fifty files instead of hundreds halves the cost of a start.
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { bundleCommonJs } from './commonjs.mjs'
 import { bundled, bundleModules, required } from './es-modules.mjs'
@@ -41,6 +41,7 @@ export async function bundle(root) {
   const out = join(root, 'dist', 'npm')
   rmSync(out, { recursive: true, force: true })
   await bundleModules(root, entries, { dir: out, chunkFileNames: chunkFileName, codeSplitting: fewChunks(root) })
+  chmodSync(join(out, 'cli.js'), 0o755)
   // It runs in a container that sees no package.
   await bundleModules(root, 'lib/runtime/files/mirror/skein-mover.ts', { dir: out, codeSplitting: false })
   // It starts twice for every stage of a student's Raft, and must not split the chunks that peers load.

@@ -173,7 +173,7 @@ t.test('no module is bundled twice', async (t) => {
 })
 
 t.test('the program of the package says its version', async (t) => {
-  const { stdout } = spawnSync(process.execPath, [join(root, bin.skein as string), '--version'], { encoding: 'utf8' })
+  const { stdout } = spawnSync(join(root, bin.skein as string), ['--version'], { encoding: 'utf8' })
   t.equal(stdout.trim(), version)
 })
 
