@@ -141,7 +141,7 @@ for (const from of ['directory', 'backup'] as const) {
     for await (const _ of peer.services.converge('web', { monitorMs: 100 }));
     t.match((await peer.services.list()).items, [
       { name: 'agent', specVersion: 1 },
-      { name: 'report', specVersion: 1 },
+      { name: 'report', spec: { mode: { schedule: { cron: '30 3 1 1 *' } } } },
       { name: 'web', running: 2, spec: { task: { env: { WHO: 'two' } } } },
     ])
     t.match((await peer.configs.list()).items, [{ name: 'motd' }])
@@ -160,9 +160,12 @@ for (const from of ['directory', 'backup'] as const) {
     let keys = 0
     for await (const _ of all.kv.list('')) keys++
     t.equal(keys, 3_003)
+    // Each run of a scheduled job raises its version, so that depends on today's date.
     t.same(
-      (await all.services.list()).items.map(({ name, specVersion }) => `${name} ${specVersion}`),
-      ['agent 1', 'report 1', 'web 2', 'z_site 2'],
+      (await all.services.list()).items.map(
+        ({ name, spec, specVersion }) => `${name} ${spec.mode?.schedule?.cron ?? specVersion}`,
+      ),
+      ['agent 1', 'report 30 3 1 1 *', 'web 2', 'z_site 2'],
     )
     t.match((await all.secrets.list()).items, [{ name: 'pw' }])
     t.match((await all.machines.list()).items, [{ name: 'ledger' }])
