@@ -96,7 +96,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login', reason: 'credentials-rejected' })
       }
       const key = loginIdOf(context.namespace, id)
-      // Whoever renews the token on a schedule is told only once.
+      // Warn only at the first login, so that a scheduled renewal stays quiet.
       const isRenewal = store.view().registry(id, context.namespace)?.username === username
       const warning = isRenewal ? undefined : expiryWarning(id, username, inNamespace(context.namespace)?.namespace)
       await submit([{ op: 'registry.login', id: key, username, sealed: world.sealSecret(key, toBytes(password)) }], context)

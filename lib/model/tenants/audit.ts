@@ -7,7 +7,7 @@ export const auditKept = 20_000
 /** A namespace keeps this many changes, and as many refusals, until they are the oldest of all. */
 export const auditShare = 100
 
-/** Who made an audited call, from where, and on which object. */
+/** The caller, origin and target of an audited call. */
 export interface AuditFacts extends InNamespace {
   /** The access key's name, as in `key shop/ci`. Otherwise a peer's name, or the role and host of a client with a join string. */
   readonly by: string
