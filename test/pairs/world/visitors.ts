@@ -41,8 +41,14 @@ export class Visitors {
       judge.record()
       if ((ticks++ * tickMs) % 1_000 === 0) figures.report(time.nowMs)
       for (const visitor of this.#waiting) this.#attempt(visitor)
-      this.#arrive(loads[(Object.keys(loads) as Load[]).find((load) => this.#asked.includes(load)) ?? 'few'])
+      this.#arrive(loads[this.#load()])
     })
+  }
+
+  /** A faulty version may start after its deploy has returned. Only visitors can tell it from a sound version. */
+  #load(): Load {
+    const load = (Object.keys(loads) as Load[]).find((each) => this.#asked.includes(each)) ?? 'few'
+    return load === 'none' && this.#world.running().some(({ program }) => program.version.endsWith('faulty')) ? 'few' : load
   }
 
   async during(load: Load, work: () => Promise<void>): Promise<void> {
