@@ -213,10 +213,12 @@ export class Agent implements AsyncDisposable {
       this.#stopping.abort()
       return error
     })
-    const loop = this.#sessions(signal).then(
-      () => undefined,
-      (error: unknown) => error,
-    )
+    const loop = this.#sessions(signal)
+      .then(
+        () => undefined,
+        (error: unknown) => error,
+      )
+      .finally(() => this.#worker.observer.close())
     this.#ended = Promise.race([failed, loop])
   }
 

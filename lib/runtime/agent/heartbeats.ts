@@ -49,7 +49,7 @@ export async function beat(
     cancel()
     if (answer.ledAgoMs !== undefined) worker.confirmContact(sent, answer.ledAgoMs)
     isAsked = answer.observe !== undefined
-    if (answer.observe !== undefined) worker.observer.replied(answer.observe, signal)
+    if (answer.observe !== undefined) worker.observer.replied(answer.observe)
     cancel = sendAfter(answer.heartbeatMs)
   }
   let cancel = sendAfter(opened.heartbeatMs)

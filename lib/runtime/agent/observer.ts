@@ -29,8 +29,6 @@ interface TaskGap {
 interface Pings {
   /** When the last answered ping was sent. */
   answeredMs: number
-  /** When the first unanswered ping was sent. The end of a session cuts a ping short, and the next one continues its wait. */
-  askedMs?: number | undefined
   isPending: boolean
   /** Why the last ping failed. */
   why: string | undefined
@@ -40,6 +38,8 @@ interface Pings {
 const answerMs = 3_000
 /** The time between pings while no monitor period waits for one. */
 const idlePingMs = 5_000
+/** The time between pings without a session. A monitor period may be running, and no leader can say so. */
+const lonePingMs = 1_000
 /** Heartbeats repeat a gap for this long after its end, so that a new leader needs no history. */
 const keptMs = 3_600_000
 /** Stands for an unknown age. */
@@ -51,28 +51,31 @@ export class Observer {
   readonly #gaps = new Map<string, TaskGap>()
   /** By driver name. Only drivers with tasks have an entry. */
   readonly #pings = new Map<string, Pings>()
+  readonly #closed = new AbortController()
   #repliedMs = 0
+  #endLonePings: (() => void) | undefined
 
   constructor(world: ObserverWorld) {
     this.#world = world
   }
 
   /** Call when the leader has replied to a heartbeat. The next heartbeat vouches for this moment if the pings are answered by then. */
-  replied(wanted: 'fresh' | 'recent', signal: AbortSignal): void {
-    const nowMs = this.#world.clock.now()
-    this.#repliedMs = nowMs
-    for (const driver of this.#world.drivers()) {
-      if (driver.ping === undefined) continue
-      const [task] = this.#world.tasksOf(driver.name)
-      if (task === undefined) {
-        this.#pings.delete(driver.name)
-        continue
-      }
-      const pings = this.#pings.get(driver.name) ?? { answeredMs: nowMs - longAgoMs, isPending: false, why: undefined }
-      this.#pings.set(driver.name, pings)
-      const isDue = wanted === 'fresh' || pings.why !== undefined || nowMs >= pings.answeredMs + idlePingMs
-      if (isDue && !pings.isPending) void this.#ping(driver, pings, signal)
-    }
+  replied(wanted: 'fresh' | 'recent'): void {
+    this.#repliedMs = this.#world.clock.now()
+    this.#endLonePings?.()
+    this.#endLonePings = undefined
+    this.#pingDrivers(wanted)
+  }
+
+  /** Pings go on until the next reply. Otherwise an engine could be out during an election, and nobody would notice. */
+  sessionEnded(): void {
+    if (this.#pings.size === 0 || this.#closed.signal.aborted) return
+    this.#endLonePings ??= this.#world.clock.every(lonePingMs, () => this.#pingDrivers('fresh'))
+  }
+
+  close(): void {
+    this.#closed.abort()
+    this.#endLonePings?.()
   }
 
   /** @param why Why the probe has no result. Undefined if it has one. */
@@ -117,29 +120,40 @@ export class Observer {
     return { lagMs: Math.ceil(lagMs), gaps: [...gaps.values()] }
   }
 
+  #pingDrivers(wanted: 'fresh' | 'recent'): void {
+    const nowMs = this.#world.clock.now()
+    for (const driver of this.#world.drivers()) {
+      if (driver.ping === undefined) continue
+      const [task] = this.#world.tasksOf(driver.name)
+      if (task === undefined) {
+        this.#pings.delete(driver.name)
+        continue
+      }
+      const pings = this.#pings.get(driver.name) ?? { answeredMs: nowMs - longAgoMs, isPending: false, why: undefined }
+      this.#pings.set(driver.name, pings)
+      const isDue = wanted === 'fresh' || pings.why !== undefined || nowMs >= pings.answeredMs + idlePingMs
+      if (isDue && !pings.isPending) void this.#ping(driver, pings)
+    }
+  }
+
   /** Never rejects. */
-  async #ping(driver: RuntimeDriver, pings: Pings, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#world
+  async #ping(driver: RuntimeDriver, pings: Pings): Promise<void> {
+    const [{ clock }, { signal }] = [this.#world, this.#closed]
     const [sentMs, over] = [clock.now(), new AbortController()]
-    const askedMs = pings.askedMs ?? sentMs
-    const tooSlow = `the ${driver.name} driver gets no response within ${answerMs / 1000} s`
-    Object.assign(pings, { askedMs, isPending: true })
+    pings.isPending = true
     try {
       await within(clock, answerMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
-      if (askedMs < sentMs && clock.now() > askedMs + answerMs) this.#failed(driver, pings, pings.why ?? tooSlow)
       if (pings.why !== undefined) for (const task of this.#world.tasksOf(driver.name)) this.#close(task, 'driver')
-      Object.assign(pings, { answeredMs: sentMs, askedMs: undefined, why: undefined })
+      Object.assign(pings, { answeredMs: sentMs, why: undefined })
     } catch (error) {
-      if (!signal.aborted) this.#failed(driver, pings, isSkeinError(error, 'ERR_SKEIN_TIMEOUT') ? tooSlow : messageOf(error))
+      if (signal.aborted) return
+      const isSlow = isSkeinError(error, 'ERR_SKEIN_TIMEOUT')
+      pings.why = isSlow ? `the ${driver.name} driver gets no response within ${answerMs / 1000} s` : messageOf(error)
+      for (const task of this.#world.tasksOf(driver.name)) this.#open(task, 'driver', pings.answeredMs, pings.why)
     } finally {
       pings.isPending = false
       over.abort()
     }
-  }
-
-  #failed(driver: RuntimeDriver, pings: Pings, why: string): void {
-    pings.why = why
-    for (const task of this.#world.tasksOf(driver.name)) this.#open(task, 'driver', pings.answeredMs, why)
   }
 
   /** The first reason stays while the gap lasts, because each new reason of a rollout is written to the log. */

@@ -255,6 +255,7 @@ export class Worker {
 
   /** Without a session no manager withdraws secrets and configs. Keep only those that active tasks use. */
   sessionEnded(): void {
+    this.observer.sessionEnded()
     const running = [...this.#runners.values()].filter(({ report }) => !isTerminal(report.state))
     this.#keepPayloadsOf(running.map(({ task }) => task))
   }
