@@ -72,7 +72,7 @@ function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<
     if (leaving.has(task.slot)) continue
     if (standings.of(task) >= working) return false
     const isAlive = task.node !== undefined && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task)
-    isWorthWaiting ||= isAlive && !tolerated.has(task.slot)
+    isWorthWaiting ||= (isAlive || standings.returnsAfterReboot(task)) && !tolerated.has(task.slot)
   }
   return isWorthWaiting
 }

@@ -26,6 +26,9 @@ export const standing = {
   good: 4,
 } as const
 
+/** A host that has been off for longer is not rebooting. */
+const rebootMs = 300_000
+
 /** An instance is valid for one plan. */
 export class Standings {
   readonly view: View
@@ -73,6 +76,12 @@ export class Standings {
   hasLongJob(task: Task): boolean {
     const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY) / 2
     return this.#nowMs - (this.#busySinceMs(task) ?? Number.POSITIVE_INFINITY) >= longMs
+  }
+
+  /** True if the task's slot can be expected to run again soon, because the task's host reboots. */
+  returnsAfterReboot({ node = '', desired }: Task): boolean {
+    const { shutdownAtMs = Number.NEGATIVE_INFINITY, availability } = this.view.node(node) ?? {}
+    return desired !== 'remove' && availability === 'active' && this.#nowMs < shutdownAtMs + rebootMs
   }
 
   get busyCount(): number {

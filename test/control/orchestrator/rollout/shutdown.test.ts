@@ -124,3 +124,16 @@ t.test("a task with an image's VOLUME waits for the boot, unless the node is dra
   t.match(why(paused), /^waits for n1 to be activated/)
   t.strictSame(paused.setTo('active').run().places, ['n1'])
 })
+
+t.test('an update spares the last working replica while the host of the other reboots', async (t) => {
+  const off = (): Hosts => {
+    const world = new Hosts({ replicas: 2, update: { order: 'stop-first' } })
+    world.apply({ op: 'service.imageVolumes', id: world.id, specVersion: 1 })
+    world.announce('n1').apply(...stopOps(world.tables, world.named('n1').id))
+    return world
+  }
+  const rebooted = off().deploy('v2').run(30_000)
+  t.strictSame(rebooted.serving, ['v1'])
+  t.strictSame([rebooted.boot().serving, rebooted.leastServing], [['v2', 'v2'], 1])
+  t.strictSame(off().run(300_000).deploy('v2').run().serving, ['v2'], 'a host that stays off holds no update up')
+})
