@@ -1,8 +1,9 @@
 // Chooses the version of a slot's next task. Pure.
 
-import type { Service } from '../../../model/spec/service.js'
 import { hasEnded, isUnderWay, lastGood, wasGood } from '../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, endedWithNode, rank, type Task } from '../../../model/tasks/task.js'
+import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
+import { hasRoomFor } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
 import { ableTasks, type Slot } from '../slots.js'
 import { isAway, isMeantToRun, isServing } from '../task-facts.js'
@@ -35,16 +36,16 @@ function hasNewData({ service: { rollout, parked }, policy }: RolloutContext, nu
 }
 
 /**
- * A slot that wakes, is added for the load, or returns with its peer or from a backup has clients waiting. While the new version is
- * unproven, the last good version starts in it, and is replaced as usual. That version may be broken by now, so it gets one
- * attempt. Undefined for all other slots.
+ * A slot that wakes, is added for the load, loses its node, or returns with its peer or from a backup has clients waiting. While
+ * the new version is unproven, the last good version starts in it, and is replaced as usual. That version may be broken by now, so
+ * it gets one attempt. Undefined for all other slots.
  */
 function versionForClients(context: RolloutContext, tasks: readonly Task[]): number | undefined {
   const { view, service, spec, policy, nowMs } = context
   const { rollout, kept } = service
   const good = rollout?.phase === 'updating' && rollout.done === 0 ? lastGood(kept)?.specVersion : undefined
   if (good === undefined) return undefined
-  const cutOffAt = policy.order === 'start-first' ? lastCutOff(service, tasks) : -1
+  const cutOffAt = policy.order === 'start-first' ? lastCutOff(context, tasks, good) : -1
   const [first, second] = tasks.slice(cutOffAt + 1).filter(({ desired }) => desired !== 'remove')
   if (first !== undefined && (second !== undefined || first.specVersion !== good || rank(first.observed) >= rank('running')))
     return undefined
@@ -54,10 +55,32 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
   return policy.order === 'start-first' || isOnTrial(context) ? good : undefined
 }
 
-/** The index of the last task that ended with its peer or engine during the rollout. -1 unless a good task was among those. */
-function lastCutOff({ rollout, kept }: Service, tasks: readonly Task[]): number {
-  const wasCutOff = (task: Task): boolean => task.observedAtMs >= (rollout?.startedAtMs ?? 0) && endedByNodeDeathOrStop(task)
-  return tasks.some((task) => wasCutOff(task) && wasGood(kept, task.specVersion)) ? tasks.findLastIndex(wasCutOff) : -1
+/**
+ * The index of the last task that is on a down node, or that ended with its peer or engine during the rollout. -1 unless a good
+ * task was among those.
+ */
+function lastCutOff(context: RolloutContext, tasks: readonly Task[], good: number): number {
+  const { view, service } = context
+  const { rollout, kept } = service
+  const wasCutOff = (task: Task): boolean =>
+    isAway(view, task) || (task.observedAtMs >= (rollout?.startedAtMs ?? 0) && endedByNodeDeathOrStop(task))
+  // A task that the operator has stopped meanwhile has no clients.
+  const isMissed = (task: Task): boolean => !isAway(view, task) || (isMeantToRun(task) && runsElsewhere(context, tasks, good))
+  const hasLostGood = tasks.some((task) => wasCutOff(task) && wasGood(kept, task.specVersion) && isMissed(task))
+  return hasLostGood ? tasks.findLastIndex(wasCutOff) : -1
+}
+
+const rooms = new WeakMap<RolloutContext, boolean>()
+
+/** False if no other node can take the good version. The new version may be the fix for that, and must not wait. */
+function runsElsewhere(context: RolloutContext, tasks: readonly Task[], good: number): boolean {
+  const { view, service } = context
+  if (ableTasks(view, tasks).some(({ node }) => node !== undefined)) return true
+  if (tasks.some((task) => task.pinnedNode !== undefined || homesOfTask(view, task).length > 0)) return false
+  const spec = view.spec(service.id, good)
+  const hasRoom = rooms.get(context) ?? (spec !== undefined && hasRoomFor(view, service, spec, () => true))
+  rooms.set(context, hasRoom)
+  return hasRoom
 }
 
 /** False if an operator adds the slots. One who scales to zero around a deploy does not want the old version to run again. */

@@ -211,6 +211,27 @@ t.test('a slot that loses its node while the first slot still pulls tries the ne
   t.strictSame(world.run(2_000).serving, ['v1', 'pulls'])
 })
 
+t.test('a lone replica that loses its node during a trial returns on its good version', async (t) => {
+  const lost = (shape = {}): World => {
+    const world = new World({ ...served, replicas: 1, ...shape }, { level: 8 })
+    const node = world.running(world.id)[0]?.node ?? ''
+    for (const { id } of world.tables.nodes()) if (id !== node) world.apply({ op: 'node.update', id, availability: 'pause' })
+    world.deploy('hangs').run(1_000).nodeState(node, 'down')
+    for (const { id } of world.tables.nodes()) world.apply({ op: 'node.update', id, availability: 'active' })
+    return world
+  }
+  const versionsIn = (world: World) =>
+    world
+      .running(world.id)
+      .flatMap(({ node = '', specVersion }) => (world.tables.node(node)?.state === 'down' ? [] : specVersion))
+  t.strictSame(versionsIn(lost().run(2_000)), [1])
+  t.strictSame([lost().run().rollout.phase, lost().deploy('v3').run().serving], ['rolled-back', ['v3']])
+  const stopped = lost().deploy('hangs', { replicas: 0 }).run(1_000).deploy('v3', { replicas: 1 }).run(400)
+  t.strictSame(stopped.serving, ['v3'], 'but not after a scale to zero')
+  const pinned = lost({ placement: { constraints: ['node.name==n1'] } })
+  t.strictSame(versionsIn(pinned.deploy('v3', { placement: {} }).run(2_000)), [3], 'nor if only the new version fits elsewhere')
+})
+
 t.test('an update that waits for the capacity of a slowly stopping task is never reported as blocked', async (t) => {
   const task = { resources: { reserve: { cpus: 1 } }, stopGraceMs: 700_000 }
   const world = new World({ replicas: 1, task }, { nodes: 1, cpus: 1, first: 'streams' })
