@@ -1,53 +1,9 @@
 /** The same commands under `skein compose` and Docker Compose give the same exit codes, running services, images and data. */
-import t, { type Test } from 'tap'
-import { pick, seededRandom } from '../../../lib/base/random.js'
+import t from 'tap'
 import { importImage, postgresImage, withoutPostgres } from '../../support/databases.js'
-import { enterLab } from '../../support/engine.js'
-import { realCompose } from '../../support/real-compose.js'
-import { startTwins } from './twins.js'
+import { shopOf, timeout, twins } from './shop.js'
 
-if (realCompose === undefined) {
-  t.plan(0, 'needs docker-compose; see scripts/unpack-compose.sh')
-  process.exit()
-}
-const { peer, registry, publisher, push, publish, projectOf } = await startTwins(await enterLab())
-t.teardown(() => peer.end('SIGTERM'))
-t.setTimeout(7_200_000)
-const timeout = 900_000
-await publish('base', 'base')
-
-/** Each start adds a line to the service's log in a named volume, and in an anonymous one. So a needless restart shows. */
-function serviceOf(key: string, more: object) {
-  const note = `echo "$$(cat /edition /built 2>/dev/null) $$SETTING" | tee -a /data/${key}.log /cache/starts`
-  return {
-    command: ['sh', '-c', `trap exit TERM; ${note}; sleep 9999 & wait`],
-    volumes: ['data:/data', '/cache'],
-    restart: 'unless-stopped',
-    deploy: { update_config: { monitor: '100ms' } },
-    ...more,
-  }
-}
-
-async function shopOf(t: Test, name: string) {
-  const project = projectOf(t, name)
-  let serial = 0
-  const services = {
-    db: serviceOf('db', { image: `${registry}/${name}-db` }),
-    web: serviceOf('web', { image: `${registry}/${name}-web`, depends_on: ['db'], environment: ['SETTING'] }),
-    worker: serviceOf('worker', { build: '.' }),
-    tool: serviceOf('tool', { image: `${registry}/${name}-web`, profiles: ['tools'] }),
-  }
-  const changes = {
-    db: () => publish(`${name}-db`, `db${++serial}`),
-    web: () => publish(`${name}-web`, `web${++serial}`),
-    setting: () => project.write({ '.env': `SETTING=value${++serial}` }),
-    source: () => project.write({ built: ` build${++serial}` }),
-  }
-  const files = { services, volumes: { data: {} } }
-  project.write({ 'compose.yaml': files, Dockerfile: `FROM ${registry}/base\nCOPY built /built` })
-  for (const change of Object.values(changes)) await change()
-  return { project, changes, files }
-}
+const { registry, publisher, push } = twins
 
 t.test('stop, pull, up', { timeout }, async (t) => {
   const { project, changes } = await shopOf(t, 'upgrade')
@@ -191,19 +147,3 @@ t.test("the other subcommands and flags of apps' instructions", { timeout }, asy
     'compose down',
   ])
 })
-
-const commands = [
-  ...['', ' db', ' web', ' worker', ' --no-deps web', ' --build', ' --pull always', ' --force-recreate db'].map(
-    (rest) => `up -d${rest}`,
-  ),
-  ...['up -d', 'stop', 'stop db', 'stop web', 'start', 'start web', 'restart', 'restart db', 'pull', 'pull web', 'build'],
-  ...['down', 'down -v', 'rm -f', 'rm -sf web', 'exec -T web true', "run --rm web sh -c 'cat /edition >>/data/run.log'"],
-]
-
-for (let seed = 1; seed <= 20; seed++)
-  t.test(`random sequence ${seed}`, { timeout }, async (t) => {
-    const random = seededRandom(seed)
-    const { project, changes } = await shopOf(t, `random${seed}`)
-    const next = () => (random() < 0.25 ? pick(random, Object.values(changes)) : `compose ${pick(random, commands)}`)
-    await project.steps(['compose up -d', ...Array.from({ length: 12 }, next).flatMap((step) => step ?? [])])
-  })

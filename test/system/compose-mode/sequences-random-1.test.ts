@@ -1,0 +1,3 @@
+import { playRandomSequences } from './random-sequences.js'
+
+playRandomSequences(1, 10)

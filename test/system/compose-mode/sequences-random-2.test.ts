@@ -1,0 +1,3 @@
+import { playRandomSequences } from './random-sequences.js'
+
+playRandomSequences(11, 20)
