@@ -33,9 +33,8 @@ export async function testHeldResponses(t: Test, [{ kv }]: Members): Promise<voi
   const app = express().use(expressSession({ store, secret: 's', resave: false, saveUninitialized: false, unset: 'destroy' }))
   app.get('/', ({ session }, response) => void response.send((session as { user?: string }).user ?? 'nobody'))
   app.get('/stream', ({ session }, response) => {
-    response.write('begun')
-    setUser(session, 'sam')
-    session.save(() => response.end())
+    // Node 24 keeps the headers back until the next tick.
+    response.write('begun', () => setUser(session, 'sam').save(() => response.end()))
   })
   app.get('/awaited-save', ({ session }, response) => {
     setUser(session, 'sam').save((error) => response.send(error ? 'try again' : 'saved'))
