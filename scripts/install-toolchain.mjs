@@ -19,8 +19,5 @@ if (name === 'pnpm') tools.push('pnpm@10')
 if (tools.length > 0) run(dir, 'npm', ...install, '--prefix', '.tools', '--no-bin-links', ...tools)
 if (name === 'pnpm') {
   const folders = ['store', 'cache', 'state'].map((each) => `--config.${each}-dir=${join(dir, '.tools', each)}`)
-  // A mirror may have its own certificate authority. pnpm does not read it from npm's global settings.
-  const cafile = run(dir, 'npm', 'config', 'get', 'cafile').trim()
-  if (cafile !== 'null') env.NODE_EXTRA_CA_CERTS = cafile
   run(dir, process.execPath, '.tools/node_modules/pnpm/bin/pnpm.cjs', 'add', ...folders, archive)
 } else run(dir, 'npm', ...install, archive)

@@ -28,7 +28,9 @@ export async function runTapFiles(name, paths, { limitMs, node = process.execPat
   const env = {
     ...process.env,
     ...variables,
-    NODE_EXTRA_CA_CERTS: undefined, // tests reach no outside server, and reading the file triples the cost of starting Node
+    // Reading the file triples the cost of starting Node, and only the tests that install packages reach an outside server.
+    NODE_EXTRA_CA_CERTS: undefined,
+    SKEIN_TEST_CA_CERTS: process.env.NODE_EXTRA_CA_CERTS,
     PATH: `${dirname(node)}${delimiter}${process.env.PATH}`,
     SKEIN_TEST_FILES: paths.join(delimiter),
     TAP_TIMEOUT: '0', // tap's own limit cannot end a test that spins

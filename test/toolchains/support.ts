@@ -11,6 +11,7 @@ export const slow = { timeout: 840_000 }
 export const expectedTour: unknown = createRequire(import.meta.url)(join(root, 'test/data/toolchains/tour.cjs')).expected
 export const env = {
   ...process.env,
+  NODE_EXTRA_CA_CERTS: process.env.SKEIN_TEST_CA_CERTS ?? process.env.NODE_EXTRA_CA_CERTS,
   NODE_OPTIONS: '',
   NO_COLOR: '1',
   NEXT_TELEMETRY_DISABLED: '1',
