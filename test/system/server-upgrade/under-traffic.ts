@@ -4,12 +4,13 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { releaseLevel, releaseVersion } from '../../../lib/base/version.js'
+import { moverService } from '../../../lib/runtime/drivers/docker/labels.js'
 import { withoutPostgres } from '../../support/databases.js'
 import { type EarlierRelease, lacksRelease, releaseArchive, unpack } from '../../support/earlier-releases.js'
 import { eventually } from '../../support/engine.js'
 import { install } from '../../support/installation.js'
 import { bootServers, serversObstacle } from '../../support/servers.js'
-import { auditLedger, deployLedger, startLedger } from './ledger.js'
+import { auditLedger, ledgerDeployOf, startLedger } from './ledger.js'
 import { deploy, deployShop, visitor } from './site.js'
 
 export function testUpgradeUnderTraffic(earlier: EarlierRelease): void {
@@ -28,6 +29,7 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   const onAll = (script: string) => Promise.all([1, 2, 3].map((n) => servers.on(n, script)))
   const versions = () => onAll('basename "$(readlink /opt/skein/current)" | cut -c1-5')
 
+  const deployLedger = ledgerDeployOf(earlier)
   const onLaptop = join(servers.home, 'skein')
   const modules = realpathSync(join(onLaptop, 'node_modules'))
   rmSync(onLaptop, { recursive: true })
@@ -35,12 +37,13 @@ async function upgrade(t: Test, earlier: EarlierRelease): Promise<void> {
   symlinkSync(modules, join(onLaptop, 'node_modules'))
   await skein(`server add admin@h1 admin@h2 admin@h3 --yes --ssh-config ${servers.sshConfig}`)
   await servers.on(1, deploy)
-  await startLedger(servers)
+  await startLedger(servers, deployLedger)
   await servers.on(3, 'cp -a "$(realpath /opt/skein/current)" /opt/earlier')
   t.same(await versions(), Array(3).fill(earlier))
   await eventually('the route works', () => onAll('curl -fsH Host:shop.test 127.0.0.1'))
 
-  const containers = () => onAll('docker ps --quiet | sort')
+  // A helper container that reads a volume comes and goes.
+  const containers = () => onAll(`docker ps --format '{{.ID}} {{.Names}}' | grep -v ' ${moverService}-' | sort`)
   const before = await containers()
   const visits = servers.start(['node', '-e', visitor])
   t.teardown(() => void visits.stdin.end())
