@@ -39,6 +39,12 @@ export const refusals: readonly Refusal[] = [
     applies: ({ version }) => version !== undefined && !isGood(version),
   },
   {
+    reason: 'ROLLED_BACK',
+    commands: followers,
+    when: 'the operator has aborted the rollout meanwhile',
+    applies: ({ sinceMs }, { judge }) => judge.progress.askedAfter(sinceMs).some(({ words }) => words === 'abort'),
+  },
+  {
     reason: 'VERSION_CONFLICT/superseded',
     commands: followers,
     when: 'a later command has asked for another version',
