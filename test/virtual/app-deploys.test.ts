@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import t from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
+import { OwnVote } from '../../lib/control/manager/members/own-vote.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { makeFoundingToken, type Peer, type PeerOptions, restoreBackup, writeBackup } from '../../lib/index.js'
 import { Place, split } from '../cluster/places.js'
@@ -209,4 +210,18 @@ t.test('a copied development directory never reports ready beside its clone', as
   cpSync(dir, copy, { recursive: true })
   t.ok((await start(0, { dir })).ready())
   t.notOk((await start(1, { dir: copy })).ready())
+})
+
+t.test('three idle managers of five stop at once, and the other two keep the quorum', async (t) => {
+  const { start } = await fleet(t, 5)
+  const up = (...ats: number[]) => Promise.all(ats.map((at) => start(at, { expect: 3, dir: freshDir(t) })))
+  const [old, [stayer]] = [await up(0, 1, 2), await up(3, 4)]
+  const [{ record }, recorded] = [OwnVote.prototype, new Set<string>()]
+  t.capture(OwnVote.prototype, 'record', async function (this: OwnVote, id: string, isStopping: boolean) {
+    await record.call(this, id, isStopping)
+    recorded.add(id)
+  })
+  await Promise.all(old.map((peer) => peer.stop()))
+  t.ok(recorded.size >= 2, 'they tell the new leader, after the old one has refused during its handover')
+  t.equal((await votersOf(stayer as Peer)).length, 3)
 })

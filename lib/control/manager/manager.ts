@@ -86,6 +86,8 @@ export class Manager<Offers extends Hooks = Hooks> {
   #managersKnown: { readonly version: number; readonly known: readonly ManagerAddress[] } | undefined
   #undo: (() => void)[] = []
   #stopLearning: () => void = () => undefined
+  /** Called only after the departure, because a leader that does not know of this manager's stop leaves it its vote. */
+  #stopPublishing: () => void = () => undefined
 
   private constructor(options: ManagerOptions, { store, raft, links }: Replica, featuresOf: FeaturesOf<Offers>) {
     this.#o = options
@@ -141,8 +143,8 @@ export class Manager<Offers extends Hooks = Hooks> {
       // No changes at all means that a snapshot replaced everything.
       if (changes.length === 0 || changes.some(({ kind }) => kind === 'node')) this.#mesh.learn()
     })
+    this.#stopPublishing = this.vote.start()
     this.#undo.push(
-      this.vote.start(),
       this.store.onChange((changes) => {
         for (const change of changes) if (change.kind === 'node' && change.type === 'removed') this.#dead.delete(change.was.id)
       }),
@@ -200,6 +202,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     await this.#endLeadership()
     if (next === 'never') await leaveForGood(this.#world)
     else await giveUpVote(this.#world, this.#hasFailed ? undefined : this.#floor())
+    this.#stopPublishing()
     this.#stopLearning()
     this.keyLinks.stop()
     this.#mesh.stop()
