@@ -1,5 +1,6 @@
 /** Written data remains until a command names it for removal. Each container writes when it starts and when it ends. */
 import { type Container, type Data, type Engine, isRunning } from '../../drill/simulated/engine.js'
+import { names } from '../world/shapes.js'
 import type { World } from '../world/world.js'
 
 interface Home {
@@ -32,7 +33,7 @@ export class DataJudge {
         promise: 'data',
         kind: 'left-behind',
         slot,
-        hosts: [home.host],
+        hosts: [home.host, ...this.#movedTo(home)],
         sinceMs: home.leftAtMs ?? time.nowMs,
         text: `slot ${slot} starts on ${host} without its data, which is on ${home.host}`,
       })
@@ -56,6 +57,14 @@ export class DataJudge {
       this.#homes.delete(slot)
       this.#world.judge.finds({ promise: 'data', kind: 'deleted', slot, text: `the data of slot ${slot} is deleted` })
     }
+  }
+
+  /** The hosts that a move has given all of the data. Once such a host has failed, nobody knows whether a task has written there. */
+  #movedTo({ data, leftAtMs }: Home): readonly string[] {
+    const { hosts, records } = this.#world
+    const moving = leftAtMs === undefined ? [] : records.hostsOf(names.volume, leftAtMs)
+    const hasData = (engine: Engine): boolean => [...engine.data.values()].some(({ content }) => content === lastWriteOf(data))
+    return hosts.filter(({ name, engine }) => moving.includes(name) && hasData(engine)).map(({ name }) => name)
   }
 }
 
