@@ -19,3 +19,17 @@ t.test('a deploy names the retired volume of a removed namesake, and the command
     t.notMatch(JSON.stringify((await stacks.plan(stackOf('blog'))).warnings), 'before its removal')
   })
 })
+
+t.test('a move fails if its target dies, and the replica starts elsewhere without the data', async (t) => {
+  await play({ kind: 'image', operation: 'move', variant: 'plain' }, async ({ site, host, cluster: { nodes, volumes } }) => {
+    const move = async () => (await volumes.transfers()).items[0]
+    const drained = nodes.drain(host.name, { moveVolumes: true }).catch(() => undefined)
+    while ((await move())?.phase !== 'starting') await site.sleep(10)
+    const target = (await move())?.to
+    site.hosts.find(({ name }) => name === target)?.cutPower()
+    await site.sleep(30_000)
+    t.match(await move(), { phase: 'failed', reason: /started without the .* retired on h\d/ })
+    t.equal(site.holders().filter((each) => each.host === host).length, 1, 'the source stays')
+    await drained
+  })
+})

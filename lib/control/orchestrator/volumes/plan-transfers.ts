@@ -4,6 +4,7 @@
  */
 
 import { canRevert, legIdOf, warnedMs } from '../../../model/data/restore.js'
+import { slotVolumeOf } from '../../../model/data/slot-volume.js'
 import { isActive, isHolding, type Transfer } from '../../../model/data/transfer.js'
 import { dataWords, shellName } from '../../../model/data/volume.js'
 import { legacyTransferText, transferReasonOf } from '../../../model/legacy-text/transfer.js'
@@ -14,6 +15,7 @@ import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { leftBehindWithStack } from '../../../protocol/store/nouns/stack/data.js'
 import { awaitedTasks, isReleasable, leftBehindBy, tasksWithData } from '../../../protocol/store/nouns/transfer/queries.js'
+import { pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
 import { isMeantToRun, isServing } from '../task-facts.js'
@@ -132,12 +134,19 @@ function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Repor
     const isOver = scheduledAtMs === undefined && nowMs >= phaseAtMs + listedMs
     return { ops: isOver ? [{ op: 'transfer.forget', id }] : [], wakeAtMs: undefined }
   }
+  const end = (to: 'done' | 'failed', reason: string): PlanStep => ({
+    ops: [
+      { op: 'transfer.step', id, from: phase, to },
+      { op: 'transfer.report', id, pass: pass + 1, reason },
+    ],
+    wakeAtMs: undefined,
+  })
+  const unused = names.find((name) => isSuperseded(view, name))
+  if (unused !== undefined)
+    return end('failed', `its replica has started without the ${dataWords(unused)}, which is retired on ${transfer.to.nodeName}`)
   const trial = trialOf(view, names, phaseAtMs, nowMs, reports)
-  if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') {
-    // The operator's next command brings the other data, so this command has to return.
-    const note: Op = { op: 'transfer.report', id, pass: pass + 1, reason: trial.why }
-    return { ops: [{ op: 'transfer.step', id, from: phase, to: 'done' }, note], wakeAtMs: undefined }
-  }
+  // The operator's next command brings the other data, so this command has to return.
+  if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') return end('done', trial.why)
   if (trial.state === 'open') {
     const failedTask = trial.failed && taskId(trial.failed)
     const isKnown = trial.why === transfer.reason && (failedTask ?? transfer.failedTask) === transfer.failedTask
@@ -149,4 +158,10 @@ function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Repor
     source?.kind === 'source' && (source.isDropped || trial.state === 'healthy') && view.node(source.node)?.state === 'ready'
   if (isGoing && nowMs < phaseAtMs + deletionMs) return { ops: [], wakeAtMs: phaseAtMs + deletionMs }
   return { ops: [{ op: 'transfer.step', id, from: phase, to: 'done' }], wakeAtMs: undefined }
+}
+
+/** True for a slot's own volume that has given way to another, as after a failover from the node that had just received it. */
+function isSuperseded(view: View, name: string): boolean {
+  const own = view.volume(name) === undefined ? slotVolumeOf(name) : undefined
+  return own !== undefined && view.slotVolumes(own.scopedService, own.slot).some((other) => pathOf(other.name) === own.path)
 }
