@@ -159,7 +159,8 @@ const commands: readonly DrillException[] = [
     covers: {
       command: ({ command, code, store, startMs }, at) =>
         transfers.includes(command) &&
-        ['transfer-failed', 'engine-failed', 'backup-incomplete'].some((reason) => code === `PRECONDITION/${reason}`) &&
+        (['transfer-failed', 'engine-failed', 'backup-incomplete'].some((reason) => code === `PRECONDITION/${reason}`) ||
+          (command === 'volume move' && code === 'PRECONDITION/transfer-refused')) &&
         // skein chooses the target of a snapshot, and a backup reads from every host.
         (command === 'volume move' ? faultsOf([store ?? ''], at) : faults(at)).some((each) => isFelt(each, startMs)),
     },
