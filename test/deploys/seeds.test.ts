@@ -6,3 +6,7 @@ t.test('the deploy that began last wins, and the stack stays as its file says', 
   const endings = await raceSeeds(t, Number(only ?? 1), Number(only ?? 10))
   t.ok(only === undefined ? endings.has('overtaken') && endings.has('succeeded') : endings.size > 0)
 })
+
+t.test('a rename succeeds while the old service is being rolled back', async (t) => {
+  t.ok((await raceSeeds(t, 83, 83)).has('succeeded'))
+})

@@ -54,7 +54,8 @@ export async function carryOutStep(world: StepWorld, step: Step): Promise<StepRe
   if ('name' in step) return await change(world, step)
   if (step.type === 'prove') await prove(world, step)
   if (step.type !== 'wait') return undefined
-  const written = writtenBy(run, 'write', 'remove')
+  // Without the version that stopped it, the wait for a service would report the rollback of an earlier deploy.
+  const written = step.phase === 'stopping' ? writtenBy(run, 'stop', 'write', 'remove') : writtenBy(run, 'write', 'remove')
   const goals = step.names.map((name) => {
     const { id = planner.found.get(name)?.id ?? name, specVersion } = written.get(name) ?? {}
     const goal = {
