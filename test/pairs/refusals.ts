@@ -115,6 +115,12 @@ export const refusals: readonly Refusal[] = [
     applies: (_, { records }) => records.service()?.rollout?.rollback?.failure !== undefined,
   },
   {
+    reason: 'PRECONDITION/no-rollback',
+    commands: ['rollback'],
+    when: 'the service has been removed and created again',
+    applies: (_, { records }) => records.service()?.specVersion === 1,
+  },
+  {
     reason: 'PRECONDITION/transfer-failed',
     commands: ['import', 'restore'],
     when: 'the operator has cancelled it',

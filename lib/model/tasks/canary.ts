@@ -25,9 +25,12 @@ export interface CanaryRecord {
   readonly fromVersion: number
   /** Since when all canaries were ready. Set from `watching` on. */
   readonly sinceMs?: number
-  /** Why the canary was promoted. */
+  /** Why the canary was promoted. In `watching`, why that stage began without any canary. */
   readonly reason?: string
 }
+
+/** From this feature level on, the stage `watching` may have a `reason`. */
+export const absentCanaryLevel = 8
 
 export type OpenCanary = CanaryRecord & CanaryPolicy & Required<Omit<CanaryPolicy, 'percent'>>
 

@@ -213,6 +213,18 @@ t.test('a scale to one takes a starting canary away, and no timer promotes it th
   t.match(world.run().rollout.rollback?.failure, 'no slot is left for a canary')
 })
 
+t.test('a canary that has no slot is not reported as ready', async (t) => {
+  const stageAt = (level: number) => {
+    const world = new World({ replicas: 3, routes, update: { ...update, canary: {} } }, { level }).deploy('deaf').run(2_000)
+    return world.deploy('deaf', { replicas: 1 }).run().rollout
+  }
+  t.match(stageAt(8), {
+    canary: { stage: 'watching', reason: 'no slot is left for a canary' },
+    reason: /^waits for skein rollout promote .*; no slot is left for a canary$/,
+  })
+  t.strictSame([stageAt(7).canary?.stage, stageAt(7).canary?.reason], ['watching', undefined], 'earlier managers ignore a reason')
+})
+
 t.test('a trial keeps its slot in a shrink, and its data does not return to the old version', async (t) => {
   const world = withData(worldWith({ autoscale, update: { ...update, monitorMs: 60_000 } }))
     .run()

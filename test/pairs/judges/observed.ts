@@ -46,7 +46,8 @@ export class ObservedJudge {
     if (service === undefined) return
     const { rollout, spec } = service
     const version = versionOf(service)
-    const hasProof = isProven(service) || Boolean(rollout?.done) || rollout?.canary?.stage === 'watching'
+    const areCanariesReady = rollout?.canary?.stage === 'watching' && rollout.canary.reason === undefined
+    const hasProof = isProven(service) || Boolean(rollout?.done) || areCanariesReady
     if (!hasProof || this.#judged.has(version)) return
     this.#judged.add(version)
     const [observedMs, monitorMs] = [this.#longestMs.get(version) ?? 0, spec.update?.monitorMs ?? defaultMonitorMs]

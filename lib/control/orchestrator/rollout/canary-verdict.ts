@@ -1,8 +1,9 @@
 /** Decides whether a canary waits, fails or is promoted. Pure. */
 
+import { levelOf } from '../../../model/level.js'
 import { isContainer } from '../../../model/nodes/driver-abilities.js'
 import { isFailing, isUnready } from '../../../model/spec/health.js'
-import { type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
+import { absentCanaryLevel, type OpenCanary, periodOf, promotionAtMs, type VersionCounts } from '../../../model/tasks/canary.js'
 import { trafficDoubt, trafficFault, trafficText } from '../../../model/tasks/canary-traffic.js'
 import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
@@ -28,13 +29,15 @@ export type TrafficOf = (service: string) => Traffic | undefined
 
 export type CanaryVerdict =
   | { readonly type: 'failed'; readonly failure: Failure }
-  | { readonly type: 'watching'; readonly sinceMs: number }
+  | { readonly type: 'watching'; readonly sinceMs: number; readonly reason?: string }
   | { readonly type: 'promoted'; readonly reason: string }
   | { readonly type: 'waits'; readonly reason: string }
   /** Nothing under way will give this slot a ready canary, so the rollout's deadline runs. */
   | { readonly type: 'stuck'; readonly task: Task | undefined }
   /** The evidence does not suffice. The rollout's deadline runs until it does. */
   | { readonly type: 'doubted'; readonly failure: Failure }
+
+const noSlot = 'no slot is left for a canary'
 
 export function canaryVerdict(
   context: RolloutContext,
@@ -43,7 +46,7 @@ export function canaryVerdict(
   tally: Tally,
   counted: Traffic | undefined,
 ): CanaryVerdict {
-  const { service, spec, policy } = context
+  const { view, service, spec, policy } = context
   const traffic = counted?.period === periodOf(service) && !countsOutage(context) ? counted : undefined
   const tasks = canaries.slots.flatMap(({ task }) => task ?? [])
   const fault = traffic && trafficFault(traffic, canary.maxErrorRate)
@@ -84,17 +87,20 @@ export function canaryVerdict(
   const watches = (periodMs: number): boolean =>
     tasks.filter((task) => tally.monitors(task, sinceMs, periodMs)).length > 0 || tally.waitsUntil(sinceMs + periodMs)
   const isOnTrial = watches(policy.monitorMs)
-  if (canary.stage === 'starting')
-    return isOnTrial ? { type: 'waits', reason: startsText(canaries) } : { type: 'watching', sinceMs }
+  const isAbsent = tasks.length === 0
+  if (canary.stage === 'starting') {
+    if (isOnTrial) return { type: 'waits', reason: isAbsent ? noSlot : startsText(canaries) }
+    return { type: 'watching', sinceMs, ...(isAbsent && levelOf(view.cluster) >= absentCanaryLevel && { reason: noSlot }) }
+  }
   const atMs = promotionAtMs(service, canary)
-  if (atMs === undefined) return { type: 'waits', reason: promotion }
+  if (atMs === undefined) return { type: 'waits', reason: isAbsent ? `${promotion}; ${noSlot}` : promotion }
   const after = `${Number(canary.promote) / 1000} s`
-  const waits = { type: 'waits', reason: `watches the canary for ${after}` } as const
+  const waits = { type: 'waits', reason: isAbsent ? noSlot : `watches the canary for ${after}` } as const
   if (watches(atMs - sinceMs) || isOnTrial) return waits
-  if (tasks.length === 0)
+  if (isAbsent)
     return {
       type: 'doubted',
-      failure: { reason: `no slot is left for a canary; add a replica, or run skein rollout promote ${spec.name}` },
+      failure: { reason: `${noSlot}; add a replica, or run skein rollout promote ${spec.name}` },
     }
   if (spec.routes === undefined)
     return { type: 'promoted', reason: `promoted after ${after}; without a route, no requests are counted` }

@@ -35,7 +35,8 @@ export function describeService(was: Service | undefined, now: Service | undefin
     note('rollout', rollout.phase, name, rolloutDetail(rollout))
   if (rollout?.canary === undefined || rollout.canary.stage === was.rollout?.canary?.stage) return
   const { stage, reason } = rollout.canary
-  if (stage === 'watching') note('rollout', 'canary', name, `version ${rollout.specVersion}: the canaries are ready`)
+  if (stage === 'watching')
+    note('rollout', 'canary', name, `version ${rollout.specVersion}: ${reason ?? 'the canaries are ready'}`)
   if (stage === 'promoted') note('rollout', 'promoted', name, `version ${rollout.specVersion}: ${reason}`)
 }
 
