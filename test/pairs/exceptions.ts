@@ -229,11 +229,18 @@ export const exceptions: readonly Rule[] = [
     name: 'a good version waits for its data beyond its deadline',
     why: 'The data is on an unavailable host, and the operator has set the deadline. Repeating the deploy must succeed.',
     kinds: ['failure'],
-    covers: ({ reason = '', about, sinceMs }, { outages, judge, time, ledger }) =>
-      pastDeadline.includes(reason) &&
-      outages
-        .of(about === undefined ? judge.data.hosts() : [ledger.homes.get(about) ?? ''], sinceMs)
-        .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, sinceMs) >= progressDeadlineMs),
+    covers({ reason = '', about, version, sinceMs }, { outages, judge, time, ledger }) {
+      // A command may follow a rollout whose deadline has been running since an earlier deploy of that version.
+      const begun =
+        about === undefined ? judge.progress.rollouts.findLast((each) => each.version === version && each.repeat) : undefined
+      const fromMs = Math.min(sinceMs, begun?.sinceMs ?? sinceMs)
+      return (
+        pastDeadline.includes(reason) &&
+        outages
+          .of(about === undefined ? judge.data.hosts() : [ledger.homes.get(about) ?? ''], sinceMs)
+          .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, fromMs) >= progressDeadlineMs)
+      )
+    },
   },
   {
     name: 'a good version stays unready beyond its deadline',

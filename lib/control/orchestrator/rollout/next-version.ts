@@ -22,10 +22,17 @@ export function versionFor(context: RolloutContext, { number, tasks }: Slot): nu
   const firstCanary = isHeld(context) ? undefined : context.canary?.fromVersion
   if (!isHeld(context) && firstCanary === undefined)
     return versionForClients(context, tasks) ?? versionDuringTrial(context, tasks) ?? specVersion
-  const last = tasks.find(isMeantToRun) ?? tasks.findLast(({ desired }) => desired !== 'remove')
+  const last = tasks.find(isMeantToRun) ?? lastHolder(tasks)
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (context.gate.state === 'open' ? specVersion : undefined)
   return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
+}
+
+/** The task that kept the slot longest. It is not the newest if the rollout has given up a successor, which ended before it. */
+function lastHolder(tasks: readonly Task[]): Task | undefined {
+  const leftAtMs = ({ stopAtMs, observedAtMs }: Task): number => stopAtMs ?? observedAtMs
+  const kept = tasks.filter(({ desired }) => desired !== 'remove')
+  return kept.sort((a, b) => leftAtMs(a) - leftAtMs(b)).at(-1)
 }
 
 /** True for a parked slot on whose data the new version has run. Only a rollback gives that data to an older version. */

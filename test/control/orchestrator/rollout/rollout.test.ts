@@ -122,6 +122,32 @@ t.test('a paused rollout restarts and scales on the old version, and resumes', a
   t.throws(() => world.steer('pause'), /has no rollout to pause/)
 })
 
+t.test('a stop and a start during a pause return each slot to the version that it served', async (t) => {
+  const restarted = (world: World) => {
+    world.apply({ op: 'service.stop', id: world.id, by: 'operator' })
+    world.run(60_000).apply({ op: 'service.start', id: world.id, isChanged: false })
+    return world
+      .run(2_000)
+      .running(world.id)
+      .map(({ specVersion }) => specVersion)
+  }
+  for (const order of ['start-first', 'stop-first'] as const) {
+    const worldWith = (replicas: number) =>
+      new World({ ...served, replicas, update: { order, onFailure: 'pause' } }, { level: 8 })
+    t.strictSame(restarted(worldWith(1).deploy('missing').run()), [1], `${order}: the successor has failed`)
+    t.strictSame(restarted(worldWith(1).deploy('pulls').run(1_000).steer('pause').run(1_000)), [1], `${order}: it was given up`)
+    const partly = worldWith(3).deploy('missing 2 3').run()
+    t.strictSame(
+      [partly.serving, restarted(partly)],
+      [
+        ['missing', 'v1', 'v1'],
+        [2, 1, 1],
+      ],
+      `${order}: it has taken over`,
+    )
+  }
+})
+
 t.test('failures up to the ratio are tolerated, and each slot counts once', async (t) => {
   const shape = { ...five, update: { maxFailureRatio: 0.2, onFailure: 'pause' as const } }
   t.match(new World(shape).deploy('crashes 1').run(90_000).rollout, { phase: 'completed', failed: [1], reason: /1 of 5/ })
