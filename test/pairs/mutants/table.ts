@@ -9,7 +9,10 @@ export interface Mutant extends Mutation {
 export const mutants: Readonly<Record<string, Mutant>> = {
   'a deploy never ends': {
     file: 'control/orchestrator/rollout/tally',
-    returns: ['monitors', 'this.#context.service.spec.routes[0].allow ? (this.isMoving = true) : false'],
+    returns: [
+      'monitors',
+      'this.#context.service.spec.routes[0].allow ? (this.isMoving = true) : this.waitsUntil(fromMs + periodMs)',
+    ],
     pair: 'start-first: deploy + guard',
     promise: 'settling',
   },
@@ -32,7 +35,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'progress',
   },
   "the wrong slot's data is deleted": {
-    file: 'features/volumes/volume-keeper',
+    file: 'features/volumes/slots/facts',
     returns: ['hasLostItsSlot', 'slot === 1'],
     pair: 'image-volume: scale-down + sleep',
     promise: 'data',
@@ -77,7 +80,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     promise: 'serving',
   },
   'a slot without a task loses its data': {
-    file: 'features/volumes/volume-keeper',
+    file: 'features/volumes/slots/facts',
     returns: ['hasLostItsSlot', '[...view.tasksOfSlot(id, slot)].length === 0'],
     pair: 'image-volume: sleep; grow',
     promise: 'data',
