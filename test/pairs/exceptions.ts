@@ -28,11 +28,12 @@ const pastDeadline = ['ROLLED_BACK', 'UPDATE_PAUSED', 'NOT_CONVERGED']
 export const exceptions: readonly Rule[] = [
   {
     name: 'a broken version replaces a lone stop-first replica',
-    why: 'Its task must end before the next begins, and the successor gets its deadline, which a pause suspends.',
+    why: 'Its task must end before the next begins, and the successor gets its deadline. A pause suspends that, and a later deploy renews it.',
     kinds: ['no-answer'],
     covers(finding, world) {
       const { brokenStartMs, pausedUntilMs } = world.ledger
-      const endMs = Math.max(brokenStartMs, pausedUntilMs) + progressDeadlineMs + startMs
+      const askedAtMs = world.judge.progress.newest?.sinceMs ?? 0
+      const endMs = Math.max(brokenStartMs, pausedUntilMs, askedAtMs) + progressDeadlineMs + startMs
       return replacesLoneTask(finding, world) && brokenStartMs >= gapSinceMs(world) && finding.sinceMs <= endMs
     },
   },
@@ -71,7 +72,11 @@ export const exceptions: readonly Rule[] = [
     name: 'the last serving task turns unready',
     why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
     kinds: unserved,
-    covers: (finding, world) => world.outages.hadNoTask(finding.sinceMs) && world.ledger.lastUnready.size > 0,
+    covers(finding, world) {
+      // The leader may have given up the other slots before it could know.
+      const areOthersGoing = world.serving().every(({ slot }) => !world.records.wanted.has(slot))
+      return (world.outages.hadNoTask(finding.sinceMs) || areOthersGoing) && world.ledger.lastUnready.size > 0
+    },
   },
   {
     name: "the visitor's own host is down",
@@ -241,6 +246,18 @@ export const exceptions: readonly Rule[] = [
           .some((outage) => Math.min(outage.untilMs, time.nowMs) - Math.max(outage.sinceMs, fromMs) >= progressDeadlineMs)
       )
     },
+  },
+  {
+    name: "a good version waits for a dependency's promotion while a broken version is its lone replica",
+    why: 'Only a rollback ends that outage, and it replaces the waiting version. Repeating the deploy must succeed.',
+    kinds: ['failure'],
+    covers: ({ reason, about, sinceMs }, { ledger, outages }) =>
+      reason === 'ROLLED_BACK' &&
+      about === undefined &&
+      ledger.hasManualCanary &&
+      outages.gaps.some(
+        (gap) => gap.sinceMs <= Math.min(sinceMs, ledger.brokenStartMs) && gap.untilMs >= sinceMs + progressDeadlineMs,
+      ),
   },
   {
     name: 'a good version stays unready beyond its deadline',

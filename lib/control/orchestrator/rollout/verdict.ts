@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { dataWords } from '../../../model/data/volume.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
-import { isUnready } from '../../../model/spec/health.js'
+import { isFailing, isUnready } from '../../../model/spec/health.js'
 import { type KeptVersion, lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { hasReason, taskText } from '../../../model/tasks/task-status.js'
@@ -14,7 +14,7 @@ import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
-import { isLeftUnhealthy } from '../task-facts.js'
+import { isLeftUnhealthy, isServing } from '../task-facts.js'
 import type { CanaryVerdict } from './canary-verdict.js'
 import type { RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
@@ -69,6 +69,8 @@ export function verdictOn(
     return record(context, rollout, { ...step, reason: 'no node is ready' })
   if (canary !== undefined && gate.state === 'open')
     return followCanary(context, rollout, { ...step, ...(deadlineAtMs !== undefined && { deadlineAtMs }) }, tally, canary)
+  if (gate.state === 'wait' && gate.canaryOf !== undefined && isDownOnSuperseded(context))
+    return stuck(context, rollout, step, { reason: `${gate.reason}, and no task works meanwhile` })
   const hasMoves = moves.begun.length + moves.stopped.length + moves.replaced.length > 0
   if (gate.state === 'wait' ? !gate.isStuck : (tally.isMoving && !isOnlyLooping(context, tally)) || hasMoves) {
     const { waitingForData: task, unresponsive } = tally
@@ -86,6 +88,15 @@ export function verdictOn(
     step,
     gate.state === 'wait' ? gate : (unreadyIn(context, tally.unready) ?? { reason: obstacleOf(context, tally) }),
   )
+}
+
+/** True if an unproven version has replaced the good tasks, and does not work. Its rollback must not wait for an operator. */
+function isDownOnSuperseded({ view, service, policy, nowMs }: RolloutContext): boolean {
+  const good = lastGood(service.kept)?.specVersion ?? Number.POSITIVE_INFINITY
+  const tasks = [...view.tasksOfService(service.id)].filter(({ desired }) => desired !== 'remove')
+  const works = (task: Task): boolean =>
+    isServing(task) && !isFailing(task) && (task.specVersion <= good || nowMs - task.observedAtMs >= policy.monitorMs)
+  return tasks.some(({ specVersion }) => specVersion > good) && !tasks.some(works)
 }
 
 function followCanary(
