@@ -34,7 +34,9 @@ export const exceptions: readonly Rule[] = [
       const { brokenStartMs, pausedUntilMs } = world.ledger
       const askedAtMs = world.judge.progress.newest?.sinceMs ?? 0
       const endMs = Math.max(brokenStartMs, pausedUntilMs, askedAtMs) + progressDeadlineMs + startMs
-      return replacesLoneTask(finding, world) && brokenStartMs >= gapSinceMs(world) && finding.sinceMs <= endMs
+      // A scale to one may keep the slot in which that version has started earlier.
+      const isCause = Math.max(brokenStartMs, world.outages.brokenAtMs) >= gapSinceMs(world)
+      return replacesLoneTask(finding, world) && isCause && finding.sinceMs <= endMs
     },
   },
   {

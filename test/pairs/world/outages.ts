@@ -1,4 +1,5 @@
 /** Records when each host was unavailable, when no manager could lead, and when no task could serve. Exceptions are limited by these. */
+import { isGood } from './shapes.js'
 import type { World } from './world.js'
 
 /** `untilMs` is infinite while the period lasts. */
@@ -22,6 +23,8 @@ export class Outages {
   readonly leaderless: Period[] = []
   /** The periods in which no good, promoted version was ready on a host without a fault. */
   readonly gaps: Period[] = []
+  /** When a container of a broken version last ran. */
+  brokenAtMs = Number.NEGATIVE_INFINITY
   readonly #world: World
 
   constructor(world: World) {
@@ -56,6 +59,7 @@ export class Outages {
     const connected = world.hosts.filter(({ name, peer }) => peer !== undefined && !world.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
     const hasTask = world.serving().some((container) => !failed.includes(world.hostOf(container)))
+    if (world.running().some(({ program }) => !isGood(program.version))) this.brokenAtMs = world.time.nowMs
     this.#track(this.leaderless, down.length > 0 && !hasLeader)
     this.#track(this.gaps, !hasTask)
   }
