@@ -31,6 +31,8 @@ interface Watermark {
   /** Earlier heartbeats without an `Observation` vouch for nothing, because the worker may not see its tasks. */
   blindUntilMs?: number
   gaps?: Gaps
+  /** Since when the heartbeats have omitted each of these gaps, by task id. */
+  omitted?: ReadonlyMap<string, number>
   lastReply: { readonly atMs: number; readonly periodMs: number; readonly isRegistration?: true } | undefined
 }
 
@@ -94,8 +96,8 @@ export class ReportWatermarks {
     const { lastReply, blindUntilMs = 0 } = mark
     const isFirst = lastReply === undefined || lastReply.isRegistration === true
     // A session's first heartbeat has not been asked for an observation. If a later one has none, the worker is of an earlier release.
-    if (observation !== undefined) this.#noteGaps(mark, gapsOf(observation, lastReply?.atMs ?? nowMs, nowMs))
-    else if (!isFirst) this.#noteGaps(mark, noGaps)
+    if (observation !== undefined) this.#noteGaps(mark, gapsOf(observation, lastReply?.atMs ?? nowMs, nowMs), nowMs)
+    else if (!isFirst) this.#noteGaps(mark, noGaps, nowMs)
     if (!isFirst && (observation !== undefined || lastReply.atMs >= blindUntilMs))
       mark.vouchedMs = lastReply.atMs - (observation?.lagMs ?? 0)
     if (mark.reportsInFlight === 0) this.#advance(node, mark, mark.vouchedMs)
@@ -126,9 +128,12 @@ export class ReportWatermarks {
   }
 
   /** A gap takes back nothing that a heartbeat has vouched for, so a task that has passed its monitor period stays passed. */
-  #noteGaps(mark: Watermark, gaps: Gaps): void {
+  #noteGaps(mark: Watermark, reported: Gaps, nowMs: number): void {
     const { gaps: was = noGaps, vouchedMs } = mark
-    if (gaps.size + was.size === 0) return
+    if (reported.size + was.size === 0) return
+    const omitted = stillOmitted(mark, reported, nowMs)
+    const gaps = new Map([...reported, ...[...was].filter(([task]) => omitted.has(task))])
+    mark.omitted = omitted
     const earliestMs = vouchedMs > this.assumedUntilMs ? vouchedMs : Number.NEGATIVE_INFINITY
     mark.gaps = new Map(
       Array.from(gaps, ([task, gap]) => [task, { ...gap, sinceMs: was.get(task)?.sinceMs ?? Math.max(gap.sinceMs, earliestMs) }]),
@@ -159,6 +164,16 @@ export class ReportWatermarks {
     this.#nodes.set(node, mark)
     return mark
   }
+}
+
+/** A worker omits the gap of a task that has ended. The gap stays until that end is in the tables, or the task would seem to have passed. */
+function stillOmitted(
+  { gaps = noGaps, omitted, untilMs }: Watermark,
+  reported: Gaps,
+  nowMs: number,
+): ReadonlyMap<string, number> {
+  const tasks = [...gaps.keys()].filter((task) => !reported.has(task))
+  return new Map(tasks.map((task) => [task, omitted?.get(task) ?? nowMs] as const).filter(([, sinceMs]) => sinceMs > untilMs))
 }
 
 /** The worker has measured the ages at some time between the leader's last reply and now. Each gap gets the wider bounds. */

@@ -66,8 +66,22 @@ t.test('a gap gets the wider bounds, wakes the planners when it opens and closes
   report(4_800, { beganAgoMs: 3_500, endedAgoMs: 300 })
   report(5_700, { beganAgoMs: 4_400, endedAgoMs: 1_200 })
   t.strictSame([marks.gapsOn('n').get('a'), reached.length], [{ sinceMs: 400, untilMs: 4_500, why: 'away' }, 2])
-  beat(6_600)
+  for (const atMs of [6_600, 7_500, 8_400]) beat(atMs)
   t.equal(marks.gapsOn('n').size, 0, 'a worker that has gone back to an earlier release has no gaps')
+})
+
+t.test('the gap of a task that has ended stays until that end is recorded', async (t) => {
+  const { marks, beat } = registered()
+  const gapsAfter = (atMs: number): number => {
+    marks.beat('n', atMs, 900, { lagMs: 0, gaps: [] })
+    return marks.gapsOn('n').size
+  }
+  beat(900)
+  marks.beat('n', 1_800, 900, { lagMs: 0, gaps: [{ tasks: ['a'], why: 'away', beganAgoMs: 500 }] })
+  const settle = marks.reporting('n')
+  t.strictSame([2_700, 3_600, 4_500, 5_400].map(gapsAfter), [1, 1, 1, 1])
+  settle('recorded')
+  t.strictSame([6_300, 7_200].map(gapsAfter), [1, 0])
 })
 
 t.test('a gap begins no earlier than the time for which the worker has vouched', async (t) => {
