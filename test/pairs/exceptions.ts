@@ -74,11 +74,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the last serving task turns unready',
     why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
     kinds: unserved,
-    covers(finding, world) {
-      // The leader may have given up the other slots before it could know.
-      const areOthersGoing = world.serving().every(({ slot }) => !world.records.wanted.has(slot))
-      return (world.outages.hadNoTask(finding.sinceMs) || areOthersGoing) && world.ledger.lastUnready.size > 0
-    },
+    covers: (finding, world) => world.outages.hadNoTask(finding.sinceMs) && world.ledger.lastUnready.size > 0,
   },
   {
     name: "the visitor's own host is down",

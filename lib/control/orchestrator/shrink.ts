@@ -3,6 +3,7 @@
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 
+import { gapOf, isOpen } from '../../model/tasks/reports.js'
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
@@ -62,7 +63,7 @@ function* inOrderOfKeeping(
   const byWorth = new Map<number, Place[]>()
   let placedCount = 0
   yield* inSteps(places, (place) => {
-    const worth = worthOfSlot(worthOf, place, nowMs)
+    const worth = worthOfSlot(worthOf, place, context)
     if (byWorth.get(worth)?.push(place) === undefined) byWorth.set(worth, [place])
     if (onNode(place) !== undefined && !isFailing(place, nowMs)) placedCount++
   })
@@ -86,10 +87,14 @@ function* inOrderOfKeeping(
   return { ranked: tiers.flat(), placedCount }
 }
 
-/** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
-function worthOfSlot(worthOf: (task: Task) => number, place: Place, nowMs: number): number {
+/**
+ * The worth of the slot's best task. Among equals, a slot is worth least if it has failed lately, or if its node cannot observe it, as
+ * during an outage of the engine. A slot without a node comes next.
+ */
+function worthOfSlot(worthOf: (task: Task) => number, place: Place, { nowMs, reports }: RolloutContext): number {
   const best = place.slot.tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
-  return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
+  const isUnobserved = place.occupancy.state === 'filled' && isOpen(gapOf(reports, place.occupancy.task))
+  return 3 * best + (isUnobserved || isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
 }
 
 function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: Place): boolean {

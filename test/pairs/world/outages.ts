@@ -58,7 +58,9 @@ export class Outages {
     const failed = down.filter(isUnplanned).map(({ host }) => host)
     const connected = world.hosts.filter(({ name, peer }) => peer !== undefined && !world.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
-    const hasTask = world.serving().some((container) => !failed.includes(world.hostOf(container)))
+    // The surplus of a scale-down gets no new visitors, however long it drains.
+    const kept = world.serving().filter(({ slot }) => world.records.wanted.has(slot))
+    const hasTask = kept.some((container) => !failed.includes(world.hostOf(container)))
     if (world.running().some(({ program }) => !isGood(program.version))) this.brokenAtMs = world.time.nowMs
     this.#track(this.leaderless, down.length > 0 && !hasLeader)
     this.#track(this.gaps, !hasTask)
