@@ -3,6 +3,7 @@ import { parkedForBackup } from '../../../lib/control/orchestrator/autoscale/par
 import {
   countOp,
   decideCount,
+  planServices,
   promotionOps,
   requestedRollback,
   scalableOf,
@@ -11,9 +12,11 @@ import {
 import { judgeStops } from '../../../lib/control/orchestrator/stops/judge.js'
 import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
 import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
-import type { Task } from '../../../lib/model/tasks/task.js'
+import { instantReports } from '../../../lib/model/tasks/reports.js'
+import { type Task, taskId } from '../../../lib/model/tasks/task.js'
 import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
 import { restoreOps, World } from './rollout/world.js'
+import { runPlanner } from './run-planner.js'
 
 const routes = [{ host: 'web.test' }]
 const update = { order: 'stop-first' } as const
@@ -211,6 +214,17 @@ t.test('a scale to one takes a starting canary away, and no timer promotes it th
     .run(2_000)
   t.same(world.deploy('deaf', { replicas: 1 }).run(30_000).serving, ['v1'])
   t.match(world.run().rollout.rollback?.failure, 'no slot is left for a canary')
+})
+
+t.test('a scale-down keeps a replica that its node can observe', async (t) => {
+  const keptWith = (gap: { untilMs?: number }) => {
+    const world = worldWith().deploy('v1', { replicas: 1 })
+    const gaps = new Map([[taskId(world.running(world.id)[0] as Task), { sinceMs: 0, why: 'the engine is away', ...gap }]])
+    const silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
+    world.apply(...runPlanner((view, nowMs) => planServices(view, nowMs, silence), world.tables, world.nowMs).ops)
+    return runningSlots(world.run())
+  }
+  t.same([keptWith({}), keptWith({ untilMs: 1 })], [[2], [1]])
 })
 
 t.test('a canary that has no slot is not reported as ready', async (t) => {
