@@ -115,6 +115,21 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
   }
 }
 
+/** The services that an earlier, unfinished removal has taken, and whose tasks have not ended. */
+export async function stillStopping(
+  { cluster, call }: Workflow,
+  removals: readonly PlannedRemoval[],
+): Promise<readonly Pick<Service, 'id' | 'name'>[]> {
+  const gone = removals.flatMap(({ specs, services }) => specs.flatMap(({ name }) => (services.includes(name) ? [] : name)))
+  if (gone.length === 0) return []
+  // No filter finds a service that is gone.
+  const { items } = await cluster.tasks.list({}, call)
+  const live = items.filter(
+    ({ serviceName, desired, observed }) => desired === 'remove' && !isTerminal(observed) && gone.includes(serviceName),
+  )
+  return [...new Map(live.map(({ service: id, serviceName: name }) => [id, { id, name }])).values()]
+}
+
 /** The objects that go, as they are once the fence is in place. */
 export async function doomedOf(
   flow: Workflow,

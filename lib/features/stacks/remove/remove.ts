@@ -19,7 +19,7 @@ import type { RemovedStack, RemoveStackOptions, StackEvent, StackSummary } from 
 import type { GoalOutcome } from '../../../protocol/contract/waiting.js'
 import { outdatedTagWarnings } from '../images/moved-tags.js'
 import { releasesOver, requestOf, withoutHistory } from '../releases.js'
-import { doomedOf, planRemoval } from './plan.js'
+import { doomedOf, planRemoval, stillStopping } from './plan.js'
 import { removeVolume } from './volumes.js'
 
 export async function removeStacks(
@@ -74,9 +74,11 @@ export async function removeStacks(
   const runs = removals.flatMap((each) => each.runs)
   await endRuns(flow, runs, wait).catch((error: unknown) => failed(undefined, error))
   const claim = async ({ spec }: Service) => writeOf(spec.labels)
-  const ended = await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name)).catch((error: unknown) =>
-    failed(undefined, error),
-  )
+  const removeServices = async (): Promise<readonly GoalOutcome[]> => [
+    ...(wait ? await waitUntilEnded(flow, await stillStopping(flow, removals)) : []),
+    ...(await removeInOrder(flow, services, { wait, claim }, (name) => record('service', name))),
+  ]
+  const ended = await removeServices().catch((error: unknown) => failed(undefined, error))
   if (confirmsEnd) refuseUnconfirmed(ended)
   for (const kind of ['secret', 'config', 'network'] as const)
     for (const { id, name, labels } of stacks.flatMap((stack) => [...stack[`${kind}s`]])) {
