@@ -68,7 +68,8 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutRelease }, a
   t.match(await skein(`server add admin@h1 admin@h2 admin@h3 --yes --ssh-config ${servers.sshConfig}`), { code: 0 })
   const before = await containers()
   t.equal(before.join('\n').match(/^\w{64} /gm)?.length, 3)
-  for (const n of all) await eventually('the route works', () => servers.on(n, 'curl -fsH Host:shop.test 127.0.0.1'))
+  for (const n of all)
+    await eventually('the route works', () => servers.on(n, 'curl -fsH Host:shop.test 127.0.0.1').catch(() => undefined))
   const visits = servers.start(['node', '-e', visitor])
   t.teardown(() => void visits.stdin.end())
 

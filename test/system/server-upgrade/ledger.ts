@@ -33,13 +33,15 @@ export async function startLedger(servers: Servers, deployLedger: string): Promi
   await servers.on(1, `docker import ${changes.map((each) => `--change '${each}'`).join(' ')} postgres.tar postgres:17`)
   await servers.on(1, 'mkdir ledger; cat >ledger/compose.yaml', JSON.stringify({ services }))
   await servers.on(1, deployLedger)
-  await eventually('the client writes', () => servers.on(1, 'grep -m1 ok ledger/notes/outcomes'))
+  await eventually('the client writes', () => servers.on(1, 'grep -m1 ok ledger/notes/outcomes').catch(() => undefined))
 }
 
 /** Ends the inserts. */
 export async function auditLedger(servers: Servers) {
   await servers.on(1, 'touch ledger/notes/end')
-  const stored = Number(await eventually('the client counts', () => servers.on(1, 'cat ledger/notes/count')))
+  const stored = Number(
+    await eventually('the client counts', () => servers.on(1, 'cat ledger/notes/count').catch(() => undefined)),
+  )
   const outcomes = (await servers.on(1, 'cat ledger/notes/outcomes')).split('\n')
   const failed = outcomes.filter((line) => line !== 'ok')
   return { stored, confirmed: outcomes.length - failed.length, failed }
