@@ -5,6 +5,7 @@ import { gapOf } from '../../../model/tasks/reports.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
+import type { View } from '../../../protocol/store/view.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
 import type { Slot } from '../slots.js'
@@ -71,7 +72,13 @@ export function deadlineOf({ view, policy, reports }: RolloutContext, rollout: R
   if (task.observed === task.desired || waitsForData(task)) return undefined
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
-  return Math.max(task.observedAtMs, rollout.phaseAtMs, gapOf(reports, task)?.untilMs ?? 0) + allowedMs
+  const sinceMs = task.observed === 'ready' ? releasedAtMs(view, task) : task.observedAtMs
+  return Math.max(sinceMs, rollout.phaseAtMs, gapOf(reports, task)?.untilMs ?? 0) + allowedMs
+}
+
+/** A prepared task may have waited long for its predecessor to stop. That time is not its own. */
+function releasedAtMs(view: View, { service, slot }: Task): number {
+  return Math.max(...Array.from(view.tasksOfSlot(service, slot), (each) => Math.max(each.observedAtMs, each.stopAtMs ?? 0)))
 }
 
 export function missedDeadline(context: RolloutContext, task: Task): Failure {

@@ -109,6 +109,12 @@ t.test('a version that fits nowhere stops nothing, says why, and ends at the dea
   t.equal(world.tasks(world.id).length, 5)
 })
 
+t.test('a prepared task misses no deadline while its predecessor takes long to stop', async (t) => {
+  const shape = { replicas: 1, update: { order: 'stop-first' }, task: { stopGraceMs: 900_000 } } as const
+  const world = new World(shape, { first: 'streams', level: 8 }).deploy('v2').run(1_800_000)
+  t.strictSame([world.rollout.phase, world.serving], ['completed', ['v2']])
+})
+
 t.test('slots that never had room hold no rollout up', async (t) => {
   const world = new World({ ...five, placement: { maxPerNode: 1 } }).deploy('v2').run()
   t.strictSame([world.rollout.phase, world.serving], ['completed', all('v2', 3)])
