@@ -3,7 +3,6 @@
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 
-import { gapOf, isOpen } from '../../model/tasks/reports.js'
 import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
@@ -91,9 +90,9 @@ function* inOrderOfKeeping(
  * The worth of the slot's best task. Among equals, a slot is worth least if it has failed lately, or if its node cannot observe it, as
  * during an outage of the engine. A slot without a node comes next.
  */
-function worthOfSlot(worthOf: (task: Task) => number, place: Place, { nowMs, reports }: RolloutContext): number {
+function worthOfSlot(worthOf: (task: Task) => number, place: Place, { nowMs, standings }: RolloutContext): number {
   const best = place.slot.tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
-  const isUnobserved = place.occupancy.state === 'filled' && isOpen(gapOf(reports, place.occupancy.task))
+  const isUnobserved = place.occupancy.state === 'filled' && !standings.isObserved(place.occupancy.task)
   return 3 * best + (isUnobserved || isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
 }
 

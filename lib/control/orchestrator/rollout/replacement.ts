@@ -94,7 +94,7 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
   const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))].map(({ task }) => task)
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
   const { going: tasks, spared, why } = judgeStops(context.standings, paced, 'replace')
-  tally.whySpared = why
+  if (why !== undefined) tally.noteSpared(why)
   tally.serving -= tasks.length
   // A spared task must not hold up the replacement of the broken tasks for which it stands in.
   tally.doubled -= tasks.length + spared.length

@@ -79,6 +79,8 @@ export class Tally implements Counts {
   readonly #context: RolloutContext
   /** Undefined unless the rollout is under way. */
   readonly #rollout: Rollout | undefined
+  /** The first running task that its node cannot observe. */
+  #inGap: Task | undefined
 
   constructor(context: RolloutContext, { count, newCount, outdatedCount, recent, witnesses, slowest }: Resting) {
     const { rollout } = context.service
@@ -108,6 +110,7 @@ export class Tally implements Counts {
     this.noteCrash(slot)
     this.#noteDraining(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
+    if (task !== undefined && isServing(task) && !this.#context.standings.isObserved(task)) this.#inGap ??= task
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(place, task)
     else if (successor === undefined) this.#addServing({ place, task })
@@ -137,6 +140,12 @@ export class Tally implements Counts {
     if (isUnreported && !this.waitsUntil(endMs + reportMs)) this.unresponsive ??= view.node(task.node ?? '')?.name
     this.isMoving ||= isUnreported
     return isUnreported
+  }
+
+  /** Notes that a task may not make way for its successor. It may once an unobserved task proves to be alive. */
+  noteSpared(why: string): void {
+    this.whySpared = why
+    if (this.#inGap !== undefined) this.#isUnobserved(this.#inGap)
   }
 
   /** That wait is not the version's fault, so it has no deadline. */

@@ -32,7 +32,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, new Set(ranked.map(({ slot }) => slot)))
   let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : readySlotsOf(standings)
   const obstacleTo = (task: Task): string | undefined => {
-    if (standings.of(task) > standing.doubtful && ready <= policy.minRunning)
+    if (standings.countsForBudget(task) && ready <= policy.minRunning)
       return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${ready - 1} would keep running`
     if (task === best && isBestNeeded) return `${spec.name}.${task.slot} is the only task of ${spec.name} that works`
     const isBusy = purpose === 'remove' && standings.of(task) === standing.good && standings.hasLongJob(task)
@@ -46,7 +46,7 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
     if (obstacle !== undefined) spared.push(task)
     else {
       going.push(task)
-      if (standings.of(task) > standing.doubtful) ready--
+      if (standings.countsForBudget(task)) ready--
     }
   }
   return { going, spared, why, isOverBudget: why !== undefined && ready <= policy.minRunning }
@@ -60,7 +60,7 @@ export function inOrderOfGoing({ worthOf }: Standings, tasks: readonly Task[]): 
 
 /**
  * True if no slot that stays works, but one may come to. If none can, waiting would not avoid the gap, as with a lone replica.
- * A fixed `parallelism` does not wait for trials, and may ask for all slots at once.
+ * A fixed `parallelism` does not wait for trials, and may ask for all slots at once. An unobserved task stands in for no observed one.
  */
 function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<number>): boolean {
   const { view, service, spec, policy } = standings
@@ -70,23 +70,23 @@ function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<
   let isWorthWaiting = false
   for (const task of view.tasksOfService(service.id)) {
     if (leaving.has(task.slot)) continue
-    if (standings.of(task) >= working) return false
+    if (standings.of(task) >= working && (standings.isObserved(task) || !standings.isObserved(best))) return false
     const isAlive = task.node !== undefined && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task)
     isWorthWaiting ||= (isAlive || standings.returnsAfterReboot(task)) && !tolerated.has(task.slot)
   }
   return isWorthWaiting
 }
 
-/** One slot stands for all steady slots of its version and node, unless a transfer may be about to stop some. */
+/** One slot stands for all steady slots of its version and node, unless a transfer may stop some, or some may be unobserved. */
 function readySlotsOf(standings: Standings): number {
   const { view, service, spec } = standings
   const taskCounts = view.taskCounts(service.id)
   const isReady = (slot: number): boolean =>
-    [...view.tasksOfSlot(service.id, slot)].some((task) => standings.of(task) > standing.doubtful)
+    [...view.tasksOfSlot(service.id, slot)].some((task) => standings.countsForBudget(task))
   let count = [...taskCounts.unsteady.unordered].filter(isReady).length
-  for (const { steady } of sharesOf(taskCounts)) {
+  for (const { steady, node } of sharesOf(taskCounts)) {
     const [first] = steady.unordered
-    if (spec.task.mounts !== undefined) count += [...steady.unordered].filter(isReady).length
+    if (spec.task.mounts !== undefined || standings.hasGapsOn(node)) count += [...steady.unordered].filter(isReady).length
     else if (first !== undefined && isReady(first)) count += steady.size
   }
   return count

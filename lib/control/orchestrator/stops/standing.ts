@@ -3,7 +3,7 @@
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
-import { awaitsReport, instantReports, type Reports } from '../../../model/tasks/reports.js'
+import { awaitsReport, gapOf, instantReports, isOpen, type Reports } from '../../../model/tasks/reports.js'
 import { hasEnded, restoresGood, trialFromMs, wasGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/index.js'
@@ -63,10 +63,15 @@ export class Standings {
     return openCanaryOf(service) === undefined ? standing.good : standing.canary
   }
 
-  /** A whole number. Of two tasks with one standing, a queue's busy worker is worth more. */
+  /** False while the task's node cannot observe it, as during an outage of the engine. It may then be dead, whatever its standing. */
+  isObserved(task: Task): boolean {
+    return !isOpen(gapOf(this.#reports, task))
+  }
+
+  /** A whole number. Of two tasks with one standing, an observed one is worth more, and then a queue's busy worker. */
   readonly worthOf = (task: Task): number => {
     const work = this.hasLongJob(task) ? 2 : Number(this.#busySinceMs(task) !== undefined)
-    return 3 * this.of(task) + work
+    return 6 * this.of(task) + 3 * Number(this.isObserved(task)) + work
   }
 
   /**
@@ -76,6 +81,15 @@ export class Standings {
   hasLongJob(task: Task): boolean {
     const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY) / 2
     return this.#nowMs - (this.#busySinceMs(task) ?? Number.POSITIVE_INFINITY) >= longMs
+  }
+
+  /** True if the task counts towards `availability.minRunning`. */
+  countsForBudget(task: Task): boolean {
+    return this.of(task) > standing.doubtful && this.isObserved(task)
+  }
+
+  hasGapsOn(node: string): boolean {
+    return this.#reports.gapsOn(node).size > 0
   }
 
   /** True if the task's slot can be expected to run again soon, because the task's host reboots. */

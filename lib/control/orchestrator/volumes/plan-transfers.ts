@@ -36,7 +36,7 @@ export function* planTransfers(view: View, nowMs: number, reports = instantRepor
     const transfer = view.transfer(id)
     if (transfer === undefined) continue
     const step = isActive(transfer)
-      ? { ops: activeOps(view, transfer, nowMs), wakeAtMs: warnedUntil(transfer, nowMs) }
+      ? { ops: activeOps(view, transfer, nowMs, reports), wakeAtMs: warnedUntil(transfer, nowMs) }
       : planAfter(view, transfer, nowMs, reports)
     const stops = step.ops.some((op) => op.op === 'transfer.step' && op.to === 'stopping')
     if (mayStop || !stops) yield step
@@ -47,7 +47,7 @@ export function* planTransfers(view: View, nowMs: number, reports = instantRepor
     if (isReleasable(view, name)) yield { ops: [{ op: 'volume.release', name }], wakeAtMs: undefined }
 }
 
-function activeOps(view: View, transfer: Transfer, nowMs: number): readonly Op[] {
+function activeOps(view: View, transfer: Transfer, nowMs: number, reports: Reports): readonly Op[] {
   const { id, kind, phase } = transfer
   const failure = failureOf(view, transfer)
   if (failure !== undefined) return [{ op: 'transfer.abandon', id, as: 'failed', reason: failure }]
@@ -60,7 +60,7 @@ function activeOps(view: View, transfer: Transfer, nowMs: number): readonly Op[]
   if (waitsForTurn(view, transfer)) return waits(transfer, { code: 'queued' })
   if (phase !== 'copying' || (hasEarlyPasses(transfer) && !transfer.isCaughtUp)) return waits(transfer, undefined)
   if (kind === 'copy') return [{ op: 'transfer.step', id, from: phase, to: 'syncing' }]
-  const obstacle = obstacleToStop(view, transfer, nowMs)
+  const obstacle = obstacleToStop(view, transfer, nowMs, reports)
   return obstacle === undefined ? [{ op: 'transfer.step', id, from: phase, to: 'stopping' }] : waits(transfer, obstacle)
 }
 
@@ -99,7 +99,7 @@ function warnedUntil({ warnings, safeguards, phase, phaseAtMs }: Transfer, nowMs
   return warnings && safeguards && phase === 'copying' && nowMs < phaseAtMs + warnedMs ? phaseAtMs + warnedMs : undefined
 }
 
-function obstacleToStop(view: View, transfer: Transfer, nowMs: number): TransferReason | undefined {
+function obstacleToStop(view: View, transfer: Transfer, nowMs: number, reports: Reports): TransferReason | undefined {
   const { id, kind, names } = transfer
   if (warnedUntil(transfer, nowMs) !== undefined)
     return {
@@ -115,7 +115,7 @@ function obstacleToStop(view: View, transfer: Transfer, nowMs: number): Transfer
   // A rollout would take the stop for a failure of its version.
   const updated = running.find(({ service }) => isUnderWay(view.service(service)?.rollout))
   if (updated !== undefined) return { code: 'awaiting-rollout', task: nameOfTask(view, updated) }
-  const why = stopObstacleOf(view, names, nowMs)?.why
+  const why = stopObstacleOf(view, names, nowMs, reports)?.why
   return why === undefined ? undefined : { code: 'blocked', why }
 }
 

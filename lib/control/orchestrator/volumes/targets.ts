@@ -15,6 +15,7 @@ import {
   stackMoveCommand,
   stackNodesLevel,
 } from '../../../model/stacks/stack-node.js'
+import type { Reports } from '../../../model/tasks/reports.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { followedStackOf, hasLostItsNode, membersOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
 import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
@@ -115,11 +116,11 @@ function staysWords(view: View, stack: StackNode, to: Node): string {
 }
 
 /** The verdict of a service that cannot do without its tasks with this data now. */
-export function stopObstacleOf(view: View, names: readonly string[], nowMs: number): StopVerdict | undefined {
+export function stopObstacleOf(view: View, names: readonly string[], nowMs: number, reports?: Reports): StopVerdict | undefined {
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]
-    const verdict = service && judgeStops(new Standings(view, service, nowMs), own, 'replace')
+    const verdict = service && judgeStops(new Standings(view, service, nowMs, reports), own, 'replace')
     if (verdict?.why !== undefined) return verdict
   }
   return undefined

@@ -1,0 +1,85 @@
+/** A task whose engine is away may be dead, so no other task stops on the strength of it. */
+import t from 'tap'
+import { stopObstacleOf } from '../../../lib/control/orchestrator/volumes/targets.js'
+import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
+import { type Task, taskId } from '../../../lib/model/tasks/task.js'
+import { boundVolumesOfTask } from '../../../lib/protocol/store/nouns/volume/queries.js'
+import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
+import { World } from './rollout/world.js'
+
+const update = { order: 'stop-first' } as const
+
+const taskIn = (world: World, slot: number) => world.running(world.id).find((task) => task.slot === slot) as Task
+
+function reportsWith(task: Task, gap: Gap) {
+  return { ...instantReports, gapsOn: (node: string) => new Map(node === task.node ? [[taskId(task), gap]] : []) }
+}
+
+/** Returns the function that ends the gap. */
+function loseSightOf(world: World, slot: number): () => void {
+  const [task, gap] = [taskIn(world, slot), { sinceMs: world.nowMs, why: 'the engine is away' }]
+  world.silence = Object.assign(() => 0, { reports: reportsWith(task, gap) })
+  return () => Object.assign(gap, { untilMs: world.nowMs })
+}
+
+/** Lets 10 s pass, and returns the least number of running tasks besides this one. */
+function leastBesides(world: World, { handle }: Task): number {
+  const count = () => world.running(world.id).filter((task) => task.handle !== handle && task.desired === 'running').length
+  return Math.min(...Array.from({ length: 200 }, () => world.run(50) && count()))
+}
+
+for (const [shape, least] of [
+  [{ replicas: 2 }, 1],
+  [{ replicas: 3, availability: { minRunning: 2 } }, 2],
+] as const) {
+  const what = JSON.stringify(shape)
+
+  for (const isLate of [false, true])
+    t.test(
+      `a rollout replaces the unobserved task first, ${isLate ? 'although it chose another' : 'at once'}: ${what}`,
+      async (t) => {
+        const world = new World({ ...shape, update }, { level: 8 }).deploy('v2')
+        if (isLate) world.plan()
+        const unobserved = taskIn(world, shape.replicas)
+        loseSightOf(world, shape.replicas)
+        t.equal(leastBesides(world, unobserved), least)
+        t.same([world.run().rollout.phase, new Set(world.serving)], ['completed', new Set(['v2'])])
+      },
+    )
+
+  t.test(`a rollout waits without a deadline while an updated task is unobserved: ${what}`, async (t) => {
+    const world = new World({ ...shape, update: { ...update, delayMs: 30_000 } }, { level: 8 }).deploy('v2').run(25_000)
+    const [unobserved, endGap] = [taskIn(world, 1), loseSightOf(world, 1)]
+    t.equal(leastBesides(world, unobserved), least)
+    t.match(world.run().rollout, { phase: 'updating', reason: /^waits until web.1 on n\d can be observed again: the engine/ })
+    endGap()
+    t.same([world.run().rollout.phase, new Set(world.serving)], ['completed', new Set(['v2'])])
+  })
+
+  t.test(`a drain waits while the other task is unobserved: ${what}`, async (t) => {
+    const world = new World({ ...shape, update }, { level: 8 })
+    const [leaving, unobserved, endGap] = [taskIn(world, 1), taskIn(world, 2), loseSightOf(world, 2)]
+    world.drain(world.tables.node(leaving.node ?? '')?.name ?? '')
+    t.equal(leastBesides(world, unobserved), least)
+    endGap()
+    t.not(taskIn(world.run(), 1).node, leaving.node)
+  })
+}
+
+t.test('a rollout goes on if the task that it stops is unobserved too', async (t) => {
+  const world = new World({ replicas: 2, update }, { level: 8 }).deploy('v2')
+  const gaps = new Map(world.running(world.id).map((task) => [taskId(task), { sinceMs: world.nowMs, why: 'away' }]))
+  world.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
+  t.same([world.run().rollout.phase, world.serving, world.leastServing], ['completed', ['v2', 'v2'], 1])
+})
+
+t.test('a move of data waits while the other task is unobserved', async (t) => {
+  const { cluster } = clusterOfThree(8)
+  const id = cluster.service('db', mounting(2, ['data-{{.Task.Slot}}']))
+  cluster.settle()
+  const [moving, other] = cluster.running(id) as [Task, Task]
+  const whyWith = (gap: Gap) =>
+    stopObstacleOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.why
+  t.equal(whyWith({ sinceMs: 0, why: 'away' }), 'db.1 is the only task of db that works')
+  t.equal(whyWith({ sinceMs: 0, untilMs: 1, why: 'away' }), undefined)
+})
