@@ -36,6 +36,8 @@ export interface Rollout {
   readonly rollback?: Rollback
   /** Needs level 5. */
   readonly canary?: CanaryRecord
+  /** The spec versions of earlier rollouts' canaries that were never promoted, and still had tasks. Needs level 8. */
+  readonly formerCanaries?: readonly number[]
   readonly isPausedByRequest?: boolean
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
   readonly isDismissed?: boolean

@@ -136,6 +136,24 @@ t.test('blue/green gives the new version nothing, also when an old task crashes 
   t.throws(() => promotionOps(world.web), /no canary to promote: its update was rolled back \(aborted on request\)/)
 })
 
+t.test('an aborted canary gets no requests if further deploys come before its task is gone', async (t) => {
+  const aborted = (level: number) => {
+    const world = new World({ replicas: 3, routes, update: { canary: { percent: 10 } } }, { level }).deploy('v2').run(20_000)
+    world.apply(...decide(world.tables, [requestedAbort(world.tables, world.web)]))
+    return world
+  }
+  for (const shape of [{}, { update: {} }]) {
+    const world = aborted(8)
+    for (const version of ['v3', 'v4']) t.same(sharesOf(world.deploy(version, shape)), { v1: 1_000 }, version)
+  }
+  t.same(sharesOf(aborted(8).deploy('v2')), { v1: 900, v2: 100 }, 'the same canary gets its share again')
+  const wanted = aborted(8).deploy('v2', { update: {} })
+  t.ok(sharesOf(wanted).v2, 'without a canary, it is an ordinary task')
+  t.equal(versions(wanted.run()), 'v2 v2 v2')
+  t.equal(wanted.deploy('v3').rollout.formerCanaries, undefined)
+  t.equal(aborted(7).deploy('v3').rollout.formerCanaries, undefined, 'earlier levels replay as before')
+})
+
 t.test('failed requests roll a canary back, with the numbers', async (t) => {
   const world = judge(worldWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
   const failure =

@@ -21,6 +21,7 @@ import {
 import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { formerCanariesOf } from './canary-role.js'
 import { specKey } from './keys.js'
 import { withLastingChanges } from './lasting-changes.js'
 import { verdictOnReplaced } from './version-verdict.js'
@@ -168,18 +169,21 @@ function withNewVersion(
   // A canary needs a good version to be compared with, and a restart or a return to that version needs none.
   const isTried =
     cause === undefined && next.spec.update?.canary !== undefined && good && program && !haveSameProgram(good, program)
+  const canary = canaryAfter(was, isTried ? specVersion : undefined)
+  const formerCanaries = levelOf(tables.cluster) >= 8 ? formerCanariesOf(tables, was, canary?.fromVersion) : []
   const rollout: Rollout = {
     ...{ specVersion, phase: 'updating', startedAtMs: atMs, phaseAtMs: atMs, ...counts, reason: '' },
-    ...canaryAfter(was, isTried ? specVersion : undefined),
+    ...(canary && { canary }),
+    ...(formerCanaries.length > 0 && { formerCanaries }),
   }
   if (cause === undefined) return { ...next, kept, rollout }
   return { ...next, kept, ensured: ensuredAfterRollback(was, next.spec), ...rolledBack(was, rollout, cause) }
 }
 
 /** @param tried The new spec version, if it begins with a canary. */
-function canaryAfter(was: Service, tried: number | undefined): { readonly canary?: CanaryRecord } {
+function canaryAfter(was: Service, tried: number | undefined): CanaryRecord | undefined {
   const fromVersion = openCanaryOf(was)?.fromVersion ?? tried
-  return fromVersion === undefined ? {} : { canary: { stage: tried === undefined ? 'aborted' : 'starting', fromVersion } }
+  return fromVersion === undefined ? undefined : { stage: tried === undefined ? 'aborted' : 'starting', fromVersion }
 }
 
 /** Otherwise the canary would open again with the next `update.canary`, when its version may run in most slots. */

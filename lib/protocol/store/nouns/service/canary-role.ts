@@ -1,0 +1,27 @@
+/** Says which versions of a service are canaries, and so get only a share of the requests, or none. Pure. */
+
+import type { Service } from '../../../../model/spec/service.js'
+import { haveSameProgram } from '../../../../model/spec/spec-change.js'
+import { openCanaryOf } from '../../../../model/tasks/canary.js'
+import { hasEnded } from '../../../../model/tasks/rollout.js'
+import type { View } from '../../view.js'
+
+/** `abandoned`: the canary has failed, or was aborted or superseded. Undefined for an ordinary version. */
+export function canaryRoleOf(view: View, service: Service, specVersion: number): 'current' | 'abandoned' | undefined {
+  const { id, rollout } = service
+  if (rollout === undefined) return undefined
+  const isCovered = rollout.canary !== undefined && specVersion >= rollout.canary.fromVersion
+  if (!isCovered && !rollout.formerCanaries?.includes(specVersion)) return undefined
+  const [own, current] = [view.spec(id, specVersion), view.spec(id, service.specVersion)]
+  const isCurrent = specVersion >= rollout.specVersion || (own && current && haveSameProgram(own, current))
+  if (openCanaryOf(service) === undefined) return isCurrent || hasEnded(rollout) ? undefined : 'abandoned'
+  const hasFailed = rollout.phase === 'paused' && !rollout.isPausedByRequest
+  return isCurrent && !hasFailed ? 'current' : 'abandoned'
+}
+
+/** The canaries that still have tasks, which the next rollout must remember. It covers those from `fromVersion` on by itself. */
+export function formerCanariesOf(view: View, was: Service, fromVersion = Number.POSITIVE_INFINITY): readonly number[] {
+  return [...view.taskCounts(was.id).cohorts.keys()]
+    .filter((specVersion) => specVersion < fromVersion && canaryRoleOf(view, was, specVersion) !== undefined)
+    .sort((a, b) => a - b)
+}
