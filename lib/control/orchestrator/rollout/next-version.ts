@@ -1,7 +1,7 @@
 // Chooses the version of a slot's next task. Pure.
 
 import { hasEnded, isUnderWay, lastGood, wasGood } from '../../../model/tasks/rollout.js'
-import { endedByNodeDeathOrStop, endedWithNode, rank, type Task } from '../../../model/tasks/task.js'
+import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { hasRoomFor } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
@@ -116,10 +116,10 @@ function versionDuringTrial(context: RolloutContext, tasks: readonly Task[]): nu
     : undefined
 }
 
-/** A node that goes down can take all slots at once, before any has begun the trial. Only the lowest then tries the new version. */
+/** A node that goes down or reboots can take all slots at once, before any has begun the trial. Only the lowest then tries the new version. */
 function leavesTrialToAnother({ view, service }: RolloutContext, tasks: readonly Task[]): boolean {
   // Its replacement may exist already.
-  const lost = tasks.slice(-2).find((task) => isAway(view, task) || endedWithNode(task))
+  const lost = tasks.slice(-2).find((task) => isAway(view, task) || endedByNodeDeathOrStop(task))
   if (lost === undefined) return false
   for (const { slot, desired } of view.tasksOfService(service.id)) if (slot < lost.slot && desired !== 'remove') return true
   return false

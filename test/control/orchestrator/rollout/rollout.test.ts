@@ -225,6 +225,17 @@ for (const [order, shape] of Object.entries({ 'start-first': served, 'stop-first
   })
 }
 
+t.test('after a reboot of the only node during the first trial, only one slot tries the new version', async (t) => {
+  for (const [order, shape] of Object.entries(orders)) {
+    const world = new World({ ...shape, replicas: 3 }, { nodes: 1, level: 8 }).deploy('hangs').run(1_000)
+    const { id } = world.named('n1')
+    world.apply(...stopOps(world.tables, id))
+    world.run(5_000).nodeState(id, 'ready')
+    t.strictSame(world.run(2_000).serving, all('v1', order === 'stop-first' ? 2 : 3), order)
+    t.strictSame(world.run().serving, all('v1', 3))
+  }
+})
+
 t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
   for (const isPaused of [false, true]) {
     const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
@@ -237,11 +248,22 @@ t.test('a container that outlives its peer stays during the first trial, and dur
   }
 })
 
-t.test('a slot that loses its node while the first slot still pulls tries the new version itself', async (t) => {
-  const world = new World({ replicas: 2 }, { level: 5 }).deploy('pulls 1').run(1_000)
-  world.apply(...stopOps(world.tables, world.named('n2').id))
-  t.strictSame(world.run(2_000).serving, ['v1', 'pulls'])
-})
+t.test(
+  'a slot that loses its node while the first slot still pulls tries the new version only if the old one fails',
+  async (t) => {
+    for (const [first, second] of [
+      ['v1', 'v1'],
+      ['missing n3', 'pulls'],
+    ] as const) {
+      const world = new World({ replicas: 2 }, { first, level: 5 })
+      world.apply({ op: 'node.update', id: world.named('n1').id, availability: 'pause' })
+      world.deploy('pulls 1').run(1_000)
+      world.apply(...stopOps(world.tables, world.named('n2').id))
+      t.equal(world.run(30_000).serving[1], second, first)
+      t.strictSame([world.run().rollout.phase, world.serving], ['completed', ['pulls', 'pulls']])
+    }
+  },
+)
 
 t.test('a lone replica that loses its node during a trial returns on its good version', async (t) => {
   const lost = (shape = {}): World => {
