@@ -45,6 +45,15 @@ export const refusals: readonly Refusal[] = [
     applies: ({ sinceMs }, { judge }) => judge.progress.askedAfter(sinceMs).some(({ words }) => words === 'abort'),
   },
   {
+    reason: 'VERSION_CONFLICT',
+    commands: ['docker stack deploy'],
+    when: "an automatic rollback has come between Docker's read and its write, which names the version that it has read",
+    applies({ before }, { records }) {
+      const { specVersion, rollback } = records.service()?.rollout ?? {}
+      return rollback?.failure !== undefined && (specVersion ?? 0) > (before?.specVersion ?? Number.POSITIVE_INFINITY)
+    },
+  },
+  {
     reason: 'VERSION_CONFLICT/superseded',
     commands: followers,
     when: 'a later command has asked for another version',

@@ -209,7 +209,7 @@ function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
     state: isAway ? 'draining' : state,
     ...(isAway && { isAway }),
     ...(((isFailing(task) && !isUnready(task)) || hasLostEngine(view, task, node)) && { isFailing: true }),
-    ...(task.observed === 'running' && isUnready(task) && { isUnready: true }),
+    ...(state !== 'draining' && task.observed === 'running' && isUnready(task) && { isUnready: true }),
     ...canary,
   }
 }

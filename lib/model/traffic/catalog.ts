@@ -91,7 +91,7 @@ export interface CatalogTask {
   readonly version?: number
   /** The task's last health probe failed, or its engine is down. It is used only while no task of its service is healthy. */
   readonly isFailing?: boolean
-  /** The task has been ready, and fails its ready check now. */
+  /** The task has been ready, fails its ready check now, and is meant to stay. */
   readonly isUnready?: boolean
   /** `abandoned`: the canary of a version that has failed or was superseded. It also has `isFailing`. */
   readonly canary?: 'current' | 'abandoned'
