@@ -106,7 +106,9 @@ export class Operator {
     openCommands.delete(typed)
     const code = output.code === 0 ? undefined : await this.#codeOf(output)
     if (code?.startsWith('ROLLED_BACK')) journal.record('deploy app', 'failed')
-    if (code === undefined && /^(stack deploy|service scale) /.test(typed.line)) journal.record('deploy app', 'succeeded')
+    // A tenant connects with its own key, and its stack has the same name.
+    const changesShop = /^(stack deploy|service scale) /.test(typed.line) && options?.env?.SKEIN_CONNECT === undefined
+    if (code === undefined && changesShop) journal.record('deploy app', 'succeeded')
     this.judgeExit(typed, code)
     return output
   }
