@@ -30,7 +30,13 @@ const redirects = {
 }
 
 t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t) => {
-  const server = spawn(process.execPath, ['site/main.mjs', '--port', '0'], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
+  // The build installs its generator, and the runner has hidden the machine's own authorities from the tests.
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env.SKEIN_TEST_CA_CERTS ?? process.env.NODE_EXTRA_CA_CERTS }
+  const server = spawn(process.execPath, ['site/main.mjs', '--port', '0'], {
+    cwd: root,
+    env,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
   const exited = once(server, 'exit')
   t.teardown(() => server.kill() && exited)
   let url: string | undefined
