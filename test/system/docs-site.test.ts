@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline'
 import t from 'tap'
 import { root } from '../documents.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
+import { downloadEnv } from '../support/download-env.js'
 
 const searches = {
   'leader election': 'coordination',
@@ -30,11 +31,9 @@ const redirects = {
 }
 
 t.test('the documentation site', { skip: noBrowser, timeout: 800_000 }, async (t) => {
-  // The build installs its generator, and the runner has hidden the machine's own authorities from the tests.
-  const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env.SKEIN_TEST_CA_CERTS ?? process.env.NODE_EXTRA_CA_CERTS }
   const server = spawn(process.execPath, ['site/main.mjs', '--port', '0'], {
     cwd: root,
-    env,
+    env: downloadEnv,
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const exited = once(server, 'exit')

@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { freshDir } from '../cluster/support.js'
 import { root } from '../documents.js'
+import { downloadEnv } from '../support/download-env.js'
 import { freePort } from '../support/ports.js'
 
 export const slow = { timeout: 840_000 }
 export const expectedTour: unknown = createRequire(import.meta.url)(join(root, 'test/data/toolchains/tour.cjs')).expected
 export const env = {
-  ...process.env,
-  NODE_EXTRA_CA_CERTS: process.env.SKEIN_TEST_CA_CERTS ?? process.env.NODE_EXTRA_CA_CERTS,
+  ...downloadEnv,
   NODE_OPTIONS: '',
   NO_COLOR: '1',
   NEXT_TELEMETRY_DISABLED: '1',

@@ -4,6 +4,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { downloadEnv } from '../../support/download-env.js'
 
 const run = promisify(execFile)
 const dependencies = { vite: '6.3.5', knex: '3.1.0', pg: '8.13.1', ws: '8.18.0' }
@@ -83,6 +84,7 @@ export async function installShop(dir: string): Promise<void> {
   await writeFile(join(dir, 'server.js'), server)
   await run('npm', ['install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', '--no-update-notifier'], {
     cwd: dir,
+    env: downloadEnv,
   })
   const [program = '', ...args] = [
     ...unprivileged,
