@@ -81,7 +81,10 @@ t.test("bad requests get Docker's answers, and change nothing", async (t) => {
   const [port] = await freePorts(1)
   const published = { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: port }] } }
   const { ID } = (await api.ask('POST /services/create', container('door', {}, published))).body
-  const before = (await api.ask('GET /services')).body
+  // The rollout of an earlier test's service goes on meanwhile, and changes its message.
+  const listed = async () =>
+    (await api.ask('GET /services')).body.map(({ UpdateStatus: _, ...rest }: Record<string, unknown>) => rest)
+  const before = await listed()
   const at = `POST /services/door/update?version=${(await inspect('door')).Version.Index}`
   const cases: [string, unknown, number, string][] = [
     ['POST /services/create', container('door'), 409, 'service door already exists'],
@@ -101,7 +104,7 @@ t.test("bad requests get Docker's answers, and change nothing", async (t) => {
     [`GET /services?${filtered({ colour: ['x'] })}`, undefined, 400, "invalid filter 'colour'"],
   ]
   for (const [line, body, status, message] of cases) t.match(await api.ask(line, body), { status, body: { message } }, message)
-  t.strictSame((await api.ask('GET /services')).body, before)
+  t.strictSame(await listed(), before)
 })
 
 t.test("a process of skein's is scaled, forced, updated and rolled back as the docker command expects", async (t) => {
