@@ -133,21 +133,6 @@ t.test("a move takes the image's VOLUME inside a mount along, and names the ACLs
   await services.remove('store')
 })
 
-t.test('on a small disk an archive that is too large is refused, and a forced import warns that it keeps nothing', async (t) => {
-  const source = lab.dir()
-  const archiveOf = (script: string) => spawn('sh', ['-c', `${script}; tar -c .`], { cwd: source }).stdout
-  await volumes.import('tight', archiveOf('echo first > f'), { to: 'w' })
-  sh('head -c 60M /dev/zero > big', pathOf(far, 'tight'))
-  await t.rejects(
-    volumes.import('tight', [await buffer(archiveOf('head -c 40M /dev/zero > f'))], { force: true }),
-    /the disk is full/,
-  )
-  t.same([sh('ls; cat f', pathOf(far, 'tight')), (await volumes.copies()).items], ['big\nf\nfirst\n', []])
-  const { warnings, undo } = await volumes.import('tight', archiveOf('echo second > f'), { force: true })
-  t.match(warnings, [/cannot be undone: w needs .* more disk space/])
-  t.same([sh('ls; cat f', pathOf(far, 'tight')), undo], ['f\nsecond\n', undefined])
-})
-
 t.test('a directory that both nodes see is not moved', async (t) => {
   const source = `${lab.dir()}/data`
   mkdirSync(source)
@@ -162,6 +147,22 @@ t.test('a directory that both nodes see is not moved', async (t) => {
   symlinkSync('elsewhere', `${source}/l`)
   await t.rejects(volumes.move(source, 'w'), /w already has a directory/)
   await services.remove('files')
+})
+
+// The worker may report its disk as full for a moment afterwards, so no later test moves anything to it.
+t.test('on a small disk an archive that is too large is refused, and a forced import warns that it keeps nothing', async (t) => {
+  const source = lab.dir()
+  const archiveOf = (script: string) => spawn('sh', ['-c', `${script}; tar -c .`], { cwd: source }).stdout
+  await volumes.import('tight', archiveOf('echo first > f'), { to: 'w' })
+  sh('head -c 60M /dev/zero > big', pathOf(far, 'tight'))
+  await t.rejects(
+    volumes.import('tight', [await buffer(archiveOf('head -c 40M /dev/zero > f'))], { force: true }),
+    /the disk is full/,
+  )
+  t.same([sh('ls; cat f', pathOf(far, 'tight')), (await volumes.copies()).items], ['big\nf\nfirst\n', []])
+  const { warnings, undo } = await volumes.import('tight', archiveOf('echo second > f'), { force: true })
+  t.match(warnings, [/cannot be undone: w needs .* more disk space/])
+  t.same([sh('ls; cat f', pathOf(far, 'tight')), undo], ['f\nsecond\n', undefined])
 })
 
 t.test('after its host is lost a task is offered the newest copy, and starts on it only when told to', async (t) => {
