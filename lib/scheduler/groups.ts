@@ -3,6 +3,7 @@
 import type { Node } from '../model/nodes/node.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
+import { isUnderWay } from '../model/tasks/rollout.js'
 import { isTerminal, rank, type Task, wasDisplaced } from '../model/tasks/task.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
@@ -50,6 +51,14 @@ export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
   return node?.availability === 'active' && !maySuit(view, node, last, (task) => view.spec(task.service, task.specVersion))
 }
 
+/** True if a slot had already lost its room when the rollout that is under way began. */
+export function lostRoomEarlier(view: View, tasks: Iterable<Task>): boolean {
+  const last = [...tasks].findLast(({ node }) => node !== undefined)
+  if (last === undefined || !isTerminal(last.observed)) return false
+  const rollout = view.service(last.service)?.rollout
+  return rollout !== undefined && isUnderWay(rollout) && last.observedAtMs < rollout.startedAtMs
+}
+
 /** True if the node meets the constraints of the task's own spec or the current spec. The task is then not evicted. */
 export function maySuit(view: View, node: Node, task: Pick<Task, 'service' | 'specVersion'>, specOf: SpecReader): boolean {
   const constraints = specOf(task)?.placement.constraints ?? []
@@ -65,7 +74,7 @@ export function nodeIsLost(view: View, task: Pick<Task, 'node'>): boolean {
   return node === undefined || node.state === 'down' || node.availability === 'drain'
 }
 
-function isMeantToRun(task: Task): boolean {
+export function isMeantToRun(task: Task): boolean {
   return rank(task.desired) <= rank('running')
 }
 

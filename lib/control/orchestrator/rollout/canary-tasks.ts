@@ -52,7 +52,7 @@ export function* canariesOf(
   const rankOf = (place: Place): number => {
     if (ownOf(place).some(isMeantToRun)) return -2
     if (!isBeside && isBroken(context, canary, place)) return -1
-    const task = place.slot.tasks.find(isServing)
+    const task = ableTasks(view, place.slot.tasks).find(isServing)
     return isBeside ? 0 : task === undefined ? Number.MAX_SAFE_INTEGER : context.standings.worthOf(task)
   }
   const chosen = places.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, countOf(context, canary, places))

@@ -7,7 +7,7 @@ import { awaitsReport, gapOf, isOpen, periodEndMs, type Reported, unobservedText
 import { isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
-import { isHomeless } from '../../../scheduler/index.js'
+import { isHomeless, lostRoomEarlier } from '../../../scheduler/index.js'
 import { drainsOutsideSlot } from '../draining.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
@@ -218,13 +218,19 @@ export class Tally implements Counts {
     const { slot } = place
     if (task !== undefined && !freshness.isCurrent(task)) {
       if (versionFor(this.#context, slot) !== task.specVersion) this.idle.push(task)
-      else if (this.#rollout !== undefined && !isHeld(this.#context)) this.waitsUntil(attemptEndMs(this.#context, task))
+      else if (this.#rollout !== undefined && !isHeld(this.#context)) {
+        this.waitsUntil(attemptEndMs(this.#context, task))
+        // The slot keeps its version until another has tried the new one, so it must not use up the budget for that trial.
+        if (this.#findsNoNode(place, task) && this.#wasUnplacedAnyway(place)) {
+          this.open++
+          return
+        }
+      }
     } else if (this.failed.has(slot.number) || this.#hasRepeated(place)) return
     else if (task === undefined) this.isMoving = true
     else if (this.isOverdue(task)) return
     else if (isServing(task) && mayFailForever(this.#context.view, task)) this.unready ??= task
-    else if (!this.isUnplaced(task) || this.#waitsForStop(place, task) || this.waitsUntil(this.drainedAtMs)) this.isMoving = true
-    else if (transferHolding(this.#context.view, task) !== undefined) this.isMoving = true
+    else if (!this.#findsNoNode(place, task)) this.isMoving = true
     else if (this.#wasUnplacedAnyway(place)) return
     // The scheduler needs a moment to use the port or capacity that the predecessor has released.
     else this.waitsUntil((slot.tasks.findLast(({ observed }) => isTerminal(observed))?.observedAtMs ?? -Infinity) + placementMs)
@@ -241,11 +247,16 @@ export class Tally implements Counts {
     return true
   }
 
+  /** True if the task is pending, and neither a stop nor a transfer that is under way can change that. */
+  #findsNoNode(place: Place, task: Task): boolean {
+    if (!this.isUnplaced(task) || this.#waitsForStop(place, task) || this.waitsUntil(this.drainedAtMs)) return false
+    return transferHolding(this.#context.view, task) === undefined
+  }
+
   /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
   #wasUnplacedAnyway({ slot }: Place): boolean {
-    if (this.#rollout === undefined || isHomeless(this.#context.view, slot.tasks)) return true
-    const last = slot.tasks.findLast(({ node }) => node !== undefined)
-    return last !== undefined && isTerminal(last.observed) && last.observedAtMs < this.#rollout.startedAtMs
+    const { view } = this.#context
+    return this.#rollout === undefined || isHomeless(view, slot.tasks) || lostRoomEarlier(view, slot.tasks)
   }
 
   isUnplaced(task: Task): boolean {

@@ -236,6 +236,26 @@ t.test('after a reboot of the only node during the first trial, only one slot tr
   }
 })
 
+t.test('a slot whose node is lost, and which fits nowhere else, holds no update up', async (t) => {
+  const shapes = {
+    'stop-first': {},
+    'start-first': served,
+    'fixed parallelism': { update: { parallelism: 1 } },
+    'stop-first canary': { update: { order: 'stop-first', canary: { promote: 10_000 } } },
+  } as const
+  for (const [name, shape] of Object.entries(shapes))
+    for (const slot of [1, 2, 3])
+      for (const loss of ['stop', 'crash']) {
+        const world = new World({ ...shape, replicas: 3, placement: { maxPerNode: 1 } }, { level: 8 })
+        const node = world.inSlot(world.id, slot)[0]?.node ?? ''
+        if (loss === 'stop') world.apply(...stopOps(world.tables, node))
+        else world.nodeState(node, 'down')
+        const { phase } = world.run(1_000).deploy('v2').run().rollout
+        world.nodeState(node, 'ready')
+        t.strictSame([phase, world.run().serving], ['completed', all('v2', 3)], `${name}, ${loss} of slot ${slot}`)
+      }
+})
+
 t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
   for (const isPaused of [false, true]) {
     const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
