@@ -12,9 +12,9 @@ import { packer } from './binpack.js'
 import { explain, type PlacementReport } from './explain.js'
 import { FairQueue, priorityOf } from './fair-queue.js'
 import { Filters } from './filters.js'
-import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, isHomeless, specReader } from './groups.js'
+import { awaitsPlacement, countsForSpread, type Group, groupKeyOf, isHomeless, lostRoomEarlier, specReader } from './groups.js'
 import { Handovers } from './handover.js'
-import { KeptRoom } from './kept-room.js'
+import { KeptRoom, unreplacedTasks } from './kept-room.js'
 import { NodeTable, status } from './node-table.js'
 import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
@@ -34,7 +34,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 
   const table = new NodeTable(view)
   const specOf = specReader(view)
-  const kept = new KeptRoom(view, groups)
+  const kept = new KeptRoom(view, groups, yield* unreplacedTasks(view))
   let rows = 0
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.
@@ -57,12 +57,14 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
       then.push(group)
       continue
     }
-    const [released, replacing, homeless]: [number[], number[], number[]] = [[], [], []]
+    const [released, replacing, waiting, homeless]: [number[], number[], number[], number[]] = [[], [], [], []]
     for (const handle of group.tasks) {
       const task = view.task(handle)
       const isNew = task === undefined || task.generation === 1 || isHomeless(view, view.tasksOfSlot(group.service, task.slot))
       if (kept.released.has(handle)) released.push(handle)
       else if (isNew) homeless.push(handle)
+      // It must not take the room that the rollout frees for another slot, or the rollout would fail for lack of room.
+      else if (lostRoomEarlier(view, view.tasksOfSlot(group.service, task.slot))) waiting.push(handle)
       else replacing.push(handle)
       if (++rows > rowsPerStep) {
         rows = 0
@@ -71,6 +73,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
     }
     if (released.length > 0) foremost.push({ ...group, tasks: released })
     if (replacing.length > 0) first.push({ ...group, tasks: replacing })
+    if (waiting.length > 0) first.push({ ...group, tasks: waiting })
     if (homeless.length > 0) then.push({ ...group, tasks: homeless })
   }
   const handovers = new Handovers(view, table, nowMs)

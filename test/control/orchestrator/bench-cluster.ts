@@ -17,6 +17,7 @@ import { applyCommand } from '../../../lib/protocol/store/apply.js'
 import type { Op } from '../../../lib/protocol/store/command.js'
 import { LeaderTime } from '../../../lib/protocol/store/leader-time.js'
 import { Tables } from '../../../lib/protocol/store/tables.js'
+import { unreplacedTasks } from '../../../lib/scheduler/kept-room.js'
 import { someAccess } from '../../protocol/store/access.js'
 import { planPlacement } from '../../scheduler/plan-placement.js'
 import { runPlanner } from './run-planner.js'
@@ -176,6 +177,10 @@ export class BenchCluster {
     for (let pass = 0; this.pass().length > 0; pass++) {
       if (pass >= passesMax) throw new Error(`still planning after ${passesMax} passes`)
     }
+    const steps = unreplacedTasks(this.tables)
+    let step = steps.next()
+    while (!step.done) step = steps.next()
+    if (step.value.length > 0) throw new Error('an ended task keeps its room after planning has come to rest')
   }
 
   /** Plans and moves tasks on live nodes to their desired states until nothing changes. Time does not advance. */

@@ -256,6 +256,24 @@ t.test('a slot whose node is lost, and which fits nowhere else, holds no update 
       }
 })
 
+t.test('a waiting slot does not take the room that an update frees for another', async (t) => {
+  const world = new World({ replicas: 3, placement: { maxPerNode: 1 } }, { level: 8 })
+  world.apply(...stopOps(world.tables, world.named('n1').id))
+  world.run(1_000).deploy('crashes').run()
+  t.strictSame([...world.tables.taskCounts(world.id).pending], [2], 'the waiting slot is now one whose last node is up')
+  t.strictSame([world.deploy('v3').run().rollout.phase, world.serving], ['completed', ['v3', 'v3']])
+})
+
+t.test('on a full cluster, a failed version leaves its room to the rollback and not to a waiting service', async (t) => {
+  const task = { resources: { reserve: { cpus: 1 } } }
+  for (const command of ['crashes', 'missing', 'exits', 'hangs']) {
+    const world = new World({ replicas: 1, task }, { nodes: 1, cpus: 1, level: 8 })
+    const other = world.service('other', running('v1', { task }))
+    world.run(1_000).deploy(command).run()
+    t.strictSame([world.rollout.phase, world.serving, world.running(other)], ['rolled-back', ['v1'], []], command)
+  }
+})
+
 t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
   for (const isPaused of [false, true]) {
     const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
