@@ -9,12 +9,12 @@ import type { View } from '../protocol/store/view.js'
 import { type Group, holdsResources, isMeantToRun } from './groups.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
 
-/**
- * The ended tasks whose slots the orchestrator has yet to fill. It does so in its next plan, if they ended after its last one, or
- * if that plan only halted their rollout. Meanwhile a pending task must not take their room.
- */
-export function* unreplacedTasks(view: View): Generator<PlacementStep, readonly Task[]> {
-  const tasks: Task[] = []
+/** The orchestrator creates a delayed replacement within this time after it is due. */
+const replacingMs = 1_000
+
+/** The ended tasks whose slots the orchestrator has yet to fill. Meanwhile a pending task must not take their room. */
+export function* unreplacedTasks(view: View, nowMs: number): Generator<PlacementStep, readonly Task[]> {
+  const unreplaced: Task[] = []
   let rows = 0
   for (const service of [...view.services()]) {
     const { id, specVersion } = service
@@ -22,16 +22,26 @@ export function* unreplacedTasks(view: View): Generator<PlacementStep, readonly 
     // The ended tasks of jobs and of stopped services may never be marked as replaced.
     if (eventful.size === 0 || view.spec(id, specVersion)?.mode.job !== undefined || stopOf(view, service) !== undefined) continue
     for (const slot of [...eventful.unordered]) {
-      for (const task of view.tasksOfSlot(id, slot)) if (isUnreplaced(view, task)) tasks.push(task)
+      const tasks = [...view.tasksOfSlot(id, slot)]
+      for (const task of tasks) if (awaitsReplacement(task, tasks, nowMs) && takesTasks(view, task)) unreplaced.push(task)
       if (++rows % rowsPerStep === 0) yield nothing
     }
   }
-  return tasks
+  return unreplaced
 }
 
-/** A node that takes no tasks has no room to keep. The slots of global services stay as they are there. */
-function isUnreplaced(view: View, task: Task): boolean {
-  if (!isTerminal(task.observed) || !isMeantToRun(task)) return false
+/**
+ * An ended task is still meant to run if it ended after the last plan, or if that plan only halted its rollout. A task that ended
+ * during its restart delay is replaced when that delay is over.
+ */
+function awaitsReplacement(task: Task, ofSlot: readonly Task[], nowMs: number): boolean {
+  const { observed, desired, startAfterMs } = task
+  if (!isTerminal(observed) || desired === 'remove') return false
+  return isMeantToRun(task) || (task === ofSlot.at(-1) && startAfterMs !== undefined && nowMs < startAfterMs + replacingMs)
+}
+
+/** Other nodes have no room to keep. The slots of global services stay as they are there. */
+function takesTasks(view: View, task: Task): boolean {
   const node = view.node(task.node ?? '')
   return node?.availability === 'active' && node.state !== 'down'
 }

@@ -34,7 +34,7 @@ export function* placementSteps(view: View, nowMs: number): Generator<PlacementS
 
   const table = new NodeTable(view)
   const specOf = specReader(view)
-  const kept = new KeptRoom(view, groups, yield* unreplacedTasks(view))
+  const kept = new KeptRoom(view, groups, yield* unreplacedTasks(view, nowMs))
   let rows = 0
   for (const { id } of table.nodes) {
     // Count a node's tasks within one step, so that its free resources are consistent.

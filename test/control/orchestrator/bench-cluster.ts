@@ -177,7 +177,7 @@ export class BenchCluster {
     for (let pass = 0; this.pass().length > 0; pass++) {
       if (pass >= passesMax) throw new Error(`still planning after ${passesMax} passes`)
     }
-    const steps = unreplacedTasks(this.tables)
+    const steps = unreplacedTasks(this.tables, Number.POSITIVE_INFINITY)
     let step = steps.next()
     while (!step.done) step = steps.next()
     if (step.value.length > 0) throw new Error('an ended task keeps its room after planning has come to rest')

@@ -274,6 +274,14 @@ t.test('on a full cluster, a failed version leaves its room to the rollback and 
   }
 })
 
+t.test('on a full cluster, a task that is rejected again and again keeps its room for the fix', async (t) => {
+  const task = { resources: { reserve: { cpus: 1 } } }
+  const world = new World({ replicas: 1, task, update: { onFailure: 'pause' } }, { nodes: 1, cpus: 1, level: 8 })
+  const other = world.service('other', running('v1', { task }))
+  world.run(1_000).deploy('missing').run()
+  t.strictSame([world.rollout.phase, world.deploy('v3').run().serving, world.running(other)], ['paused', ['v3'], []])
+})
+
 t.test('a container that outlives its peer stays during the first trial, and during a pause', async (t) => {
   for (const isPaused of [false, true]) {
     const world = new World({ replicas: 2, task: { image: 'web' } }, { level: 5, drivers: ['docker'] }).deploy('hangs').run(1_000)
