@@ -73,6 +73,17 @@ t.test('a version that is replaced during its trial does not displace the last g
   t.strictSame([verdicts(world), world.serving], [['good', 'unproven', 'failed'], ['v1']])
 })
 
+t.test('a paused version is good only once a silent node can no longer hide its crash', async (t) => {
+  for (const [level, pausedMs, verdict] of [
+    [8, 6_000, 'unproven'],
+    [8, 40_000, 'good'],
+    [7, 6_000, 'good'],
+  ] as const) {
+    const world = new World({ replicas: 1 }, { level }).deploy('v2').run(1_000).steer('pause').run(pausedMs)
+    t.strictSame(verdicts(world.deploy('v3')), ['good', verdict], `level ${level}, ${pausedMs} ms`)
+  }
+})
+
 t.test('below level 5 versions are judged as older managers judge them', async (t) => {
   const world = new World({ replicas: 0 }, { level: 4 }).deploy('v2')
   t.strictSame([verdicts(world), new World({}, { level: 4 }).web.provenVersion], [['good'], undefined])

@@ -36,7 +36,7 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   // A version in a crash loop runs much of the time, so after a failure only a task that has lasted counts. The same holds if
   // an earlier version was good, because a rollback would prefer this version to it.
   const mustLast = hasFailed || lastGood(service.kept) !== undefined
-  const latestMs = mustLast ? atMs - (service.spec.update?.monitorMs ?? defaultMonitorMs) : Number.POSITIVE_INFINITY
+  const latestMs = mustLast ? atMs - provingMs(view, service) : Number.POSITIVE_INFINITY
   const port = portWaitOf(view, service)
   if (port !== undefined) return hasFailed || port.hasFailed ? 'failed' : 'unproven'
   // Only the leader knows whether a node has reported on the whole monitor period. It counts such slots as done.
@@ -46,6 +46,15 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   if (!isUnreported && trialFromMs(service, latestMs) === latestMs && runsHealthy(view, id, first, latestMs)) return 'good'
   if (hasFailed) return 'failed'
   return rollout === undefined && hasCompleted(view, id) ? 'good' : 'unproven'
+}
+
+/**
+ * How long a task must have run. During a pause the leader counts no slot as done, and a silent node may hide a crash. So the
+ * period must have ended longer ago than a node can be silent without being down.
+ */
+function provingMs({ cluster }: View, { spec, rollout }: Service): number {
+  const isUncounted = levelOf(cluster) >= 8 && rollout?.phase === 'paused' && rollout.done === 0
+  return (spec.update?.monitorMs ?? defaultMonitorMs) + (isUncounted ? (cluster?.settings.pauseToleranceMs ?? 0) : 0)
 }
 
 /** True if a task of version `first` or later passes its probes on a node that answers, and began to run by `latestMs`. */
