@@ -1,6 +1,8 @@
 /** All findings that do not fail a case. No rule names an operation or a pair. Each is limited to a service, slot or host, and to a time. */
+
 import type { Exception } from '../support/exceptions.js'
 import type { Finding } from './judges/finding.js'
+import type { Rollout } from './judges/progress.js'
 import { isUnplanned, noticeMs, type Outage, since } from './world/outages.js'
 import { names, progressDeadlineMs } from './world/shapes.js'
 import type { World } from './world/world.js'
@@ -233,9 +235,9 @@ export const exceptions: readonly Rule[] = [
     why: 'The data is on an unavailable host, and the operator has set the deadline. Repeating the deploy must succeed.',
     kinds: ['failure'],
     covers({ reason = '', about, version, sinceMs }, { outages, judge, time, ledger }) {
-      // A command may follow a rollout whose deadline has been running since an earlier deploy of that version.
-      const begun =
-        about === undefined ? judge.progress.rollouts.findLast((each) => each.version === version && each.repeat) : undefined
+      // A command may follow a rollout whose deadline has been running since an earlier deploy or rollback to that version.
+      const begins = (each: Rollout) => each.version === version && (each.repeat !== undefined || /rollback/.test(each.words))
+      const begun = about === undefined ? judge.progress.rollouts.findLast(begins) : undefined
       const fromMs = Math.min(sinceMs, begun?.sinceMs ?? sinceMs)
       return (
         pastDeadline.includes(reason) &&

@@ -8,6 +8,9 @@ interface Home {
   readonly data: Data
   /** When its last container exited. */
   leftAtMs?: number
+  readonly container: Container
+  /** The data that this container started without. */
+  readonly missed: Data | undefined
 }
 
 export class DataJudge {
@@ -23,12 +26,14 @@ export class DataJudge {
     this.#world = world
   }
 
-  mounted({ host, containers }: Engine, { slot, source, exit }: Container, data: Data): void {
+  mounted({ host, containers }: Engine, container: Container, data: Data): void {
     const { judge, ledger, time } = this.#world
+    const { slot, source, exit } = container
     this.look()
     const home = this.#homes.get(slot)
     if (this.restored.delete(data.content)) this.#mayReturn.add(data.content)
-    if (home !== undefined && lastWriteOf(home.data) !== data.content && !this.#mayReturn.delete(data.content))
+    const isOther = home !== undefined && lastWriteOf(home.data) !== data.content && !this.#mayReturn.delete(data.content)
+    if (isOther && !this.#undoesFailover(home, data))
       judge.finds({
         promise: 'data',
         kind: 'left-behind',
@@ -39,7 +44,7 @@ export class DataJudge {
       })
     if ([...containers].some((other) => other.source === source && isRunning(other)))
       judge.finds({ promise: 'data', text: `two containers write the data of slot ${slot}` })
-    const next: Home = { host, data }
+    const next: Home = { host, data, container, missed: isOther ? home.data : undefined }
     void exit.promise.then(() => (next.leftAtMs = time.nowMs))
     this.#homes.set(slot, next)
     if (this.#world.records.keeps(slot)) ledger.removedSlots.delete(slot)
@@ -57,6 +62,11 @@ export class DataJudge {
       this.#homes.delete(slot)
       this.#world.judge.finds({ promise: 'data', kind: 'deleted', slot, text: `the data of slot ${slot} is deleted` })
     }
+  }
+
+  /** True if the slot returns to its data from a failover that started without it, and never got healthy. */
+  #undoesFailover({ container, missed }: Home, data: Data): boolean {
+    return missed !== undefined && lastWriteOf(missed) === data.content && !this.#world.healed.includes(container)
   }
 
   /** The hosts that a move has given all of the data. Once such a host has failed, nobody knows whether a task has written there. */

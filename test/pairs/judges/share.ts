@@ -1,3 +1,4 @@
+import { isUnplanned } from '../world/outages.js'
 import type { Answer } from '../world/proxy.js'
 import type { Visitor } from '../world/visitors.js'
 import type { World } from '../world/world.js'
@@ -16,7 +17,8 @@ export class ShareJudge {
   }
 
   answered(answer: Answer, { host, sinceMs }: Visitor): void {
-    if (answer.version === undefined) return
+    // A proxy whose host was away may know only the canary. Its answers must not be charged to the other proxies.
+    if (answer.version === undefined || this.#world.outages.of([host], sinceMs).some(isUnplanned)) return
     // What a canary has answered without a promoted task beside it is judged by itself.
     const isAlone = this.#world.outages.hadNoTask(this.#world.time.nowMs)
     if (this.#wasAlone && !isAlone) this.#excess.clear()
