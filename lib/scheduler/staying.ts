@@ -2,7 +2,7 @@
 
 import { fits, noResources } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
-import { isTerminal, type Task } from '../model/tasks/task.js'
+import { endedWithNode, isTerminal, type Task } from '../model/tasks/task.js'
 import { hasReason } from '../model/tasks/task-status.js'
 import { lastRunOf } from '../protocol/store/nouns/volume/queries.js'
 import { hasUnboundMounts, returnsToItsNode } from '../protocol/store/nouns/volume/slot-queries.js'
@@ -67,7 +67,9 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
   if (service === undefined || !returnsToItsNode(service, group.spec)) return placeBesideFollowers(table, group, view, nowMs)
   const [tasks, nodes, others]: [number[], string[], number[]] = [[], [], []]
   new Filters(table, group).fillRoom()
-  fillPenalty(table, group, view.taskCounts(service.id).failures, nowMs)
+  // An engine that is away rejects tasks. That must not separate the other slots from their data once it is back.
+  const failures = [...view.taskCounts(service.id).failures].filter((task) => !endedWithNode(task))
+  fillPenalty(table, group, failures, nowMs)
   const freesRoom = (giver: Task, row: number): boolean =>
     !isTerminal(giver.observed) &&
     table.status[row] === status.open &&
@@ -79,7 +81,8 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
     const node = giver?.node ?? parkedOn.get(task?.slot ?? 0)
     if (awaitsBoot(view, node ?? '', giver)) continue
     const row = table.row(node ?? '')
-    if (node === undefined || row === undefined || !isLightPenalty(table.penalty[row]!)) others.push(handle)
+    const isShunned = row === undefined || !isLightPenalty(table.penalty[row]!) || (task && metOutage(view, task, node))
+    if (node === undefined || isShunned) others.push(handle)
     else if (table.room[row]! > 0) {
       table.room[row]! -= 1
       table.give(row, group.spec, 1)
@@ -92,6 +95,12 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
   }
   const rest = placeBesideFollowers(table, { ...group, tasks: others }, view, nowMs)
   return { tasks: [...tasks, ...rest.tasks], nodes: [...nodes, ...rest.nodes], others: rest.others }
+}
+
+/** True if this node has rejected the slot's last attempt because its engine was away. */
+function metOutage(view: View, { service, slot }: Task, node: string | undefined): boolean {
+  const last = [...view.tasksOfSlot(service, slot)].findLast((task) => task.node !== undefined)
+  return last?.observed === 'rejected' && last.node === node && endedWithNode(last)
 }
 
 /** Gives one task to each node whose followers have lost the service, or are about to. Otherwise those would have to move. */

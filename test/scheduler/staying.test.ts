@@ -45,6 +45,29 @@ t.test('a crash keeps a slot with its image volume, until the node has failed of
   t.same(nodes, [true, true, true, true, false])
 })
 
+t.test('a rejection by an engine that is away moves no other slot from its data', async (t) => {
+  const { cluster } = clusterOfThree(5)
+  const db = cluster.service('db', { ...shapeOf('db:1'), replicas: 6 })
+  cluster.settle()
+  cluster.apply({ op: 'service.imageVolumes', id: db, specVersion: 1 })
+  const home = cluster.running(db)[0]?.node
+  const slots = cluster.running(db).flatMap(({ node, slot }) => (node === home ? slot : []))
+  const lastIn = (slot = 0) => cluster.inSlot(db, slot).at(-1) as Task
+  const end = (slot: number | undefined, state: 'failed' | 'rejected'): void => {
+    const message = 'its Docker engine stopped or restarted'
+    cluster.nowMs += 60_000
+    cluster.apply({ op: 'tasks.observe', updates: [{ task: lastIn(slot).handle, state, message }] })
+    cluster.plan()
+  }
+  end(slots[0], 'failed')
+  end(slots[0], 'rejected')
+  end(slots[1], 'failed')
+  t.same(
+    slots.map((slot) => lastIn(slot).node === home),
+    [false, true],
+  )
+})
+
 t.test('an update stays, also if the successor needs the room of its predecessor', async (t) => {
   for (const task of [{}, { resources: { reserve: { cpus: 6 } } }]) {
     const { cluster, db, home } = database({ task })
