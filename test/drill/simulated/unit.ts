@@ -18,19 +18,20 @@ export interface UnitParts {
   release(): void
 }
 
+const engineLost = 'its Docker engine stopped or restarted'
+
 export function unitOf(engine: Engine, container: Container, clock: Clock, parts: UnitParts): Unit {
   const ended = deferred<UnitEnd>()
   const finish = (end: UnitEnd): void => {
     parts.release()
     ended.resolve(end)
   }
-  const away = (): Error =>
-    new SkeinError('ERR_SKEIN_UNREACHABLE', 'its Docker engine stopped or restarted', { address: engine.host })
+  const away = (): Error => new SkeinError('ERR_SKEIN_UNREACHABLE', engineLost, { address: engine.host })
   void container.exit.promise.then(async (code) => {
     const untilMs = clock.now() + containerWaitMs
     do await pause(clock, engine.isUp && !engine.isFrozen ? 20 : 250)
     while (engine.isFrozen || (!engine.isUp && clock.now() < untilMs))
-    finish({ code, ...(container.endedWithEngine && { why: 'its Docker engine stopped or restarted' }) })
+    finish({ code, ...(container.endedWithEngine && { why: engineLost }) })
   })
   const stop = async (): Promise<void> => {
     if (container.state === 'created') finish({ code: 137, why: 'stopped before it started' })
@@ -50,8 +51,8 @@ export function unitOf(engine: Engine, container: Container, clock: Clock, parts
       await parts.awaitPredecessors(signal)
       await pauseOrThrow(clock, 100, signal)
       if (engine.isUp) return engine.start(container)
-      finish({ code: 126, why: 'its Docker engine stopped or restarted' })
-      throw away()
+      finish({ code: 126, why: engineLost })
+      throw new Error(engineLost)
     },
     wait: () => ended.promise,
     stop,
