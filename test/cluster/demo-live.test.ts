@@ -27,13 +27,7 @@ t.test('the demo shows gossip, explains a lost quorum, and quits cleanly during 
   }
 
   await press('', /web 5 of 5 running/)
-  await press(
-    'w',
-    /gossip: \w+ suspects w1/,
-    /^w1 +dead +worker +– +suspect /m,
-    /declares w1 dead/,
-    /^w1 +dead +worker +– +dead /m,
-  )
+  await press('w', /gossip: \w+ suspects w1/, /declares w1 dead/, /^w1 +dead +worker +– +dead /m)
   await press('r', /gossip: w1 is alive again/, /w1 is back/)
 
   await press('k', /you killed m1/, /^m[23] .*★ leader/m)

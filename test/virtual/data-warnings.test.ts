@@ -92,6 +92,8 @@ t.test('a manual backup says when it expires and what it displaces, and a pinned
   const names = async () => (await peer.backups.list()).map(({ name }) => name)
   const first = await peer.backups.run(target)
   t.equal(first.retention, undefined, 'nothing deletes it without a schedule')
+  // A backup may take no virtual time, and two of the same millisecond have no order.
+  await pass(1)
   const { nextAt = new Date() } = await peer.backups.schedule({
     ...target,
     cron: '@hourly',
