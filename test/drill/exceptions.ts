@@ -136,10 +136,12 @@ const commands: readonly DrillException[] = [
   },
   {
     name: 'a deploy is refused while the registry is away',
-    why: 'Only the registry knows the new image. The old version keeps running.',
+    why: 'Only the registry has the new image, for the lookup and for the pull of the migration. The old version keeps running.',
     covers: {
       command: ({ command, code, startMs }, at) =>
-        command === 'stack deploy' && code === 'PRECONDITION/image-unavailable' && ofKind('registry', at.disturbances, startMs),
+        command === 'stack deploy' &&
+        ['PRECONDITION/image-unavailable', 'ROLLED_BACK/pre-deploy'].includes(code) &&
+        ofKind('registry', at.disturbances, startMs),
     },
   },
   {
