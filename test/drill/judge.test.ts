@@ -24,6 +24,8 @@ t.test('an alert explains an outage by its kind and its ids, whatever its words'
     [{ id: 'tasks/s1', service: 's1', severity: 'critical' }, true],
     [{ id: 'tasks/s2', service: 's2', severity: 'critical' }, false],
     [{ id: 'rollout/s1', service: 's1' }, false],
+    [{ id: 'rollout/s1', kind: 'rollout', service: 's1', title: 'shop_db waits to start' }, true],
+    [{ id: 'rollout/s1', kind: 'rollout', service: 's1', title: 'The new version of shop_db waits to start' }, false],
   ] as const)
     t.equal(explains(listed(fields), { needs: ['db'] }, disturbances), isCause, JSON.stringify(fields))
 })

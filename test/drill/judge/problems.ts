@@ -37,7 +37,9 @@ export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturb
   const { id, kind, severity, role = '', host, affects } = alert
   if (kind === 'quorum' || kind === 'unreachable' || affects.some((each) => needs.includes(each))) return true
   if (/^(node\/|ports\/|host\/\w+\/disks$)/.test(id)) return host !== undefined && disturbances.some((each) => each.host === host)
-  return needs.includes(role) && (severity === 'critical' || kind === 'route')
+  // A start in the order of the dependencies is only a warning.
+  const isStarting = kind === 'rollout' && /^\S+ waits to start:/.test(alert.text)
+  return needs.includes(role) && (severity === 'critical' || kind === 'route' || isStarting)
 }
 
 /** Describes the first alert that no exception covers. Call it when the shop is well. */
