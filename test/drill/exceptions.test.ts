@@ -134,8 +134,12 @@ const table: readonly [name: RegExp, given: readonly Disturbance[], inside: read
   [
     /registry is away/,
     [during('registry')],
-    [command('stack deploy', 'PRECONDITION/image-unavailable', 120)],
-    [command('stack deploy', 'PRECONDITION/image-unavailable', 121), command('stack deploy', 'ROLLED_BACK')],
+    [command('stack deploy', 'PRECONDITION/image-unavailable', 120), command('stack deploy', 'ROLLED_BACK/pre-deploy-image')],
+    [
+      command('stack deploy', 'PRECONDITION/image-unavailable', 121),
+      command('stack deploy', 'ROLLED_BACK'),
+      command('stack deploy', 'ROLLED_BACK/pre-deploy'),
+    ],
   ],
   [
     /removed already/,

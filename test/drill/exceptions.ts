@@ -140,7 +140,7 @@ const commands: readonly DrillException[] = [
     covers: {
       command: ({ command, code, startMs }, at) =>
         command === 'stack deploy' &&
-        ['PRECONDITION/image-unavailable', 'ROLLED_BACK/pre-deploy'].includes(code) &&
+        ['PRECONDITION/image-unavailable', 'ROLLED_BACK/pre-deploy-image'].includes(code) &&
         ofKind('registry', at.disturbances, startMs),
     },
   },
@@ -149,7 +149,7 @@ const commands: readonly DrillException[] = [
     why: 'The program exits with an error, and only the operator knows whether it is safe to repeat.',
     covers: {
       command: ({ command, code, startMs }, at) =>
-        ((deploys.includes(command) && code === 'ROLLED_BACK/pre-deploy') ||
+        ((deploys.includes(command) && code.startsWith('ROLLED_BACK/pre-deploy')) ||
           (command === 'job run' && code === 'TASKS_EXHAUSTED') ||
           (command === 'task exec' && ['EXIT', 'PRECONDITION', 'LINK_LOST', 'UNREACHABLE'].includes(code))) &&
         faultsOf(['db'], at).some((each) => isFelt(each, startMs)),

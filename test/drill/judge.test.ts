@@ -13,7 +13,7 @@ const names = new Map(Object.entries({ n1: 'h1', n2: 'h2', s1: 'shop_db', s2: 's
 const listed = (fields: Partial<Listed>) =>
   alertOf({ id: '', kind: '', severity: 'warning', title: 'node h1, shop_db, quorum', detail: '', ...fields }, names)
 
-t.test('an alert explains an outage by its kind and its ids, whatever its words', async (t) => {
+t.test('an alert explains an outage by its kind and its ids, not by the names in its text', async (t) => {
   const disturbances = [{ kind: 'host', host: 'h1', startMs: 0, repairedMs: 1 }] as const
   for (const [fields, isCause] of [
     [{ kind: 'quorum' }, true],

@@ -32,3 +32,8 @@ export function judgeExit({ line, ...typed }: Typed, code: string | undefined, j
 export function failureCode(code = 'EXIT', reason?: string): string {
   return `${code.replace('ERR_SKEIN_', '')}${reason === undefined ? '' : `/${reason}`}`
 }
+
+/** The reason of a rollback after a failed migration. A failed pull has no code, so only the message shows it. */
+export function migrationReason(message: string): string {
+  return /the registry .*cannot be reached/.test(message) ? 'pre-deploy-image' : 'pre-deploy'
+}

@@ -1,4 +1,4 @@
-/** Judges the list of problems by kinds and ids: it names the cause of an outage, and is empty when all is well. */
+/** Judges the list of problems: it names the cause of an outage, and is empty when all is well. */
 import { type Alert, type Disturbance, type Outage, roleOf } from './findings.js'
 import type { Journal } from './journal.js'
 
@@ -37,7 +37,7 @@ export function explains(alert: Alert, { needs }: Pick<Outage, 'needs'>, disturb
   const { id, kind, severity, role = '', host, affects } = alert
   if (kind === 'quorum' || kind === 'unreachable' || affects.some((each) => needs.includes(each))) return true
   if (/^(node\/|ports\/|host\/\w+\/disks$)/.test(id)) return host !== undefined && disturbances.some((each) => each.host === host)
-  // A start in the order of the dependencies is only a warning.
+  // A start in the order of the dependencies is only a warning, and only its title tells it from a failed update.
   const isStarting = kind === 'rollout' && /^\S+ waits to start:/.test(alert.text)
   return needs.includes(role) && (severity === 'critical' || kind === 'route' || isStarting)
 }

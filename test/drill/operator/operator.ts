@@ -4,7 +4,7 @@ import type { ShopImages } from '../images/index.js'
 import { writeSources } from '../images/shop.js'
 import { complaintsOf } from '../judge/candour.js'
 import { shopHost } from '../judge/clients.js'
-import { failureCode, judgeExit, type Typed } from '../judge/commands.js'
+import { failureCode, judgeExit, migrationReason, type Typed } from '../judge/commands.js'
 import type { Judge } from '../judge/judge.js'
 import type { Output } from '../site/boot.js'
 import type { Host, HostRunOptions } from '../site/host.js'
@@ -125,7 +125,7 @@ export class Operator {
     type Inspected = { id: string; rollout?: { failedTask?: string } }
     const app = await this.read<Inspected>('service', 'inspect', `shop_${this.shop.names.app}`)
     // A task's id begins with that of its service, and the pre-deploy task has a service of its own.
-    return failureCode(code, app?.rollout?.failedTask?.startsWith(app.id) === false ? 'pre-deploy' : undefined)
+    return failureCode(code, app?.rollout?.failedTask?.startsWith(app.id) === false ? migrationReason(stderr) : undefined)
   }
 
   /** Runs a command whose exit code the caller judges, and tells its end. Of a failure it tells the last words too. */

@@ -4,7 +4,7 @@ import type { DeployFlags } from '../../../lib/frontends/cli/commands/stacks/sta
 import { jsonFailure } from '../../../lib/frontends/cli/failure.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
-import { failureCode, findOverdue, judgeExit, type Typed } from '../judge/commands.js'
+import { failureCode, findOverdue, judgeExit, migrationReason, type Typed } from '../judge/commands.js'
 import { type Outcome, Terminal } from './terminal.js'
 import type { World } from './world.js'
 
@@ -60,5 +60,5 @@ function codeOf(error: unknown): string {
   if (error === undefined) return failureCode()
   const { code, reason } = jsonFailure(error).error
   const task = isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK') ? (error.detail.task as Task | undefined) : undefined
-  return failureCode(code, task?.serviceName.endsWith('-pre-deploy') ? 'pre-deploy' : reason)
+  return failureCode(code, task?.serviceName.endsWith('-pre-deploy') ? migrationReason(messageOf(error)) : reason)
 }
