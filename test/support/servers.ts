@@ -2,6 +2,7 @@
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
@@ -49,9 +50,12 @@ export async function bootServers(count: number, mode: 'nspawn' | 'qemu' = 'nspa
   mkdirSync(join(home, 'bin'), { recursive: true })
   const cli = install(join(home, 'skein'))
   writeFileSync(join(home, 'bin/skein'), `#!/bin/sh\nexec node ${cli} "$@"\n`, { mode: 0o755 })
-  /** Starts a program on the laptop, in a process group of its own. It has `skein` on its PATH, and an empty home. */
+  /**
+   * Starts a program on the laptop, in a process group of its own. It has `skein` on its PATH, and an empty home. After an
+   * interruption, the runner finds it by its TMPDIR.
+   */
   const start = (command: readonly string[], more: Readonly<Record<string, string>> = {}) =>
-    spawn(tool, ['net', ...command], { env: { ...env, ...more }, cwd: home, detached: true })
+    spawn(tool, ['net', ...command], { env: { ...env, TMPDIR: tmpdir(), ...more }, cwd: home, detached: true })
   const servers = {
     home,
     sshConfig,

@@ -2,6 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
 import { root } from '../documents.js'
@@ -28,7 +29,9 @@ export function terminalsOf(t: Test, variables: Readonly<Record<string, string>>
   const dir = t.testdir({ 'a clone': {}, bin: { skein: t.fixture('symlink', join(root, 'dist', 'npm', 'cli.js')) } })
   const cwd = join(dir, 'a clone')
   for (const name of ['dist', 'examples']) symlinkSync(join(root, name), join(cwd, name))
-  const env = { PATH: `${join(dir, 'bin')}:${dirname(process.execPath)}:${process.env.PATH}`, ...variables }
+  const PATH = `${join(dir, 'bin')}:${dirname(process.execPath)}:${process.env.PATH}`
+  // After an interruption, the runner finds the shell by its TMPDIR.
+  const env = { PATH, TMPDIR: tmpdir(), ...variables }
   return (lines) => {
     const script = `shopt -s expand_aliases; set -e; trap : INT\n${lines.replace(/^\$ /gm, '')}`
     const shell = spawn('bash', ['-c', script], { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })

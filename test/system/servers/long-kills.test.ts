@@ -1,5 +1,6 @@
 /** Kills `server add` after each of its steps, on real servers. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { outcomeOf, serversObstacle } from '../../support/servers.js'
@@ -23,13 +24,11 @@ exit $code
 t.test('server add goes on after a kill at each step', { skip, timeout }, async (t) => {
   const servers = await open(t, 3)
   writeFileSync(join(servers.home, 'bin/ssh'), killingSsh, { mode: 0o755 })
+  const add = ['skein', 'server', 'add', 'admin@h1', 'admin@h2', 'admin@h3', '-y', '--ssh-config', servers.sshConfig]
   const seen = new Set<string>()
   let kills = 0
   for (; ; kills++) {
-    const child = servers.start(
-      ['skein', 'server', 'add', 'admin@h1', 'admin@h2', 'admin@h3', '-y', '--ssh-config', servers.sshConfig],
-      { TMPDIR: servers.home },
-    )
+    const child = servers.start(add)
     child.stderr.on('data', (chunk) => {
       const news =
         String(chunk)
@@ -45,6 +44,6 @@ t.test('server add goes on after a kill at each step', { skip, timeout }, async 
   }
   t.ok(kills >= 12, `${kills} runs were killed`)
   t.equal(await roles(servers), 'h1 manager ready, h2 manager ready, h3 manager ready')
-  t.notMatch(readdirSync(servers.home).join(), 'skein-ssh-', 'no killed run has left a folder')
+  t.notMatch(readdirSync(tmpdir()).join(), 'skein-ssh-', 'no killed run has left a folder')
   t.equal(JSON.parse(readFileSync(join(servers.home, '.config/skein/contexts.json'), 'utf8')).contexts.length, 1)
 })
