@@ -33,7 +33,7 @@ export function failureCode(code = 'EXIT', reason?: string): string {
   return `${code.replace('ERR_SKEIN_', '')}${reason === undefined ? '' : `/${reason}`}`
 }
 
-/** The reason of a rollback after a failed migration. A failed pull has no code, so only the message shows it. */
+/** The reason of a rollback after a failed migration. An unreachable registry has no code, so only the message shows it. */
 export function migrationReason(message: string): string {
   return /the registry .*cannot be reached/.test(message) ? 'pre-deploy-image' : 'pre-deploy'
 }
