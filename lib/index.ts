@@ -267,6 +267,7 @@ export type {
   Endpoints,
   FetchDispatcher,
   Network,
+  NetworkRouting,
   NetworkSpec,
   Networks,
 } from './protocol/contract/networks.js'

@@ -24,6 +24,8 @@ export interface Cluster {
   readonly expect?: number
   /** The leader's memory for the cache, if an operator has set it. From level 8 on. */
   readonly cacheBytes?: number
+  /** The range from which routed networks get their subnets, if an operator has set it. From level 9 on. */
+  readonly routedPool?: string
   /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
   readonly restoredFrom?: readonly string[]
   /** Set if an off-site run has founded this cluster. */

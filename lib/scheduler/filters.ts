@@ -2,6 +2,7 @@
 
 import { driverObstacle } from '../model/nodes/driver-status.js'
 import { claimsOfTask, type PortClaim } from '../model/traffic/port.js'
+import type { RoutedPlacement } from '../protocol/store/nouns/routed/queries.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import { breaks, type Rule } from './affinity.js'
 import type { Group } from './groups.js'
@@ -45,6 +46,7 @@ export class Filters {
   readonly #constraints: Uint8Array
   readonly #releases: Uint8Array
   readonly #rules: readonly Rule[]
+  readonly #routed: RoutedPlacement | undefined
   readonly #generic: readonly (readonly [kind: string, need: number | 'all'])[]
 
   constructor(table: NodeTable, group: Group) {
@@ -55,6 +57,7 @@ export class Filters {
     this.#constraints = table.constraintMask(group.spec.placement.constraints)
     this.#releases = table.levelMask(group.spec.task)
     this.#rules = table.rulesFor(group.spec)
+    this.#routed = table.routedPlacement(group.spec.task)
     this.#generic = Object.entries(group.spec.task.reserve.generic ?? {})
   }
 
@@ -73,6 +76,7 @@ export class Filters {
       if (this.volumeElsewhere(row) !== undefined) continue
       if (this.#rules.length > 0 && this.brokenRule(row) !== undefined) continue
       let most = size
+      if (this.#routed !== undefined) most = Math.min(most, this.#routed.capacity(this.#table.nodes[row]!))
       if (this.#generic.length > 0) most = Math.min(most, this.scarcest(row).tasks)
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))
@@ -124,9 +128,10 @@ export class Filters {
     return this.#table.heldPort(row, this.#ports)
   }
 
-  /** Why the node's driver takes no task of the group, if there is a reason. */
+  /** Why the node's driver or routed networks take no task of the group, if there is a reason. */
   runtimeObstacle(row: number): string | undefined {
-    return driverObstacle(this.#table.nodes[row]!, this.#group.spec.task)
+    const node = this.#table.nodes[row]!
+    return driverObstacle(node, this.#group.spec.task) ?? this.#routed?.obstacle(node)
   }
 
   /** A volume of the group that is on another node. */

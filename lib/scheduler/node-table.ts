@@ -9,6 +9,7 @@ import type { Amounts } from '../model/stacks/release.js'
 import { levelOfTask } from '../model/tasks/task-level.js'
 import { namespaceOf } from '../model/tenants/namespace.js'
 import { claimsOfTask, collide, type PortClaim } from '../model/traffic/port.js'
+import { RoutedPlacement } from '../protocol/store/nouns/routed/queries.js'
 import type { Share } from '../protocol/store/nouns/task/task-counts.js'
 import type { View } from '../protocol/store/view.js'
 import { affinitiesOf, affinityKeyOf, type Rule, rulesForPlacing } from './affinity.js'
@@ -85,6 +86,10 @@ export class NodeTable {
       this.capacity.cpuNanos += this.freeCpuNanos[row]
       this.capacity.memoryBytes += this.freeMemoryBytes[row]
     }
+  }
+
+  routedPlacement(task: ResolvedServiceSpec['task']): RoutedPlacement | undefined {
+    return RoutedPlacement.of(this.#view, task)
   }
 
   row(node: string): number | undefined {

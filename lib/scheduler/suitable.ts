@@ -8,16 +8,18 @@ import { addResources, fits, noResources } from '../model/spec/resources.js'
 import type { ResolvedServiceSpec, Service } from '../model/spec/service.js'
 import { type Task, wasDisplaced } from '../model/tasks/task.js'
 import { claimsOfTask, collide } from '../model/traffic/port.js'
+import { RoutedPlacement, routedNetworksOf, whyUnable } from '../protocol/store/nouns/routed/queries.js'
 import type { View } from '../protocol/store/view.js'
 import { breaks, type Rule, rulesForPlacing } from './affinity.js'
 import { countsForSpread, holdsResources } from './groups.js'
 
 /** True when the node takes tasks, offers the driver, meets the constraints, and is large enough. */
-export function couldRun(node: Node, { task, placement }: ResolvedServiceSpec): boolean {
+export function couldRun(view: View, node: Node, { task, placement }: ResolvedServiceSpec): boolean {
   if (node.state !== 'ready' || node.availability !== 'active' || node.description === undefined) return false
   if (node.shutdownAtMs !== undefined) return false
   if (!node.description.drivers.includes(task.driver) || !fits(task.reserve, node.description.resources)) return false
   if (task.reserve.generic && scarceKindOf(node.description.generic, [[task.reserve.generic, 1]]) !== undefined) return false
+  if (routedNetworksOf(view, task).some((network) => whyUnable(view, node, network) !== undefined)) return false
   return driverObstacle(node, task) === undefined && meetsConstraints(node, placement.constraints)
 }
 
@@ -47,7 +49,8 @@ function obeys({ id }: Node, rules: readonly Rule[]): boolean {
 }
 
 function hasRoom(view: View, node: Node, { id }: Service, spec: ResolvedServiceSpec, stays: Stays, without?: Task): boolean {
-  if (!couldRun(node, spec) || hasPortTaken(view, node, spec, without)) return false
+  if (!couldRun(view, node, spec) || hasPortTaken(view, node, spec, without)) return false
+  if (RoutedPlacement.of(view, spec.task)?.obstacle(node, without?.addresses) !== undefined) return false
   const { maxPerNode } = spec.placement
   const { reserve } = spec.task
   if (reserve.generic !== undefined) {

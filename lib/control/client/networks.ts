@@ -7,16 +7,23 @@ import { type Calls, filterOf, shownKeys } from './calls.js'
 export function networksOver({ call }: Calls): Networks {
   return {
     async create(spec: NetworkSpec, o) {
-      refuseUnknown('networks.create', spec, ['name', 'labels', 'engine', 'note'], shownKeys)
-      const { name, labels = {}, engine, note } = spec
+      refuseUnknown('networks.create', spec, ['name', 'labels', 'engine', 'note', 'routed'], shownKeys)
+      const { name, labels = {}, engine, note, routed = false } = spec
       return await call(
         'networks.create',
-        { name, labels, ...(engine !== undefined && { engine }), ...(note !== undefined && { note }) },
+        {
+          name,
+          labels,
+          ...(engine !== undefined && { engine }),
+          ...(note !== undefined && { note }),
+          ...(routed !== false && { routed }),
+        },
         o,
       )
     },
     get: (ref, o) => call('networks.get', { ref }, o),
     list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),
+    setPool: async (range, o) => void (await call('networks.setPool', { range }, o)),
     remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
   }
 }

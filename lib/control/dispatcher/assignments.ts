@@ -20,6 +20,7 @@ import type {
 } from '../../protocol/contract/peers/session.js'
 import type { View } from '../../protocol/store/view.js'
 import { PayloadFeed } from './payload-feed.js'
+import { routedPlanOf, withRoutedAddresses } from './routed-plans.js'
 
 /** Returns a secret's plaintext, or undefined if the secret is missing or cannot be decrypted. */
 export type OpenSecret = (id: string) => Uint8Array | undefined
@@ -45,6 +46,9 @@ export class AssignmentFeed {
   #budgetsSent: readonly ServiceBudget[] = []
   #managersSent = ''
   #sequence = 0
+  #routedSent = 'null'
+  /** Set this when a table has changed from which the plan of routes is derived. */
+  isRoutedPlanStale = false
   /** The ids of removed namespaces, for the next message. */
   readonly removedNamespaces: string[] = []
 
@@ -69,11 +73,17 @@ export class AssignmentFeed {
     this.#configs.beginAnew()
     this.#managersSent = JSON.stringify(managers)
     this.#budgetsSent = []
+    this.#routedSent = 'null'
     this.#sequence = 1
     const specs: Specs = new Map()
     const told = [...view.tasksOfNode(this.#node)].filter((task) => !this.#isWithheld(taskId(task)))
     const set = told.map((task) => this.#tell(view, task, specs))
-    const updates = { ...this.#payloadUpdates(view), ...this.#catalogUpdate(), ...this.#budgetUpdate() }
+    const updates = {
+      ...this.#payloadUpdates(view),
+      ...this.#catalogUpdate(),
+      ...this.#budgetUpdate(),
+      ...this.#routedUpdate(view),
+    }
     const namespaces = levelOf(view.cluster) >= 7 && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
     return {
       type: 'complete',
@@ -109,6 +119,7 @@ export class AssignmentFeed {
       ...this.#payloadUpdates(view),
       ...this.#catalogUpdate(),
       ...this.#budgetUpdate(),
+      ...(this.isRoutedPlanStale && this.#routedUpdate(view)),
       ...(this.removedNamespaces.length > 0 && { dropNamespaces: this.removedNamespaces.splice(0) }),
     }
     const isQuiet = set.length === 0 && remove.length === 0 && Object.keys(updates).length === 0
@@ -145,6 +156,7 @@ export class AssignmentFeed {
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
       ...told,
+      spec: withRoutedAddresses(view, task, told.spec),
     }
   }
 
@@ -173,6 +185,13 @@ export class AssignmentFeed {
     const [sent, budgets] = [this.#budgetsSent, this.#budgets()]
     this.#budgetsSent = budgets
     return budgets === sent || budgets.length + sent.length === 0 ? {} : { budgets }
+  }
+
+  #routedUpdate(view: View): Pick<Assignments, 'routedPlan'> {
+    const [sent, routedPlan] = [this.#routedSent, routedPlanOf(view, this.#node) ?? null]
+    this.#routedSent = JSON.stringify(routedPlan)
+    this.isRoutedPlanStale = false
+    return this.#routedSent === sent ? {} : { routedPlan }
   }
 
   #newManagers(managers: readonly ManagerAddress[]): readonly ManagerAddress[] | undefined {

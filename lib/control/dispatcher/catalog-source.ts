@@ -19,6 +19,7 @@ import type { OpenSecret } from './assignments.js'
 import { canaryEntryOf, canaryKeyOf, canaryMarksOf } from './canary-entries.js'
 import { standInId, withGuardsHidden } from './guarded-routes.js'
 import { RouteEntries } from './route-entries.js'
+import { routedEntryOf } from './routed-plans.js'
 
 /** A worker that is more changes behind than half of this number may receive the whole table again. */
 const journalMax = 8_192
@@ -173,6 +174,7 @@ function serviceEntryOf(view: View, id: string): Omit<CatalogService, 'ports'> |
     ...(namespace !== undefined && view.namespace(namespace)?.blockMetadata && { blocksMetadata: true }),
     ...(service && gaugeEntryOf(service)),
     ...(drainMs !== undefined && { drainMs }),
+    ...(service?.spec.endpointMode === 'dnsrr' && { isDnsrr: true }),
     ...(service && canaryEntryOf(service)),
     ...(service?.stopped ? { isStopped: true } : service && autoscaleEntryOf(service)),
   }
@@ -211,6 +213,7 @@ function taskEntryOf(view: View, task: Task): CatalogTask | undefined {
     ...(((isFailing(task) && !isUnready(task)) || hasLostEngine(view, task, node)) && { isFailing: true }),
     ...(state !== 'draining' && task.observed === 'running' && isUnready(task) && { isUnready: true }),
     ...canary,
+    ...routedEntryOf(view, task, node),
   }
 }
 

@@ -178,6 +178,7 @@ export class Term {
     void this.#followPorts()
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
     this.#followNamespaces()
+    this.#followRoutedNetworks()
     this.#watch.begin()
     this.#confirmation?.begin(this.#world.settings().heartbeatMs)
     this.#following = this.#followRows()
@@ -437,6 +438,20 @@ export class Term {
       if (this.#catalog.readNamespaces(store.view())) this.#sendCatalogSoon()
     }
     this.#cleanups.push(store.onWrite(['namespace'], compare))
+  }
+
+  #followRoutedNetworks(): void {
+    const { store } = this.#world
+    if (store.onWrite === undefined) return
+    const isInUse = (): boolean => store.view().hasRoutedNetworks || store.view().routedNodes().length > 0
+    let wasInUse = isInUse()
+    const refresh = (): void => {
+      if (!wasInUse && !isInUse()) return
+      wasInUse = isInUse()
+      for (const { feed } of this.#streams.values()) feed.isRoutedPlanStale = true
+      this.#sendCatalogSoon()
+    }
+    this.#cleanups.push(store.onWrite(['network', 'node', 'routedNode', 'routedBlock'], refresh))
   }
 
   #changed(changes: readonly Change[]): void {

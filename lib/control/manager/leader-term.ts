@@ -108,7 +108,7 @@ export class LeaderTerm {
       store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
       }),
-      store.onWrite(['stackFence', 'stackNode', 'transfer', 'spare', 'volume'], listener),
+      store.onWrite(['stackFence', 'stackNode', 'transfer', 'spare', 'volume', 'routedNode'], listener),
     ]
     this.#replan = listener
     return () => {

@@ -81,6 +81,7 @@ export type Topic =
   | 'lag'
   | 'elections'
   | 'dial'
+  | 'tunnel'
   | 'duplicate'
   | 'clone'
   | 'ports'

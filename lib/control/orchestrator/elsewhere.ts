@@ -16,7 +16,7 @@ export function nextNode(view: View, service: Service, spec: ResolvedServiceSpec
   const tried = triedNodes(view, service.id, last.specVersion)
   const firstMs = tried.get(last.node)
   for (const node of view.nodes()) {
-    if (tried.has(node.id) || !couldRun(node, spec) || spec.task.localImage?.ids[node.name] === '') continue
+    if (tried.has(node.id) || !couldRun(view, node, spec) || spec.task.localImage?.ids[node.name] === '') continue
     return firstMs !== undefined && firstMs < last.createdAtMs ? 'later' : 'now'
   }
   return undefined

@@ -136,8 +136,8 @@ export class FoundedTables {
     const { outcome } = applyCommand(tables, { requestId: `restore-${cluster}`, atMs, by: 'leader', ops }, this.#index)
     if (!outcome.ok) throw refusalOf(outcome)
     const restoredFrom = [this.#old?.id ?? [], this.#old?.restoredFrom ?? []].flat().slice(0, restoresMax)
-    const { cacheBytes, expect } = this.#old ?? {}
-    const settings = { ...(cacheBytes && { cacheBytes }), ...(expect && { expect }) }
+    const { cacheBytes, routedPool, expect } = this.#old ?? {}
+    const settings = { ...(cacheBytes && { cacheBytes }), ...(routedPool && { routedPool }), ...(expect && { expect }) }
     const rebuild = run && {
       run: run.run,
       nodes: others.map(({ name, labels, availability }) => ({ name, labels, availability })),

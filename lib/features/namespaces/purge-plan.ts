@@ -104,6 +104,9 @@ const fates: Readonly<Record<RowKind, Step | 'follows' | 'cluster'>> = {
   hostCheck: 'cluster',
   disk: 'cluster',
   backupSchedule: 'cluster',
+  routedNode: 'cluster',
+  routedBlock: 'cluster',
+  routedAddress: 'cluster',
   backupHistory: 'cluster',
 }
 

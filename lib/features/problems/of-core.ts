@@ -14,6 +14,7 @@ import { endOfJob, endOfRollout, findServices } from './of-services.js'
 import { endOfTakeover, findTakeovers } from './of-takeovers.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
+import { endOfTunnel, findBrokenTunnels } from './of-tunnels.js'
 
 export const coreProblems = {
   finders: [
@@ -25,6 +26,7 @@ export const coreProblems = {
     findElections,
     findPorts,
     findDials,
+    findBrokenTunnels,
     findTakeovers,
     findReleases,
     findKeepers,
@@ -45,6 +47,7 @@ export const coreProblems = {
     host: endOfHost,
     lag: endOfLag,
     dial: endOfDial,
+    tunnel: endOfTunnel,
     takeover: endOfTakeover,
     ports: endOfPorts,
     releases: endOfReleases,

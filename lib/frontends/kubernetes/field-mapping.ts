@@ -142,6 +142,7 @@ const spec: FieldMapping<Omit<ServiceSpec, 'task'>> = {
     proxyProtocol: 'the pods get no PROXY header, unless an annotation asks your load balancer for it',
   },
   routes,
+  endpointMode: 'the Service has a cluster IP; set clusterIP: None to resolve its name to the pods',
   drainMs: 'a pod gets its stop signal without waiting for open connections; add a preStop hook',
   priority: (priority) => priority !== 0 && 'create a PriorityClass, and set priorityClassName',
   update: {

@@ -26,5 +26,13 @@ export const resolvedTaskFields: FactTable<ResolvedServiceSpec['task']> = {
   limit: { ...first, fields: { ...limit, cpuNanos: first, pids: first } },
   secrets: { ...secrets, fields: payload },
   configs: { ...configs, fields: payload },
-  networks: { ...first, fields: { id: first, name: first, engine: { ...first, fields: engine } } },
+  networks: {
+    ...first,
+    fields: {
+      id: first,
+      name: first,
+      routed: { ...first, fields: { subnet: first, address: first } },
+      engine: { ...first, fields: engine },
+    },
+  },
 }

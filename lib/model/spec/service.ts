@@ -191,6 +191,11 @@ export interface ServiceSpec {
    */
   readonly drainMs?: number
   /**
+   * What the service's name resolves to on routed networks. `vip`, the default, is a virtual address with load balancing, retries
+   * and draining. `dnsrr` gives the tasks' own addresses, which clustered servers need. A change replaces no task.
+   */
+  readonly endpointMode?: 'vip' | 'dnsrr'
+  /**
    * When capacity is scarce, pending tasks of a higher priority are placed first. From -1,000 to 1,000, and at most the ceiling of
    * the namespace. No running task is stopped for it. Default 0.
    */

@@ -639,6 +639,7 @@ export const specFields = {
   ports: { level: 3, change: 'ports', tenant: true, schema: listOf(anything(), portsMax, 'ports'), fields: port },
   routes: { level: 3, change: 'ports', tenant: true, schema: (each: Schema) => listOf(each, 100, 'routes'), fields: route },
   drainMs: { level: 5, change: 'keep', tenant: true, schema: milliseconds, default: defaultDrainMs },
+  endpointMode: { level: 9, change: 'keep', tenant: true, schema: oneOf(['vip', 'dnsrr']), default: 'vip' },
   priority: { level: 5, change: 'keep', tenant: true, schema: priority, default: 0 },
   task: { level: 1, change: 'replace', tenant: true, isRequired: true, fields: task },
   mode: {

@@ -74,6 +74,8 @@ export interface Task extends InNamespace, TaskStatus {
   readonly stopAtMs?: number
   /** The only node that may run this task of a global service. */
   readonly pinnedNode?: string | undefined
+  /** The addresses on routed networks, by network id. They are set with `node`, and never change. */
+  readonly addresses?: Readonly<Record<string, string>>
 }
 
 /** `service.slot.generation`: derived, so that a planner that plans again makes the same id. */

@@ -28,6 +28,8 @@ export interface CatalogService extends InNamespace {
   readonly gauge?: GaugeSource
   /** The service scales on requests or to zero, so no connection may bypass the proxy. */
   readonly isAlwaysProxied?: true
+  /** On routed networks, the service's name resolves to the addresses of its tasks. */
+  readonly isDnsrr?: true
   /** Set if the service may sleep: how long a client waits for a task. */
   readonly wakeTimeoutMs?: number
   readonly isAsleep?: true
@@ -101,6 +103,15 @@ export interface CatalogTask {
   readonly isAway?: boolean
   /** `Endpoint.ports`, once the leader has received them by gossip. Proxies do not need them. */
   readonly ports?: readonly number[]
+  /** Set for a container on a routed network. */
+  readonly routed?: {
+    /** By network id. */
+    readonly addresses: Readonly<Record<string, string>>
+    /** In lower case. */
+    readonly hostname: string
+    /** The task does not start yet, because it waits for its predecessor or a restart delay. */
+    readonly isHeld?: true
+  }
 }
 
 export interface CatalogUpdate {

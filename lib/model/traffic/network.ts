@@ -19,7 +19,10 @@ export const networkNamesSchema = listOf(nameSchema, networksMax, 'networks, eac
 export interface EngineNetwork {
   /** Containers cannot reach outside addresses through this network. */
   readonly internal?: boolean
-  /** An IPv4 subnet from /8 to /28. Containers get addresses of its lower half. Default: a free /22 of the driver's pools. */
+  /**
+   * An IPv4 subnet from /8 to /28. Containers get addresses of its lower half. Default: a free /22 of the driver's pools. A routed
+   * network needs at least a /26, and gets a /20 of the cluster's pool by default.
+   */
   readonly subnet?: string
   /** Options of the engine's bridge driver, such as `com.docker.network.driver.mtu`. */
   readonly driverOptions?: Readonly<Record<string, string>>
@@ -52,6 +55,15 @@ export function checkEngineNetwork(value: unknown): EngineNetwork {
 /** The replicated record. */
 export interface Network extends NamedHead {
   readonly engine?: EngineNetwork
+  /** The subnet that all nodes share. Set if, and only if, the network is routed. */
+  readonly routedSubnet?: string
+}
+
+export type RoutedNetwork = Network & { readonly routedSubnet: string }
+
+/** True if the engine drops packets between the network's containers. It reads the option with Go's ParseBool. */
+export function separatesContainers(engine: EngineNetwork | undefined): boolean {
+  return /^[0f]/i.test(engine?.driverOptions?.['com.docker.network.bridge.enable_icc'] ?? '')
 }
 
 /** A stored spec refers to a network by id, so that a later network with the same name never replaces it. */
@@ -62,6 +74,8 @@ export interface NetworkRef {
   readonly name: string
   /** Copied from the network's record into the assignments of containers. Stored specs do not have it. */
   readonly engine?: EngineNetwork
+  /** In the assignment of a container on a routed network: the subnet, and the container's address in it. @internal */
+  readonly routed?: { readonly subnet: string; readonly address: string }
 }
 
 /** The default network is not stored and cannot be removed. It therefore also exists in clusters that predate networks. */

@@ -1,5 +1,7 @@
 /** IPv4 subnets as ranges of numbers. Pure. */
 import { isIPv4 } from 'node:net'
+import { assert } from '../../base/assert.js'
+import { hashText, mix } from '../../base/hash.js'
 
 /** A range of IPv4 addresses. */
 export interface Subnet {
@@ -18,6 +20,13 @@ export function parseSubnet(text: string): Subnet | undefined {
   return { first: number - (number % size), size }
 }
 
+/** Like `parseSubnet`, for text that has already been validated. */
+export function subnetOf(text: string): Subnet {
+  const subnet = parseSubnet(text)
+  assert(subnet !== undefined, 'a stored subnet is valid')
+  return subnet
+}
+
 export function formatIPv4(address: number): string {
   return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join('.')
 }
@@ -28,4 +37,17 @@ export function formatSubnet({ first, size }: Subnet): string {
 
 export function overlaps(a: Subnet, b: Subnet): boolean {
   return a.first < b.first + b.size && b.first < a.first + a.size
+}
+
+/** The first free subnet from a position that depends on `name`, so that a network usually gets the same subnet again. */
+export function freeSubnet(pools: readonly Subnet[], taken: readonly Subnet[], name: string, size: number): Subnet | undefined {
+  const start = mix(hashText(name))
+  for (const pool of pools) {
+    const count = pool.size / size
+    for (let step = 0; step < count; step++) {
+      const subnet = { first: pool.first + ((start + step) % count) * size, size }
+      if (!taken.some((other) => overlaps(subnet, other))) return subnet
+    }
+  }
+  return undefined
 }

@@ -2,12 +2,15 @@
 
 import type { Agent } from 'node:http'
 import * as v from 'valibot'
-import type { EngineNetwork } from '../../model/traffic/network.js'
+import { nodesMax } from '../../model/nodes/node.js'
+import { routedLevel } from '../../model/routed/network.js'
+import { reportTextMax } from '../../model/routed/plan.js'
+import { type EngineNetwork, networksOfClusterMax } from '../../model/traffic/network.js'
 import type { ResolvedPort } from '../../model/traffic/port.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
-import { byFilter, byRef, labels } from './schemas.js'
+import { byFilter, byRef, count, labels, ref } from './schemas.js'
 
 /** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
 export interface Network extends Meta {
@@ -19,12 +22,51 @@ export interface Network extends Meta {
   readonly note?: string
   /** The settings of the network in each node's container engine. */
   readonly engine?: EngineNetwork
+  /** Set if each container's address works on every node. */
+  readonly routed?: true
+  /** The subnet of a routed network. */
+  readonly subnet?: string
+  /** The state of a routed network on the nodes. Only `get` and `create` return it. */
+  readonly routing?: NetworkRouting
+}
+
+/** The state of a routed network. */
+export interface NetworkRouting {
+  /** The largest packet in bytes. The driver option `com.docker.network.driver.mtu` sets it. */
+  readonly mtu: number
+  /** The nodes that have a container engine. */
+  readonly nodes: readonly {
+    /** The node's name. */
+    readonly name: string
+    /** The parts of the subnet from which its containers get their addresses. */
+    readonly blocks: readonly string[]
+    /** The number of its tasks on this network. */
+    readonly tasks: number
+    /** The UDP port on which it listens for WireGuard. */
+    readonly port?: number
+    /** Why it gets no tasks of this network, and what to do. */
+    readonly obstacle?: string
+  }[]
+  /** The pairs of ready nodes that run tasks on this network and cannot reach each other. */
+  readonly unreachable: readonly {
+    /** The names of the two nodes. */
+    readonly nodes: readonly string[]
+    /** The cause, as far as the nodes can tell. */
+    readonly why: string
+    /** What to do. */
+    readonly remedy: string
+  }[]
 }
 
 /** What `networks.create` takes. Only the name is required. */
 export interface NetworkSpec {
   /** Unique among the cluster's networks. */
   readonly name: string
+  /**
+   * Gives each container an address that works on every node, through WireGuard. It cannot be changed later. `engine.subnet` and
+   * the driver option `com.docker.network.driver.mtu` apply to all nodes. A preview that needs feature level 9.
+   */
+  readonly routed?: boolean | undefined
   /** Applies to containers only. */
   readonly engine?: EngineNetwork | undefined
   /** Key-value labels, by which lists can be filtered. */
@@ -38,7 +80,7 @@ export interface Networks {
   /**
    * Creates a network. A service joins it by naming it in `task.networks`.
    * @throws ERR_SKEIN_ALREADY_EXISTS, ERR_SKEIN_TOO_LARGE (over 1,000 networks), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (a
-   * worker's key)
+   * worker's key), ERR_SKEIN_PRECONDITION (a routed network's subnet is in use, or the pool is full)
    */
   create(spec: NetworkSpec, o?: Call): Promise<Network>
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
@@ -50,6 +92,11 @@ export interface Networks {
    * @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default`
    */
   remove(ref: string, o?: Call): Promise<void>
+  /**
+   * Sets the range from which new routed networks get a /20 each. Default `10.192.0.0/12`. Existing networks keep their subnets.
+   * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_FORBIDDEN (not the cluster's admin)
+   */
+  setPool(range: string, o?: Call): Promise<void>
 }
 
 /** The address of a running task, as reported by its node. */
@@ -131,16 +178,68 @@ export interface Endpoints {
 /** The `dispatcher` option of Node's `fetch`. The DOM's types do not have that option. */
 export type FetchDispatcher = RequestInit extends { dispatcher?: infer Dispatcher } ? NonNullable<Dispatcher> : object
 
+const atMost = <Item extends v.GenericSchema>(length: number, item: Item) => v.pipe(v.array(item), v.maxLength(length))
+const id = v.pipe(v.string(), v.maxLength(64))
+const explanation = v.pipe(v.string(), v.maxLength(reportTextMax))
+
+/** Workers are not trusted, and other nodes pass the key and the port to `wg`. Each key has only one accepted spelling. */
+const report = v.strictObject({
+  publicKey: v.pipe(v.string(), v.regex(/^[A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=$/)),
+  port: v.pipe(count, v.minValue(1), v.maxValue(65_535)),
+  obstacle: explanation,
+  clashes: atMost(networksOfClusterMax, v.strictObject({ network: id, why: explanation })),
+  unreachable: atMost(nodesMax, id),
+  confirmed: count,
+})
+
 /** @internal */
 export const networkVerbs = {
   'networks.create': verb({
-    params: v.strictObject({ name: v.string(), labels, engine: v.optional(v.unknown()), note: v.optional(v.string()) }),
+    params: v.strictObject({
+      name: v.string(),
+      labels,
+      engine: v.optional(v.unknown()),
+      note: v.optional(v.string()),
+      routed: v.optional(v.boolean()),
+    }),
     result: returns<Network>(),
     effect: 'write',
     target: ['name'],
     access: 'operators',
     keyRole: 'deployer',
     level: 1,
+  }),
+  /** Throws what the creation of these routed networks would throw. Returns the subnets that they would get, in their order. */
+  'networks.plan': verb({
+    params: v.strictObject({
+      networks: atMost(networksOfClusterMax, v.strictObject({ name: v.string(), engine: v.optional(v.unknown()) })),
+    }),
+    result: returns<{ readonly subnets: readonly string[] }>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'operators',
+    keyRole: 'viewer',
+    level: routedLevel,
+  }),
+  'networks.setPool': verb({
+    params: v.strictObject({ range: v.string() }),
+    result: returns<null>(),
+    effect: 'write',
+    target: [],
+    access: 'operators',
+    keyRole: 'clusterAdmin',
+    level: routedLevel,
+  }),
+  /** The node `ref` reports on its routed networks. */
+  'networks.report': verb({
+    params: v.strictObject({ ref, report }),
+    result: returns<null>(),
+    effect: 'write',
+    target: ['ref'],
+    access: 'agents',
+    keyRole: 'none',
+    audit: 'refusals',
+    level: routedLevel,
   }),
   'networks.get': verb({
     params: byRef,

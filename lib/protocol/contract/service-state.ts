@@ -63,6 +63,8 @@ export interface Service extends Meta {
   }
   /** Set while the current version runs behind a route, and has accepted no connection yet. `failed`: its deadline is over. */
   readonly portCheck?: { readonly state: 'waiting' | 'failed'; readonly task?: string }
+  /** Names two nodes that cannot reach each other on a routed network of this service. A deploy does not finish meanwhile. */
+  readonly networkProblem?: string
   /** Why the current version has no tasks or accepts no connection, why a task is not ready, or why the job failed. */
   readonly why?: string
 }

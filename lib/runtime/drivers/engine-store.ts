@@ -122,6 +122,18 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
   endBuild: [{ readonly build: string }, null]
   /** The ids under which the host's processes know their machine, and the networks of other tools that containers can join. */
   surveyHost: [Record<never, never>, { readonly machines: readonly string[]; readonly networks: readonly string[] }]
+  /** Describes the host for routed networks. Only the Docker driver answers it. */
+  surveyNetworks: [
+    Record<never, never>,
+    {
+      /** The ranges of the host's interfaces, routes, resolvers and engine networks. */
+      readonly ranges: readonly { readonly subnet: string; readonly user: string; readonly network?: string }[]
+      /** The routed addresses of this node's running containers. */
+      readonly addresses: readonly string[]
+      /** Why this engine cannot have routed networks. */
+      readonly obstacle?: string
+    },
+  ]
   /** Lists the engine's volumes. */
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
   /** One finding for each volume's name or absolute path. */
@@ -149,8 +161,10 @@ export interface EngineStore {
   /** Without these calls, the node chooses its slots' volumes itself, and they are deleted instead of retired. */
   readonly slots?: () => Answering<keyof SlotCalls>
   /** The handlers for image lookups, builds and volume listings. */
-  readonly calls: Answering<Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost'>> &
-    Partial<Answering<'surveyHost'>>
+  readonly calls: Answering<
+    Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost' | 'surveyNetworks'>
+  > &
+    Partial<Answering<'surveyHost' | 'surveyNetworks'>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }

@@ -472,6 +472,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       },
     },
     networks: {
+      async setPool() {},
       async create({ name, labels = {} }) {
         heard('networks.create', name, labels)
         const network = { ...meta(`id-${name}`), name, labels }

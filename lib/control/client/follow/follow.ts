@@ -277,7 +277,8 @@ class GoalTracker {
     const { checked, failure } = await judgeService(this.#caller, reading)
     // The leader ends every rollout, except one that waits for an operator to promote its canary or settle a task's data.
     const isHeld = awaitsPromotion(service) || items.some((task) => task.observed === 'preparing' && waitsForData(task))
-    if (isUnderWay(service.rollout) && !isHeld && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
+    if (isUnderWay(service.rollout) && !isHeld && service.networkProblem === undefined && !stale)
+      this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     if (isAtWork(service, items) && !stale) this.#advancedMs = this.#rollingAtMs = this.#clock.now()
     const periodMs = ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs)
     // A rollout has its own reason.

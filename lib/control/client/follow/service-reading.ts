@@ -45,9 +45,16 @@ export async function judgeService(caller: ControlCaller, reading: ServiceReadin
   // Without a change of its own, `converge` waits until a lost slot runs again.
   const followsChange = (awaited !== undefined || hasSeenRollout) && !isUnderWay(service.rollout) && service.job === undefined
   const inMode = progressInMode(service, tasks, followsChange ? progressWithoutHomeless : progressOfService)
-  const checked = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
+  const inRollout = progressInRollout(service, awaitsPort(service, inMode) ? { ...inMode, isReached: false } : inMode, monitorMs)
+  const checked = withNetworkProblem(service, inRollout)
   const failure = await failureOf(caller, service, tasks, { awaited, exhausted: checked.exhausted })
   return { checked, failure: failure ?? (isUnderWay(service.rollout) ? undefined : lastingRejectionOf(service, tasks)) }
+}
+
+/** Tasks that cannot reach each other may all look healthy. */
+function withNetworkProblem({ networkProblem: reason, desired, job }: Service, checked: ProgressCheck): ProgressCheck {
+  if (reason === undefined || desired === 0 || job !== undefined) return checked
+  return { ...checked, isReached: false, progress: { ...checked.progress, reason } }
 }
 
 /** The service is read before its tasks, and says nothing of its ports until one of them runs. */

@@ -40,7 +40,7 @@ export function coreHandlers(world: ControlWorld) {
     ...rolloutHandlers(world, writer),
     ...taskHandlers(world, silence),
     ...payloadHandlers(world, writer),
-    ...networkHandlers(view, writer),
+    ...networkHandlers(world, writer),
     ...singleHandlers(world),
   }
 }

@@ -1,44 +1,70 @@
 /** The verbs about networks. */
 
+import { limited } from '../../../base/async/limited.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
+import { checkRoutedPool } from '../../../model/routed/network.js'
 import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../../model/traffic/network.js'
+import { formatSubnet } from '../../../model/traffic/subnet.js'
 import type { Network, networkVerbs } from '../../../protocol/contract/networks.js'
+import type { Op } from '../../../protocol/store/command.js'
 import { findNetwork } from '../../../protocol/store/index.js'
+import { refuseTakenName } from '../../../protocol/store/nouns/network/ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
 import { byName, fits } from './filter.js'
-import type { Handlers } from './handlers.js'
+import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present/present.js'
+import { awaitNodeReports, chooseSubnets, presentRouting, surveyFor } from './routed-networks.js'
+import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 type NetworkVerb = keyof typeof networkVerbs
 
-export function networkHandlers(view: () => View, { submit, once }: Writer): Handlers<NetworkVerb> {
-  const shown = (ref: string, visibility: Visibility): Network =>
-    presentNetwork(view(), findNetwork(within(view(), visibility), ref))
+export function networkHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<NetworkVerb> {
+  const view = (): View => world.store.view()
+  const shown = (ref: string, visibility: Visibility): Network => {
+    const network = findNetwork(within(view(), visibility), ref)
+    const routed = view().routedNetwork(network.id)
+    return { ...presentNetwork(view(), network), ...(routed && { routing: presentRouting(view(), routed) }) }
+  }
+  /** Two concurrent creations could otherwise choose the same subnet, and the second would fail. */
+  const oneAtATime = limited(1)
+  const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
+    refuseTakenName(view(), op.name, op.namespace)
+    const ofHosts = await surveyFor(world, [op], context)
+    await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ofHosts)[0] as string }], context))
+    await awaitNodeReports(world, context)
+  }
   return {
-    'networks.create': async ({ name, labels, engine, note }, context) => {
-      const id = idFrom(context.requestId)
-      checkNetworkName(name)
+    'networks.create': async ({ labels, note, routed, ...given }, context) => {
+      const [id, network] = [idFrom(context.requestId), checked(given)]
       checkLabels(labels)
-      await submit(
-        [
-          {
-            op: 'network.create',
-            id,
-            name,
-            labels,
-            ...inNamespace(context.namespace),
-            ...(engine !== undefined && { engine: checkEngineNetwork(engine) }),
-            ...checkedNote(note),
-          },
-        ],
-        context,
-      )
+      const op = {
+        op: 'network.create',
+        id,
+        ...network,
+        labels,
+        ...inNamespace(context.namespace),
+        ...checkedNote(note),
+      } as const
+      await (routed ? once(context, () => createRouted(op, context)) : submit([op], context))
       return shown(id, context)
+    },
+    'networks.plan': async (params, context) => {
+      const networks = params.networks.map(checked)
+      const ofHosts = await surveyFor(world, networks, context)
+      return { subnets: chooseSubnets(view(), networks, ofHosts) }
+    },
+    'networks.setPool': async ({ range }, context) => {
+      await submit([{ op: 'routed.pool', routedPool: formatSubnet(checkRoutedPool(range)) }], context)
+      return null
+    },
+    'networks.report': async ({ ref, report }, context) => {
+      await submit([{ op: 'routed.report', node: ref, report }], context)
+      return null
     },
     'networks.get': async ({ ref }, context) => shown(ref, context),
     'networks.list': async ({ filter }, context) => {
@@ -48,4 +74,8 @@ export function networkHandlers(view: () => View, { submit, once }: Writer): Han
     'networks.remove': async ({ ref }, context) =>
       await once(context, () => submit([{ op: 'network.remove', id: findNetwork(within(view(), context), ref).id }], context)),
   }
+}
+
+function checked({ name, engine }: { readonly name: string; readonly engine?: unknown }) {
+  return { name: checkNetworkName(name), ...(engine !== undefined && { engine: checkEngineNetwork(engine) }) }
 }

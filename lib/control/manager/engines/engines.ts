@@ -10,6 +10,7 @@ import { engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { meetsConstraints } from '../../../model/spec/constraints.js'
 import { type InNamespace, namespacesLevel } from '../../../model/tenants/namespace.js'
+import { parseSubnet } from '../../../model/traffic/subnet.js'
 import { offerSchema } from '../../../protocol/contract/peers/bulk.js'
 import { bytes, count } from '../../../protocol/contract/schemas.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -67,6 +68,18 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   readBuilt: bytes,
   endBuild: v.null(),
   surveyHost: v.object({ machines: v.array(words), networks: v.array(words) }),
+  surveyNetworks: v.object({
+    ranges: v.array(
+      v.object({
+        subnet: v.pipe(
+          words,
+          v.check((text) => parseSubnet(text) !== undefined),
+        ),
+        user: sentence,
+      }),
+    ),
+    addresses: v.array(words),
+  }),
   listVolumes: v.array(
     v.object({
       name: words,

@@ -5,6 +5,7 @@ import { gapOf } from '../../../model/tasks/reports.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
+import { networkOutageEndMs } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { View } from '../../../protocol/store/view.js'
 import { nextNode } from '../elsewhere.js'
 import { delayAfterDeathsMs } from '../node-death.js'
@@ -42,6 +43,8 @@ function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout
   if (attempts.includes(task) && delayAfterDeathsMs(view, attempts, task, spec.restart) !== undefined)
     return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
+  // A task that was cut off from the others says nothing about its version. If the version is broken, the next task fails too.
+  if (task.observed !== 'rejected' && task.createdAtMs < networkOutageEndMs(view, task)) return undefined
   if (task.observed === 'failed') return `failed: ${taskText(task)}`
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))
   if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}` : undefined
@@ -66,14 +69,18 @@ export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean 
   return tasks.some((task) => task.specVersion < specVersion && task.observed === 'complete')
 }
 
-/** When the slot's newest task must have made progress. Undefined if the task waits for the leader or its data, or its node is silent. */
+/**
+ * When the slot's newest task must have made progress. Undefined if the task waits for the leader, its data or its routed network, or
+ * if its node is unresponsive.
+ */
 export function deadlineOf({ view, policy, reports }: RolloutContext, rollout: Rollout, task: Task): number | undefined {
   if (task.node === undefined || view.node(task.node)?.state !== 'ready') return undefined
   if (task.observed === task.desired || waitsForData(task)) return undefined
   const allowedMs =
     task.observed === 'starting' ? timeToHealthMs(policy, task) : Math.max(policy.progressDeadlineMs, silentPreparingMs)
   const sinceMs = task.observed === 'ready' ? releasedAtMs(view, task) : task.observedAtMs
-  return Math.max(sinceMs, rollout.phaseAtMs, gapOf(reports, task)?.untilMs ?? 0) + allowedMs
+  const fromMs = Math.max(sinceMs, rollout.phaseAtMs, gapOf(reports, task)?.untilMs ?? 0, networkOutageEndMs(view, task))
+  return Number.isFinite(fromMs) ? fromMs + allowedMs : undefined
 }
 
 /** A prepared task may have waited long for its predecessor to stop. That time is not its own. */

@@ -9,6 +9,7 @@ import { type Task, taskId } from '../../../model/tasks/task.js'
 import { hasReason, taskText } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { rebuildHold } from '../../../protocol/store/nouns/cluster/rebuild.js'
+import { networkProblemOf } from '../../../protocol/store/nouns/routed/tunnels.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
@@ -47,6 +48,9 @@ export function verdictOn(
   const [failure] = failures.values()
   if (gate.state === 'failed') return halt(context, step, gate)
   if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(context, step, failure)
+  // While its tasks cannot reach each other, a version neither passes nor fails.
+  const networkProblem = networkProblemOf(view, service)
+  if (networkProblem !== undefined) return record(context, rollout, { ...step, reason: networkProblem })
   if (port?.hasFailed) {
     // No task has accepted, so no policy tolerates this failure.
     const task = view.taskById(port.task ?? '')

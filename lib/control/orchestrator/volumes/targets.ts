@@ -17,6 +17,7 @@ import {
 } from '../../../model/stacks/stack-node.js'
 import type { Reports } from '../../../model/tasks/reports.js'
 import type { Task } from '../../../model/tasks/task.js'
+import { RoutedPlacement } from '../../../protocol/store/nouns/routed/queries.js'
 import { followedStackOf, hasLostItsNode, membersOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
 import { stackKey } from '../../../protocol/store/nouns/stack/rows.js'
 import { slotsWithData, tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -66,7 +67,7 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     if (spec.task.localImage?.ids[node.name] === '')
       return `${node.name} lacks the image ${spec.task.image} of ${spec.name}; push it, and deploy again`
     if (there.length > 0 || node.state !== 'ready') continue
-    const obstacle = driverObstacle(ready, spec.task)
+    const obstacle = driverObstacle(ready, spec.task) ?? RoutedPlacement.of(view, spec.task)?.obstacle(ready)
     if (obstacle !== undefined) return `${spec.name} cannot run on ${node.name}: ${obstacle}`
     const ended = { ...slot, node: node.id, observed: 'shutdown' } as Task
     if (!hasRoomInPlaceOf(view, service, spec, ended, () => true))

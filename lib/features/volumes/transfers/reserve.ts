@@ -38,7 +38,7 @@ export function reserveOps(view: View, planned: readonly Planned[], adopted: rea
     const load = ({ id }: Node): number =>
       [...view.sharesOfNode(id)].reduce((sum, each) => sum + each.holding, added.get(id) ?? 0)
     const [node] = [...view.nodes()]
-      .filter((each) => homes.every((home) => home === each.id) && group.every(({ spec }) => couldRun(each, spec)))
+      .filter((each) => homes.every((home) => home === each.id) && group.every(({ spec }) => couldRun(view, each, spec)))
       .filter(
         (each) => homes.length > 0 || fits(addResources(heldOn(view, each), need), each.description?.resources ?? noResources),
       )

@@ -13,6 +13,7 @@ export function addNetworkCommands(program: Command, act: Act): void {
   const add = (usage: string, words: string): Command => addSharedOptions(network.command(usage).description(words))
   add('create <name>', 'create a network')
     .option('--label <key=value>', 'set a label; may be repeated', pair)
+    .option('--routed', 'give each container an address that works on every node, through WireGuard (preview)')
     .option('--internal', 'block outbound access from containers through this network')
     .option('--subnet <range>', 'subnet in CIDR format, such as 172.30.0.0/24 (default: a free range)')
     .option('--opt <key=value>', 'set a Docker bridge driver option; may be repeated', pair)
@@ -21,9 +22,11 @@ export function addNetworkCommands(program: Command, act: Act): void {
   add('ls', 'list networks').addOption(allNamespacesOption()).action(act(list))
   add('inspect <network>', 'show details of a network as JSON').action(act(inspect))
   add('rm <network...>', 'remove unused networks').action(act(remove))
+  add('set-pool <range>', 'set the range from which new routed networks get their subnets').action(act(setPool))
 }
 
 interface CreateFlags extends Omit<EngineNetwork, 'driverOptions'> {
+  readonly routed?: boolean
   readonly label?: Readonly<Record<string, string>>
   readonly opt?: Readonly<Record<string, string>>
 }
@@ -31,7 +34,7 @@ interface CreateFlags extends Omit<EngineNetwork, 'driverOptions'> {
 async function create(
   session: Session,
   name: string,
-  { label, internal, subnet, opt, existing }: CreateFlags,
+  { label, internal, subnet, opt, existing, routed }: CreateFlags,
 ): Promise<ExitCode> {
   const { networks } = await session.cluster()
   const engine = {
@@ -41,10 +44,20 @@ async function create(
     ...(existing !== undefined && { existing }),
   }
   const network = await networks.create(
-    { name, ...(label && { labels: label }), ...(Object.keys(engine).length > 0 && { engine }) },
+    { name, routed, ...(label && { labels: label }), ...(Object.keys(engine).length > 0 && { engine }) },
     session.call,
   )
-  session.output.value(network, `created network ${network.name}`, network.id)
+  const created = `created network ${network.name}${network.routed ? `, routed with the subnet ${network.subnet}` : ''}`
+  const unable = (network.routing?.nodes ?? []).flatMap((node) =>
+    node.obstacle ? `${node.name} cannot use it: ${node.obstacle}` : [],
+  )
+  session.output.value(network, [created, ...unable], network.id)
+  return exitCodes.done
+}
+
+async function setPool(session: Session, range: string): Promise<ExitCode> {
+  await (await session.cluster()).networks.setPool(range, session.call)
+  session.output.value({ pool: range }, `new routed networks get their subnets from ${range}`, [])
   return exitCodes.done
 }
 
@@ -54,6 +67,7 @@ async function list(session: Session): Promise<ExitCode> {
   const columns: readonly Column<Network>[] = [
     { head: 'ID', text: ({ id }) => id },
     { head: 'NAME', text: ({ name }) => name },
+    ...(networks.items.some(({ routed }) => routed) ? [{ head: 'ROUTED', text: ({ subnet }: Network) => subnet ?? '' }] : []),
     createdColumn(nowMs),
     labelsColumn,
   ]

@@ -92,9 +92,11 @@ skein namespace inspect shop
 skein namespace update shop --host-add www.example.com
 skein namespace rm shop --purge --plan
 skein network create back --internal
+skein network create members --routed
 skein network ls
 skein network inspect back
 skein network rm back
+skein network set-pool 172.24.0.0/14
 skein node ls
 skein node drain h2
 skein node activate h2

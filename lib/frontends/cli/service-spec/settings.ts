@@ -139,6 +139,16 @@ export const settings: readonly Setting[] = [
   },
   {
     kind: 'value',
+    flag: 'endpoint-mode',
+    placeholder: '<mode>',
+    words: "on routed networks, whether the service's name resolves to a virtual address or to its tasks",
+    path: ['endpointMode'],
+    fallback: 'vip',
+    ...asText,
+    choices: ['vip', 'dnsrr'],
+  },
+  {
+    kind: 'value',
     flag: 'drain-time',
     placeholder: '<duration>',
     words: 'how long to wait for open connections, including idle ones, before sending the stop signal',

@@ -1,5 +1,6 @@
 import type { GenericIds } from '../../../model/nodes/generic.js'
 import type { NodeDescription } from '../../../model/nodes/node.js'
+import type { RoutedPlan } from '../../../model/routed/plan.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import type { DesiredState, TaskState } from '../../../model/tasks/task.js'
 import type { TaskStatus } from '../../../model/tasks/task-status.js'
@@ -149,6 +150,8 @@ export interface Assignments {
   readonly dropConfigs?: readonly string[]
   /** Changes to the catalog, under the name that every release sends. A `complete` message without it empties the catalog. */
   readonly routes?: CatalogUpdate
+  /** The plan of routed networks, when it has changed. Null, or a `complete` message without it, means that there is none. */
+  readonly routedPlan?: RoutedPlan | null
   /** All budgets, when one has changed. A `complete` message without it means that there are none. */
   readonly budgets?: readonly ServiceBudget[]
   /** In a `complete` message from level 7 on: the ids of all namespaces. The worker deletes the logs of any other. */

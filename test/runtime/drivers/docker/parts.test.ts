@@ -4,9 +4,9 @@ import fc from 'fast-check'
 import t from 'tap'
 import { plainTask } from '../../../../lib/lab/testing/plain-task.js'
 import { networksOfClusterMax } from '../../../../lib/model/traffic/network.js'
-import { formatSubnet, parseSubnet, type Subnet } from '../../../../lib/model/traffic/subnet.js'
+import { formatSubnet, freeSubnet, parseSubnet, type Subnet } from '../../../../lib/model/traffic/subnet.js'
 import { imageHealthOf } from '../../../../lib/runtime/drivers/docker/create-body.js'
-import { defaultPools, freeSubnet, routedSubnets } from '../../../../lib/runtime/drivers/docker/network/subnets.js'
+import { defaultPools, routedSubnets, subnetSize } from '../../../../lib/runtime/drivers/docker/network/subnets.js'
 import { frames, logLinesOf, stampedLines } from '../../../../lib/runtime/drivers/docker/output.js'
 import { PayloadFiles } from '../../../../lib/runtime/drivers/docker/payload-files.js'
 import { statsOf } from '../../../../lib/runtime/drivers/docker/stats.js'
@@ -38,14 +38,14 @@ t.test('a log keeps its text and time however the engine and the network cut it'
 
 t.test('the default pools hold all networks of a cluster, and avoid the routes of the machine', async (t) => {
   const taken: Subnet[] = []
-  for (let at = 0; at < networksOfClusterMax; at++) taken.push(freeSubnet(pools, taken, `net${at}`) as Subnet)
+  for (let at = 0; at < networksOfClusterMax; at++) taken.push(freeSubnet(pools, taken, `net${at}`, subnetSize) as Subnet)
   t.equal(new Set(taken.map(formatSubnet)).size, networksOfClusterMax)
   const routes = routedSubnets(
     'eth0\t00000000\t0100A8C0\t0003\t0\t0\t0\t00000000\ntun0\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF',
   )
   t.strictSame(routes.map(formatSubnet), ['10.0.0.0/8'])
-  t.match(formatSubnet(freeSubnet(pools, routes, 'web') as Subnet), /^198\.1[89]\.\d+\.0\/22$/)
-  t.equal(freeSubnet(pools, pools, 'web'), undefined)
+  t.match(formatSubnet(freeSubnet(pools, routes, 'web', subnetSize) as Subnet), /^198\.1[89]\.\d+\.0\/22$/)
+  t.equal(freeSubnet(pools, pools, 'web', subnetSize), undefined)
 })
 
 t.test("an image's health check becomes a command with times in milliseconds", async (t) => {

@@ -24,6 +24,7 @@ import { homeOf, type Principal } from '../../../../protocol/contract/principal.
 import type { Service } from '../../../../protocol/contract/service-state.js'
 import type { Task } from '../../../../protocol/contract/tasks.js'
 import type { KeyObject } from '../../../../protocol/contract/watch.js'
+import { networkProblemOf } from '../../../../protocol/store/nouns/routed/tunnels.js'
 import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.js'
 import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
@@ -49,6 +50,7 @@ export interface LiveFacts {
 export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
   const stop = stopOf(view, service)
+  const networkProblem = stop ? undefined : networkProblemOf(view, service)
   let running = 0
   for (const [id, count] of view.runningOfService(service.id)) {
     const node = view.node(id)
@@ -74,6 +76,7 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
     ...(service.autoscaled && !stop && presentScaling(service.autoscaled)),
     ...(stop && { stopped: { by: stop.by, at: new Date(stop.atMs) } }),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
+    ...(networkProblem && { networkProblem, why: networkProblem }),
     running,
   }
 }
@@ -262,7 +265,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
 /** The default network has no timestamps and uses the cluster's founding time. */
 export function presentNetwork(
   view: View,
-  { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace, note }: NetworkRecord,
+  { id, name, labels, version, createdAtMs, updatedAtMs, engine, namespace, note, routedSubnet }: NetworkRecord,
 ): Network {
   const foundedMs = view.cluster?.createdAtMs ?? 0
   return {
@@ -271,6 +274,7 @@ export function presentNetwork(
     labels,
     version,
     ...(engine && { engine }),
+    ...(routedSubnet !== undefined && { routed: true, subnet: routedSubnet }),
     ...(note !== undefined && { note }),
     ...inNamespace(namespace),
     createdAt: new Date(createdAtMs || foundedMs),

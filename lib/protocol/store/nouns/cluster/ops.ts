@@ -11,6 +11,7 @@ import { raisedFenceBase } from '../../fences.js'
 import { operation } from '../../operation.js'
 import { recoverLeases } from '../lease/ops.js'
 import { keepOneManager } from '../node/ops.js'
+import { freezeBlocks } from '../routed/ops.js'
 import { assumeImageVolumes, bindPathsInUse } from '../volume/ops.js'
 
 const settings = object({ heartbeatMs: number, graceFactor: number, pauseToleranceMs: number, taskHistory: number })
@@ -140,5 +141,6 @@ export const clusterOps = {
   'cluster.recover': operation({ level: 1, fields: { keep: string } }, (draft, { keep }) => {
     keepOneManager(draft, keep)
     recoverLeases(draft)
+    freezeBlocks(draft)
   }),
 }

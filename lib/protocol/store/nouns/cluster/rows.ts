@@ -77,7 +77,17 @@ export const cluster = noun({
   },
 })
 
-function settingsOf({ id, createdAtMs, settings, version, level, restoredFrom, cacheBytes, expect }: Cluster): Cluster {
+function settingsOf({
+  id,
+  createdAtMs,
+  settings,
+  version,
+  level,
+  restoredFrom,
+  cacheBytes,
+  routedPool,
+  expect,
+}: Cluster): Cluster {
   const empty = new Uint8Array()
   const access = { roots: [], tokens: { manager: empty, worker: empty }, revoked: [], keyring: undefined }
   const lists = { removedNodes: [], removedRaftIds: [], demotedNodes: [], formerNodes: [] }
@@ -91,6 +101,7 @@ function settingsOf({ id, createdAtMs, settings, version, level, restoredFrom, c
     ...lists,
     ...(restoredFrom && { restoredFrom }),
     ...(cacheBytes && { cacheBytes }),
+    ...(routedPool && { routedPool }),
     ...(expect && { expect }),
   }
 }

@@ -4,6 +4,7 @@ import { SkeinError } from '../../../../base/errors.js'
 import { anything, natural, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { nameKey } from '../../../../model/apps/lease.js'
 import { disksLevel } from '../../../../model/nodes/disk.js'
+import { routedLevel } from '../../../../model/routed/network.js'
 import { defaultNamespace, namespacesMax } from '../../../../model/tenants/namespace.js'
 import { blockMetadataLevel, type SettingsChange, withSettings } from '../../../../model/tenants/namespace-settings.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
@@ -91,6 +92,7 @@ export const namespaceOps = {
 }
 
 function needOfSettings({ settings }: { readonly settings?: SettingsChange | undefined }): Need | undefined {
+  if (settings?.quota?.routedNetworks !== undefined) return { what: 'the quota routedNetworks', level: routedLevel }
   if (settings?.blockMetadata !== undefined) return { what: 'the setting blockMetadata', level: blockMetadataLevel }
   return settings?.quota?.volumeBytes === undefined ? undefined : { what: 'the quota volumeBytes', level: disksLevel }
 }

@@ -42,6 +42,11 @@ export const quotas: Readonly<Record<keyof Quota, QuotaRow>> = {
   routes: { unit: 'count', default: 200, used: demanded('routes') },
   ports: { unit: 'count', default: 500, used: demanded('ports') },
   networks: { unit: 'count', default: 20, used: (view, name) => sum(view.networksIn(name), () => 1) - 1 },
+  routedNetworks: {
+    unit: 'count',
+    default: 0,
+    used: (view, name) => sum(view.networksIn(name), ({ routedSubnet }) => (routedSubnet ? 1 : 0)),
+  },
   volumes: { unit: 'count', default: 500, used: volumeCountIn },
   volumeBytes: { unit: 'bytes', used: (view, name) => volumeBytesIn(view, name) },
   // Let's Encrypt takes 300 orders of one account in three hours.

@@ -3,6 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { anything, optional, type Reader, record, string } from '../../../../base/wire/decode.js'
 import { needOfNote } from '../../../../model/object-note.js'
+import { routedLevel } from '../../../../model/routed/network.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import { objectionsToNetwork, refuseObjections } from '../../../../model/tenants/wall.js'
 import {
@@ -15,8 +16,11 @@ import {
 import { mergeLabels } from '../../labels.js'
 import { type Need, operation } from '../../operation.js'
 import { missing, refuseUsed } from '../../users.js'
+import type { View } from '../../view.js'
 import { checkNamespace, needOfNamespace } from '../namespace/queries.js'
 import { refuseOverQuota } from '../namespace/quotas.js'
+import { withdrawNetwork } from '../routed/ops.js'
+import { rangesOfNetworks, refuseOverlap } from '../routed/subnets.js'
 
 export const networkOps = {
   'network.create': operation(
@@ -29,20 +33,25 @@ export const networkOps = {
         engine: optional(record(anything) as Reader<EngineNetwork>),
         namespace: optional(string),
         note: optional(string),
+        routedSubnet: optional(string),
       },
     },
-    (draft, { id, name, labels, engine, namespace, note }) => {
+    (draft, { id, name, labels, engine, namespace, note, routedSubnet }) => {
       const { tables } = draft
       checkNamespace(tables, namespace)
       if (tables.network(id) !== undefined)
         throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `network id ${id} exists already`, { kind: 'network', name: id })
-      if (tables.networkByName(checkNetworkName(name), namespace) !== undefined) {
-        const words = `network ${name} exists already; use it, or choose another name`
-        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
-      }
+      refuseTakenName(tables, checkNetworkName(name), namespace)
       const tenant = namespace === undefined ? undefined : tables.namespace(namespace)
       if (tenant) refuseObjections(tenant.name, `network ${name}`, objectionsToNetwork(tenant, engine))
       refuseOverQuota(tables, namespace, 'networks', { subject: `network ${name}`, more: 1 })
+      if (routedSubnet !== undefined) {
+        refuseOverQuota(tables, namespace, 'routedNetworks', { subject: `network ${name}`, more: 1 })
+        refuseOverlap(name, routedSubnet, rangesOfNetworks(tables))
+      } else if (engine?.subnet !== undefined) {
+        const routed = tables.routedNetworks().map((other) => ({ subnet: other.routedSubnet, user: 'a routed network' }))
+        refuseOverlap(name, engine.subnet, routed)
+      }
       const size = tables.networkCount()
       if (size >= networksOfClusterMax) {
         const words = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`
@@ -53,6 +62,7 @@ export const networkOps = {
         name,
         labels: mergeLabels({}, labels),
         ...(engine && { engine }),
+        ...(routedSubnet !== undefined && { routedSubnet }),
         ...(note !== undefined && { note }),
         ...inNamespace(namespace),
         createdAtMs: draft.atMs,
@@ -61,7 +71,7 @@ export const networkOps = {
       }
       draft.write({ kind: 'network', key: id, record })
     },
-    (op) => needOfNamespace(op) ?? needOfNote(op) ?? needOfEngine(op),
+    (op) => needOfRouting(op) ?? needOfNamespace(op) ?? needOfNote(op) ?? needOfEngine(op),
   ),
   /** Refused while a service's spec uses the network. */
   'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
@@ -72,9 +82,21 @@ export const networkOps = {
     }
     refuseUsed(draft.tables, 'network', network)
     draft.write({ kind: 'network', key: id, record: undefined })
+    if (network.routedSubnet !== undefined) withdrawNetwork(draft, id)
   }),
+}
+
+/** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */
+export function refuseTakenName(view: View, name: string, namespace: string | undefined): void {
+  if (view.networkByName(name, namespace) === undefined) return
+  const words = `network ${name} exists already; use it, or choose another name`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
 }
 
 function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): Need | undefined {
   return engine && { what: 'network.create', level: 3 }
+}
+
+function needOfRouting({ routedSubnet }: { readonly routedSubnet?: string }): Need | undefined {
+  return routedSubnet === undefined ? undefined : { what: 'a routed network', level: routedLevel }
 }

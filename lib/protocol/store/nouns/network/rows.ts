@@ -1,9 +1,10 @@
 /** The records of networks. The default network is always in the table, and never stored. */
 
 import { string } from '../../../../base/wire/decode.js'
-import { defaultNetwork, type Network } from '../../../../model/traffic/network.js'
+import { defaultNetwork, type Network, type RoutedNetwork } from '../../../../model/traffic/network.js'
 import { unchanged, withRaisedVersion } from '../../backup-rule.js'
 import { NamedTable } from '../../collections/named-table.js'
+import { SortedTable } from '../../collections/sorted-table.js'
 import { count, labels, openFields, text } from '../../forms.js'
 import { eventsOfNamed, kindOfRow, noun } from '../../noun.js'
 
@@ -31,6 +32,7 @@ export const networks = noun({
     const table = new NamedTable<Network>(({ name }) => name)
     table.put(defaultNetwork.id, defaultNetwork)
     const ofNamespaces = new Set<string>()
+    const routed = new SortedTable<RoutedNetwork>()
     return {
       tables: {
         network: {
@@ -38,6 +40,7 @@ export const networks = noun({
           put(id, record) {
             if (record?.namespace !== undefined && record.name === defaultNetwork.name) ofNamespaces.add(id)
             else ofNamespaces.delete(id)
+            routed.put(id, record?.routedSubnet === undefined ? undefined : (record as RoutedNetwork))
             table.put(id, record)
           },
           rows: (kind) => [...table.rows(kind)].filter(({ record }) => record !== defaultNetwork),
@@ -51,6 +54,11 @@ export const networks = noun({
         networksIn: (namespace: string) => table.valuesIn(namespace),
         /** Leaves out the networks that come with namespaces. */
         networkCount: () => table.size - ofNamespaces.size,
+        routedNetwork: (id: string) => routed.get(id),
+        routedNetworks: (): readonly RoutedNetwork[] => [...routed.values()],
+        get hasRoutedNetworks() {
+          return routed.size > 0
+        },
       },
     }
   },

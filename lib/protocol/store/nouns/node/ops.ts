@@ -34,6 +34,7 @@ import { labelChange, mergeLabels } from '../../labels.js'
 import { type Operation, operation } from '../../operation.js'
 import { idBeginningMin } from '../../queries.js'
 import type { Tables } from '../../tables.js'
+import { withdrawNode } from '../routed/ops.js'
 import { loseProjectFiles } from '../stack/ops.js'
 
 const availability = oneOf('active', 'pause', 'drain')
@@ -346,6 +347,7 @@ function dropNode(draft: Draft, { id, name }: Node, message: string): void {
   }
   draft.write({ kind: 'node', key: id, record: undefined })
   loseProjectFiles(draft, name)
+  withdrawNode(draft, id)
 }
 
 /** Removes the records of the lost managers. Otherwise the leader would add them to raft again. */

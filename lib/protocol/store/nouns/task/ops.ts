@@ -14,6 +14,7 @@ import { reasonLevel, type TaskStatus, withStatus } from '../../../../model/task
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
+import { canClaimAddresses, claimAddresses, releaseAddresses } from '../routed/ops.js'
 import { forgetSpecIfUnused } from '../service/forget-spec.js'
 import { slotKey } from '../service/keys.js'
 import { forgetSlotsIfUnused } from '../service/ops.js'
@@ -101,9 +102,9 @@ export const taskOps = {
       if (task === undefined || task.observed !== 'pending' || rank(task.desired) > rank('running')) continue
       if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
       const [home] = homesOfTask(draft.tables, task)
-      if (!claimVolumes(draft, task, node)) continue
+      if (!canClaimAddresses(draft, task, node.id) || !claimVolumes(draft, task, node)) continue
       const message = legacyTaskText({ code: 'placed', node: node.name, ...(home && { data: dataWords(home.volume) }) })
-      observed(draft, task, { state: 'assigned', message }, node.id)
+      observed(draft, claimAddresses(draft, task, node.id), { state: 'assigned', message }, node.id)
     }
   }),
   /** Desired states only advance. A task already in a later state is skipped. */
@@ -151,6 +152,7 @@ export const taskOps = {
       const task = draft.tables.task(handle)
       if (task === undefined) continue
       draft.write({ kind: 'task', key: handle, record: undefined })
+      if (task.addresses !== undefined && !isTerminal(task.observed)) releaseAddresses(draft, task)
       forgetSpecIfUnused(draft, task.service, task.specVersion)
       services.add(task.service)
     }
@@ -186,6 +188,7 @@ function observed(draft: Draft, task: Task, update: Omit<TaskObservation, 'task'
   })
   draft.write({ kind: 'task', key: task.handle, record })
   if (draft.tables.hasVolumes) settleVolumes(draft, record)
+  if (record.addresses !== undefined && isTerminal(record.observed)) releaseAddresses(draft, record)
 }
 
 function badOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {

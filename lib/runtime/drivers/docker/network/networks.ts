@@ -6,11 +6,11 @@ import type Dockerode from 'dockerode'
 import { messageOf } from '../../../../base/errors.js'
 import { type Scoped, scopeOf } from '../../../../model/tenants/scope.js'
 import type { NetworkRef } from '../../../../model/traffic/network.js'
-import { parseSubnet, type Subnet } from '../../../../model/traffic/subnet.js'
+import { freeSubnet, parseSubnet, type Subnet } from '../../../../model/traffic/subnet.js'
 import { type Attachment, aliasesOf, type NetworkUser } from '../create-body.js'
 import { type Engine, ignoring, statusOf } from '../engine.js'
 import { label, namespaceLabels, ofNode } from '../labels.js'
-import { addressPlan, freeSubnet, routedSubnets } from './subnets.js'
+import { addressPlan, routedSubnets, subnetSize } from './subnets.js'
 
 type Listed = Dockerode.NetworkInspectInfo
 type Bridge = Pick<Attachment, 'id' | 'name' | 'bridge'>
@@ -121,7 +121,7 @@ export class Networks {
       // Older engines allow duplicate names in a race. Two peers also pick the same subnet then, and the loser takes a suffix.
       const isFree = tries === 1 && !listed.some(({ Name }) => Name === plainName)
       const Name = isFree ? plainName : `${plainName}-${this.#node.slice(0, 6)}${id.slice(0, 6)}`
-      const subnet = fixed ?? freeSubnet(this.#pools, taken, name)
+      const subnet = fixed ?? freeSubnet(this.#pools, taken, name, subnetSize)
       if (subnet === undefined) throw new Error('no subnet is free; give the peer more addresses with --address-pool')
       const body = {
         Name,

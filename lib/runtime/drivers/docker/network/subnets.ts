@@ -1,24 +1,10 @@
 /** Chooses subnets for engine networks. The engine's own pools last for about 30 networks, so skein takes nothing from them. Pure. */
-import { hashText, mix } from '../../../../base/hash.js'
-import { formatIPv4, formatSubnet, overlaps, type Subnet } from '../../../../model/traffic/subnet.js'
+import { formatIPv4, formatSubnet, type Subnet } from '../../../../model/traffic/subnet.js'
 
 /** Room for 1,024 networks. The second pool (RFC 2544) serves hosts that route all of 10.0.0.0/8 elsewhere. */
 export const defaultPools = ['10.208.0.0/12', '198.18.0.0/15']
 /** A /22 holds 509 containers in its lower half. A larger subnet would leave room for fewer networks than a cluster may have. */
 export const subnetSize = 1024
-
-/** The first free subnet from a position that depends on `name`, so that a network usually gets the same subnet again. */
-export function freeSubnet(pools: readonly Subnet[], taken: readonly Subnet[], name: string): Subnet | undefined {
-  const start = mix(hashText(name))
-  for (const pool of pools) {
-    const count = pool.size / subnetSize
-    for (let step = 0; step < count; step++) {
-      const subnet = { first: pool.first + ((start + step) % count) * subnetSize, size: subnetSize }
-      if (!taken.some((other) => overlaps(subnet, other))) return subnet
-    }
-  }
-  return undefined
-}
 
 /** The engine assigns addresses of the lower half only. The upper half stays free for virtual addresses of services. */
 export function addressPlan({ first, size }: Subnet): { Subnet: string; IPRange: string; Gateway: string } {

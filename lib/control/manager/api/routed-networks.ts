@@ -1,0 +1,142 @@
+/** Chooses the subnets of routed networks, and presents their state. */
+
+import { isIPv4 } from 'node:net'
+import { SkeinError } from '../../../base/errors.js'
+import { parseHostPort } from '../../../base/host-port.js'
+import { pause } from '../../../base/pause.js'
+import { engineDriverOf } from '../../../model/nodes/driver-status.js'
+import type { Node } from '../../../model/nodes/node.js'
+import { blockRange, isActive, isInUse } from '../../../model/routed/allocate.js'
+import {
+  checkRoutedEngine,
+  defaultRoutedPool,
+  mtuOf,
+  routedLevel,
+  routedSubnetSize,
+  type UsedRange,
+} from '../../../model/routed/network.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import type { EngineNetwork, RoutedNetwork } from '../../../model/traffic/network.js'
+import { formatSubnet, freeSubnet, overlaps, subnetOf } from '../../../model/traffic/subnet.js'
+import type { NetworkRouting } from '../../../protocol/contract/networks.js'
+import { hasRole } from '../../../protocol/contract/principal.js'
+import { levelReached } from '../../../protocol/store/level-reached.js'
+import { refuseOverQuota } from '../../../protocol/store/nouns/namespace/quotas.js'
+import { takesRoutedPlan, whyUnable } from '../../../protocol/store/nouns/routed/queries.js'
+import { rangesOfNetworks, rangesOfRemovedNetworks, refuseOverlap } from '../../../protocol/store/nouns/routed/subnets.js'
+import { brokenTunnelsOf } from '../../../protocol/store/nouns/routed/tunnels.js'
+import type { View } from '../../../protocol/store/view.js'
+import { lookUpMs } from '../engines/engines.js'
+import type { CallContext } from './handlers.js'
+import type { ControlWorld } from './world.js'
+
+interface NewNetwork {
+  readonly name: string
+  readonly engine?: EngineNetwork | undefined
+}
+
+/** A node normally reports within a second of receiving its plan. */
+const reportWaitMs = 5_000
+const pollMs = 50
+
+/** Checks that the caller may create these routed networks, and asks the hosts which ranges they use. */
+export async function surveyFor(
+  world: ControlWorld,
+  networks: readonly NewNetwork[],
+  context: CallContext,
+): Promise<readonly UsedRange[]> {
+  const { store, engines } = world
+  await levelReached(store, [{ what: 'a routed network', level: routedLevel }], world.clock, context)
+  for (const [at, { name, engine }] of networks.entries()) {
+    checkRoutedEngine(engine)
+    refuseOverQuota(store.view(), inNamespace(context.namespace)?.namespace, 'routedNetworks', {
+      subject: `network ${name}`,
+      more: at + 1,
+    })
+    if (engine?.subnet === undefined) continue
+    refuseUnlessAdmin(name, context)
+    // A stack that is removed and deployed again asks for the subnet that its nodes are just releasing.
+    const wanted = subnetOf(engine.subnet)
+    await waitBriefly(
+      world,
+      context,
+      (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => overlaps(subnetOf(subnet), wanted)),
+    )
+  }
+  const answers = await engines.askAll(engines.nodes().filter(takesRoutedPlan), 'surveyNetworks', {}, lookUpMs, context.signal)
+  const ofHosts = answers.flatMap(({ node, answer }) =>
+    answer.ranges.map(({ subnet, user }) => ({ subnet, user: `${user} on ${node.name}` })),
+  )
+  const ofNodes = [...store.view().nodes()].flatMap(({ name, address }) => {
+    const host = parseHostPort(address)?.host ?? ''
+    return isIPv4(host) ? { subnet: `${host}/32`, user: `the node ${name}` } : []
+  })
+  return [...ofNodes, ...ofHosts]
+}
+
+/** One subnet for each network. The search depends on the name, so a deploy normally gets the subnets that its plan showed. */
+export function chooseSubnets(view: View, networks: readonly NewNetwork[], ofHosts: readonly UsedRange[]): readonly string[] {
+  const used = [...rangesOfNetworks(view), ...ofHosts]
+  return networks.map(({ name, engine }) => {
+    const subnet = engine?.subnet === undefined ? subnetFromPool(view, name, used) : formatSubnet(subnetOf(engine.subnet))
+    refuseOverlap(name, subnet, used)
+    used.push({ subnet, user: `the network ${name}` })
+    return subnet
+  })
+}
+
+/** Without this wait, the first node to set up WireGuard would get all replicas of the network's first service. */
+export function awaitNodeReports(world: ControlWorld, context: CallContext): Promise<void> {
+  return waitBriefly(world, context, (view) =>
+    world.engines.nodes().every((node) => !takesRoutedPlan(node) || view.routedNode(node.id) !== undefined),
+  )
+}
+
+/** A namespace's network shows only the nodes that it uses, because tenants may not list the others. */
+export function presentRouting(view: View, network: RoutedNetwork): NetworkRouting {
+  const blocks = view.routedBlocks(network.id).filter(isActive)
+  const isShown = (node: Node): boolean =>
+    network.namespace === undefined ? engineDriverOf(node) !== undefined : blocks.some((block) => block.node === node.id)
+  const hosts = [...view.nodes()].filter(isShown).sort((a, b) => (a.name < b.name ? -1 : 1))
+  return {
+    mtu: mtuOf(network.engine),
+    nodes: hosts.map((node) => {
+      const [port, obstacle] = [view.routedNode(node.id)?.report.port, whyUnable(view, node, network)]
+      const own = blocks.filter((block) => block.node === node.id)
+      return {
+        name: node.name,
+        blocks: own.map(({ subnet, index }) => formatSubnet(blockRange(subnetOf(subnet), index))),
+        tasks: view.routedAddresses(network.id, node.id).filter(isInUse).length,
+        ...(port && { port }),
+        ...(obstacle && { obstacle }),
+      }
+    }),
+    unreachable: brokenTunnelsOf(view, network.id).map(({ nodes, ...rest }) => ({
+      nodes: nodes.map(({ name }) => name),
+      ...rest,
+    })),
+  }
+}
+
+function subnetFromPool(view: View, name: string, used: readonly UsedRange[]): string {
+  const pool = view.cluster?.routedPool ?? defaultRoutedPool
+  const taken = used.map(({ subnet }) => subnetOf(subnet))
+  const free = freeSubnet([subnetOf(pool)], taken, name, routedSubnetSize)
+  if (free !== undefined) return formatSubnet(free)
+  const wide = used.find(({ subnet }) => subnetOf(subnet).size > routedSubnetSize && overlaps(subnetOf(subnet), subnetOf(pool)))
+  const cause = wide === undefined ? '' : `, because ${wide.subnet} is used by ${wide.user}`
+  const message = `network ${name}: the pool ${pool} has no free subnet${cause}; remove a routed network, or choose another pool with skein network set-pool`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'pool', reason: 'in-use', name })
+}
+
+/** A subnet can hide hosts that skein cannot see, such as those of a peered VPC. */
+function refuseUnlessAdmin(name: string, { principal }: CallContext): void {
+  if (hasRole(principal, 'clusterAdmin')) return
+  const message = `network ${name}: only the cluster's admin may choose the subnet of a routed network; leave it out`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: 'control.networks.create' })
+}
+
+async function waitBriefly({ clock, store }: ControlWorld, context: CallContext, isDone: (view: View) => boolean): Promise<void> {
+  const untilMs = clock.now() + Math.min(reportWaitMs, context.deadlineMs / 3)
+  while (!isDone(store.view()) && clock.now() < untilMs && !context.signal?.aborted) await pause(clock, pollMs, context.signal)
+}

@@ -1,0 +1,42 @@
+/** Finds the pairs of nodes that cannot reach each other on a routed network. Pure. */
+
+import { askNode, closed, type Ending, headOf, recovered, unknown } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { isInUse } from '../../model/routed/allocate.js'
+import { qualifiedName } from '../../model/tenants/namespace.js'
+import { type BrokenTunnel, brokenTunnelsOf } from '../../protocol/store/nouns/routed/tunnels.js'
+
+/** All networks of a pair share one tunnel, and so one problem. The kind is `host`, which clients of earlier releases know. */
+export function findBrokenTunnels({ view }: Facts): readonly Found[] {
+  const byPair = new Map<string, BrokenTunnel & { readonly networks: readonly string[] }>()
+  for (const network of view.routedNetworks()) {
+    for (const tunnel of brokenTunnelsOf(view, network.id)) {
+      const pair = tunnel.nodes.map(({ id }) => id).join('/')
+      byPair.set(pair, { ...tunnel, networks: [...(byPair.get(pair)?.networks ?? []), qualifiedName(network, network.name)] })
+    }
+  }
+  return Array.from(byPair, ([pair, { nodes, networks, why, remedy }]) => ({
+    id: `tunnel/${pair}`,
+    kind: 'host',
+    severity: 'critical',
+    title: `Containers on ${nodes[0].name} and ${nodes[1].name} cannot reach each other`,
+    detail: `${why}; this affects ${listOf(networks)}`,
+    remedy,
+    node: nodes[0].id,
+  }))
+}
+
+export const endOfTunnel: Ending = (facts, pair) => {
+  const { view } = facts
+  const [one, other] = headOf(pair)
+  const hears = (node: string, sender: string): boolean => view.routedNode(node)?.report.unreachable.includes(sender) === false
+  const runsOn = (network: string, node: string): boolean => view.routedAddresses(network, node).some(isInUse)
+  const isShared = view.routedNetworks().some(({ id }) => runsOn(id, one) && runsOn(id, other))
+  if (!isShared) return closed('the nodes no longer run tasks on the same routed network')
+  return askNode(facts, one, () =>
+    askNode(facts, other, () =>
+      hears(one, other) && hears(other, one) ? recovered : unknown('the nodes have not reported since'),
+    ),
+  )
+}

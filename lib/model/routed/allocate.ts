@@ -1,0 +1,144 @@
+/**
+ * Chooses the blocks and addresses of a routed network. Pure. Every manager runs this while it applies the log, so a change to its
+ * results needs a new feature level.
+ *
+ * The upper half of the subnet holds each node's virtual addresses, and the lower half is divided into blocks. Block 0 is never
+ * routed: on each node it holds the gateway, and the containers that skein did not start.
+ */
+import { hashText, mix } from '../../base/hash.js'
+import type { Subnet } from '../traffic/subnet.js'
+
+/** A part of a subnet whose addresses only one node may use. */
+export interface Block {
+  readonly network: string
+  /** The network's whole subnet. It stays reserved until the blocks of a removed network are gone. */
+  readonly subnet: string
+  readonly index: number
+  readonly node: string
+  /** The log index at which the node lost the block. Other nodes may still have routes to it. */
+  readonly withdrawnAt?: number
+}
+
+/** An address that a task has or had. */
+export interface AddressLease {
+  readonly network: string
+  readonly node: string
+  /** An unsigned 32-bit integer. */
+  readonly address: number
+  readonly service: string
+  readonly slot: number
+  /** The log index at which the task ended. Absent while the address is in use. */
+  readonly releasedAt?: number
+}
+
+/** What allocation knows about one network. */
+export interface AddressSpace {
+  readonly subnet: Subnet
+  readonly blocks: readonly Block[]
+  /** All nodes have confirmed the withdrawals up to this log index. */
+  readonly confirmedAt: number
+  /** After a recovery from older state, a node may use blocks that the store has forgotten. No block changes owner until it reports. */
+  readonly isFrozen: boolean
+  leasesOf(node: string): readonly AddressLease[]
+}
+
+export interface Allocation {
+  readonly address: number
+  /** The index of the block that the node must get first. */
+  readonly newBlock?: number
+}
+
+/** Small subnets get small blocks, so that they still span several nodes. */
+export function blockSizeOf({ size }: Subnet): number {
+  return Math.min(32, Math.max(8, size / 128))
+}
+
+/** The number of blocks that nodes can own. Their indexes begin at 1. */
+export function blockCountOf(subnet: Subnet): number {
+  return subnet.size / 2 / blockSizeOf(subnet) - 1
+}
+
+export function blockRange(subnet: Subnet, index: number): Subnet {
+  const size = blockSizeOf(subnet)
+  return { first: subnet.first + index * size, size }
+}
+
+export function blockIndexOf(subnet: Subnet, address: number): number {
+  return Math.floor((address - subnet.first) / blockSizeOf(subnet))
+}
+
+export function isActive({ withdrawnAt }: Block): boolean {
+  return withdrawnAt === undefined
+}
+
+export function isInUse({ releasedAt }: AddressLease): boolean {
+  return releasedAt === undefined
+}
+
+/**
+ * A slot gets its last address on this node if that is free, because clustered servers remember each other's addresses. Otherwise it
+ * gets the address that has been unused longest. Undefined if the node can get no address.
+ */
+export function allocate(
+  space: AddressSpace,
+  node: string,
+  task: Pick<AddressLease, 'service' | 'slot'>,
+): Allocation | undefined {
+  const leases = new Map(space.leasesOf(node).map((lease) => [lease.address, lease]))
+  const choose = (indexes: readonly number[]): number | undefined => {
+    const releasedAt = (address: number): number => leases.get(address)?.releasedAt ?? 0
+    const free = indexes
+      .flatMap((index) => addressesIn(blockRange(space.subnet, index)))
+      .filter((address) => !leases.has(address) || releasedAt(address) > 0)
+      .sort((a, b) => releasedAt(a) - releasedAt(b) || a - b)
+    const isOfSlot = (lease: AddressLease | undefined): boolean => lease?.service === task.service && lease.slot === task.slot
+    return free.findLast((address) => isOfSlot(leases.get(address))) ?? free[0]
+  }
+  const address = choose(space.blocks.filter((block) => block.node === node && isActive(block)).map(({ index }) => index))
+  if (address !== undefined) return { address }
+  const newBlock = nextBlock(space, node)
+  return newBlock === undefined ? undefined : { address: choose([newBlock]) as number, newBlock }
+}
+
+/** How many more addresses the node can get, if no other node takes a block first. */
+export function capacityOf(space: AddressSpace, node: string): number {
+  const { subnet, blocks, isFrozen } = space
+  const unused = isFrozen ? 0 : blockCountOf(subnet) - blocks.length
+  const available = blocks.filter((block) => (block.node === node && isActive(block)) || mayTake(space, node, block))
+  return (unused + available.length) * blockSizeOf(subnet) - space.leasesOf(node).filter(isInUse).length
+}
+
+/** The empty blocks to take from their nodes. Nodes keep them until no spare block is left, so that routes seldom change. */
+export function blocksToWithdraw({ subnet, blocks, leasesOf }: AddressSpace): readonly Block[] {
+  if (blocks.filter(isActive).length < blockCountOf(subnet)) return []
+  const leases = [...new Set(blocks.map(({ node }) => node))].flatMap((node) => leasesOf(node).filter(isInUse))
+  const used = new Set(leases.map(({ address }) => blockIndexOf(subnet, address)))
+  return blocks.filter(({ index }) => !used.has(index))
+}
+
+/** Another node's block is reused last, because a removed node that is partitioned may still run containers in it. */
+function nextBlock(space: AddressSpace, node: string): number | undefined {
+  const withdrawn = space.blocks
+    .filter((block) => mayTake(space, node, block))
+    .sort((a, b) => (a.withdrawnAt ?? 0) - (b.withdrawnAt ?? 0) || a.index - b.index)
+  return withdrawn.find((block) => block.node === node)?.index ?? unusedBlock(space, node) ?? withdrawn[0]?.index
+}
+
+/** A node can always take its own block back, because any remaining route still leads to it. */
+function mayTake({ confirmedAt, isFrozen }: AddressSpace, node: string, block: Block): boolean {
+  return !isFrozen && block.withdrawnAt !== undefined && (block.node === node || block.withdrawnAt <= confirmedAt)
+}
+
+/** Each node searches from its own position. A manager that is put back to a VM snapshot then tends to repeat its choices. */
+function unusedBlock({ subnet, blocks, isFrozen }: AddressSpace, node: string): number | undefined {
+  const count = blockCountOf(subnet)
+  if (isFrozen || blocks.length >= count) return undefined
+  const taken = new Set(blocks.map(({ index }) => index))
+  let index = (mix(hashText(node)) % count) + 1
+  while (taken.has(index)) index = (index % count) + 1
+  return index
+}
+
+function addressesIn({ first, size }: Subnet): readonly number[] {
+  return Array.from({ length: size }, (_, offset) => first + offset)
+}

@@ -1,0 +1,154 @@
+/** The operations on routed networks, and what other operations do to their blocks and addresses. Pure. */
+
+import { assert } from '../../../../base/assert.js'
+import { SkeinError } from '../../../../base/errors.js'
+import { string } from '../../../../base/wire/decode.js'
+import { allocate, type Block, blockIndexOf, blocksToWithdraw, isActive } from '../../../../model/routed/allocate.js'
+import { routedLevel } from '../../../../model/routed/network.js'
+import type { RoutedNode } from '../../../../model/routed/plan.js'
+import type { Task } from '../../../../model/tasks/task.js'
+import type { RoutedNetwork } from '../../../../model/traffic/network.js'
+import { formatIPv4, subnetOf } from '../../../../model/traffic/subnet.js'
+import type { Draft } from '../../draft.js'
+import { operation } from '../../operation.js'
+import { addressSpaceOf, routedNetworksOf, unconfirmedNodes } from './queries.js'
+import { blockKey, leaseKey, routedReport } from './rows.js'
+
+export const routedOps = {
+  /** Existing networks keep their subnets. */
+  'routed.pool': operation({ level: routedLevel, fields: { routedPool: string } }, (draft, { routedPool }) => {
+    const { cluster } = draft.tables
+    if (cluster !== undefined)
+      draft.write({ kind: 'cluster', key: '', record: { ...cluster, routedPool, version: draft.version } })
+  }),
+  'routed.report': operation(
+    { level: routedLevel, isAnonymous: true, fields: { node: string, report: routedReport } },
+    (draft, { node, report }) => {
+      const { tables } = draft
+      if (tables.node(node) === undefined) return
+      refuseDuplicateKey(draft, node, report.publicKey)
+      const was = tables.routedNode(node)
+      // Workers are not trusted. One must not confirm a withdrawal that has yet to happen.
+      writeNode(draft, { ...was, node, report: { ...report, confirmed: Math.min(report.confirmed, draft.version) } })
+      const recovered = was?.report.unreachable.filter((other) => !report.unreachable.includes(other)) ?? []
+      for (const id of recovered.length === 0 ? [] : [node, ...recovered]) {
+        const record = tables.routedNode(id)
+        if (record !== undefined) writeNode(draft, { ...record, reconnectedAtMs: draft.atMs })
+      }
+      forgetRemovedNetworks(draft)
+    },
+  ),
+}
+
+/** False if the node lacks an address on one of the task's routed networks. */
+export function canClaimAddresses({ tables }: Draft, task: Task, node: string): boolean {
+  return networksOfTask(tables, task).every((network) => allocate(addressSpaceOf(tables, network), node, task) !== undefined)
+}
+
+/** Returns the task with its addresses. Call `canClaimAddresses` first. */
+export function claimAddresses(draft: Draft, task: Task, node: string): Task {
+  const networks = networksOfTask(draft.tables, task)
+  if (networks.length === 0) return task
+  const addresses: Record<string, string> = {}
+  for (const network of networks) {
+    const allocation = allocate(addressSpaceOf(draft.tables, network), node, task)
+    assert(allocation !== undefined, 'an address is claimed only where one is free')
+    const { address, newBlock } = allocation
+    if (newBlock !== undefined) grant(draft, { network: network.id, subnet: network.routedSubnet, index: newBlock, node })
+    const record = { network: network.id, node, address, service: task.service, slot: task.slot }
+    draft.write({ kind: 'routedAddress', key: leaseKey(record), record })
+    addresses[network.id] = formatIPv4(address)
+    withdrawEmptyBlocks(draft, network)
+  }
+  return { ...task, addresses }
+}
+
+/**
+ * Call once, when the task ends. Its container may outlive it, but only the same node can get the address again, and that node
+ * starts no container until the address is free.
+ */
+export function releaseAddresses(draft: Draft, { node = '', service, slot, addresses = {} }: Task): void {
+  for (const [id, address] of Object.entries(addresses)) {
+    const network = draft.tables.routedNetwork(id)
+    if (network === undefined) continue
+    const record = { network: id, node, address: subnetOf(`${address}/32`).first, service, slot, releasedAt: draft.version }
+    draft.write({ kind: 'routedAddress', key: leaseKey(record), record })
+    withdrawEmptyBlocks(draft, network)
+  }
+}
+
+/** Call after a routed network's record was deleted. */
+export function withdrawNetwork(draft: Draft, network: string): void {
+  withdrawAll(draft, draft.tables.routedBlocks(network))
+}
+
+/** Call after a node's record was deleted. The other nodes then drop its WireGuard key. */
+export function withdrawNode(draft: Draft, node: string): void {
+  if (draft.tables.routedNode(node) !== undefined) draft.write({ kind: 'routedNode', key: node, record: undefined })
+  withdrawAll(
+    draft,
+    draft.tables.routedBlocks().filter((block) => block.node === node),
+  )
+}
+
+/** The surviving manager may lack the last allocations. See `AddressSpace.isFrozen`. */
+export function freezeBlocks(draft: Draft): void {
+  for (const record of draft.tables.routedNodes()) writeNode(draft, { ...record, recoveredAt: draft.version })
+}
+
+function networksOfTask(tables: Draft['tables'], { service, specVersion }: Task): readonly RoutedNetwork[] {
+  return routedNetworksOf(tables, tables.hasRoutedNetworks ? tables.spec(service, specVersion)?.task : undefined)
+}
+
+/** WireGuard identifies a peer by its key, so a second node with that key would take over the first node's traffic. */
+function refuseDuplicateKey({ tables }: Draft, node: string, publicKey: string): void {
+  const owner = tables.routedNodes().find((other) => other.node !== node && other.report.publicKey === publicKey)
+  if (owner === undefined) return
+  const name = tables.node(owner.node)?.name ?? owner.node
+  const message = `node ${name} already has this WireGuard key; join this node again with an empty directory`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name })
+}
+
+function writeNode(draft: Draft, record: RoutedNode): void {
+  draft.write({ kind: 'routedNode', key: record.node, record })
+}
+
+function grant(draft: Draft, block: Block): void {
+  const was = draft.tables.routedBlocks(block.network).find(({ index }) => index === block.index)
+  if (was !== undefined && was.node !== block.node) forgetAddresses(draft, was)
+  draft.write({ kind: 'routedBlock', key: blockKey(block), record: block })
+}
+
+function withdrawEmptyBlocks(draft: Draft, network: RoutedNetwork): void {
+  for (const block of blocksToWithdraw(addressSpaceOf(draft.tables, network))) withdraw(draft, block)
+}
+
+function withdrawAll(draft: Draft, blocks: readonly Block[]): void {
+  for (const block of blocks) {
+    forgetAddresses(draft, block)
+    if (isActive(block)) withdraw(draft, block)
+  }
+  forgetRemovedNetworks(draft)
+}
+
+function withdraw(draft: Draft, block: Block): void {
+  draft.write({ kind: 'routedBlock', key: blockKey(block), record: { ...block, withdrawnAt: draft.version } })
+}
+
+function forgetAddresses(draft: Draft, { network, subnet, node, index }: Block): void {
+  for (const lease of draft.tables.routedAddresses(network, node))
+    if (blockIndexOf(subnetOf(subnet), lease.address) === index)
+      draft.write({ kind: 'routedAddress', key: leaseKey(lease), record: undefined })
+}
+
+/** Frees the subnet of a removed network once its nodes have confirmed. The last network takes the nodes' reports with it. */
+function forgetRemovedNetworks(draft: Draft): void {
+  const { tables } = draft
+  for (const network of new Set(tables.routedBlocks().map((block) => block.network))) {
+    const blocks = tables.network(network) === undefined ? tables.routedBlocks(network) : []
+    if (unconfirmedNodes(tables, blocks).length > 0) continue
+    for (const block of blocks) draft.write({ kind: 'routedBlock', key: blockKey(block), record: undefined })
+  }
+  if (tables.hasRoutedNetworks || tables.routedBlocks().length > 0) return
+  for (const { node } of tables.routedNodes()) draft.write({ kind: 'routedNode', key: node, record: undefined })
+}

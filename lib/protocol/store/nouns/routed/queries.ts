@@ -1,0 +1,119 @@
+/** Which tasks need routed addresses, and which nodes can provide them. Pure. */
+
+import { firstReleaseOf } from '../../../../base/version.js'
+import { nodeLevelOf } from '../../../../model/level.js'
+import { isContainer } from '../../../../model/nodes/driver-abilities.js'
+import { engineDriverOf } from '../../../../model/nodes/driver-status.js'
+import type { Node } from '../../../../model/nodes/node.js'
+import { type AddressSpace, type Block, blockCountOf, blockSizeOf, capacityOf } from '../../../../model/routed/allocate.js'
+import { routedLevel } from '../../../../model/routed/network.js'
+import type { RoutedNode } from '../../../../model/routed/plan.js'
+import type { ResolvedServiceSpec } from '../../../../model/spec/service.js'
+import type { RoutedNetwork } from '../../../../model/traffic/network.js'
+import { subnetOf } from '../../../../model/traffic/subnet.js'
+import type { View } from '../../view.js'
+
+type Template = ResolvedServiceSpec['task']
+
+const none: readonly RoutedNetwork[] = []
+
+/** The routed networks on which a task gets an address. Processes and containers in the host's network get none. */
+export function routedNetworksOf(view: View, task: Template | undefined): readonly RoutedNetwork[] {
+  if (!view.hasRoutedNetworks || task === undefined) return none
+  if (!isContainer(task) || task.container?.networkMode !== undefined) return none
+  return task.networks.flatMap(({ id }) => view.routedNetwork(id) ?? [])
+}
+
+/** True if the node's peer follows a plan of routes and reports on it. */
+export function takesRoutedPlan(node: Node): boolean {
+  return nodeLevelOf(node) >= routedLevel && engineDriverOf(node) !== undefined
+}
+
+export function addressSpaceOf(view: View, { id, routedSubnet }: RoutedNetwork): AddressSpace {
+  const blocks = view.routedBlocks(id)
+  return {
+    subnet: subnetOf(routedSubnet),
+    blocks,
+    confirmedAt: Math.min(...membersOf(view, blocks).map(({ report }) => report.confirmed)),
+    isFrozen: view.routedNodes().some(awaitsRecovery),
+    leasesOf: (node) => view.routedAddresses(id, node),
+  }
+}
+
+/** The names of the nodes that may still have routes to withdrawn blocks of one network. */
+export function unconfirmedNodes(view: View, blocks: readonly Block[]): readonly string[] {
+  const revision = lastWithdrawal(blocks)
+  return namesOf(
+    view,
+    membersOf(view, blocks).filter(({ report }) => report.confirmed < revision),
+  )
+}
+
+export function lastWithdrawal(blocks: readonly Block[]): number {
+  return blocks.reduce((last, { withdrawnAt = 0 }) => Math.max(last, withdrawnAt), 0)
+}
+
+/** Why the node cannot run containers on the network, with the remedy. Undefined if it can. */
+export function whyUnable(view: View, node: Node, network: RoutedNetwork): string | undefined {
+  if (nodeLevelOf(node) < routedLevel) return `it needs skein ${firstReleaseOf(routedLevel)} or later; upgrade the node`
+  if (engineDriverOf(node) === undefined) return 'it needs a Docker engine'
+  const report = view.routedNode(node.id)?.report
+  if (report === undefined) return 'the node has not set up WireGuard yet'
+  return report.obstacle || report.clashes.find((clash) => clash.network === network.id)?.why
+}
+
+/** Decides for the tasks of one template which nodes can give them their addresses. */
+export class RoutedPlacement {
+  readonly #view: View
+  readonly #networks: readonly (readonly [RoutedNetwork, AddressSpace])[]
+
+  /** Undefined if the tasks need no routed address. */
+  static of(view: View, task: Template): RoutedPlacement | undefined {
+    const networks = routedNetworksOf(view, task)
+    return networks.length === 0 ? undefined : new RoutedPlacement(view, networks)
+  }
+
+  private constructor(view: View, networks: readonly RoutedNetwork[]) {
+    this.#view = view
+    this.#networks = networks.map((network) => [network, addressSpaceOf(view, network)])
+  }
+
+  capacity({ id }: Node): number {
+    return Math.min(...this.#networks.map(([, space]) => capacityOf(space, id)))
+  }
+
+  /** @param released By network id, the addresses of a task on this node that ends first. */
+  obstacle(node: Node, released: Readonly<Record<string, string>> = {}): string | undefined {
+    for (const [network, space] of this.#networks) {
+      const why = whyUnable(this.#view, node, network)
+      if (why !== undefined) return `the routed network ${network.name} is unavailable: ${why}`
+      if (network.id in released || capacityOf(space, node.id) > 0) continue
+      return `the routed network ${network.name} has no free address: ${whyFull(this.#view, network, space)}`
+    }
+    return undefined
+  }
+}
+
+function whyFull(view: View, { routedSubnet }: RoutedNetwork, { subnet, blocks, isFrozen }: AddressSpace): string {
+  const awaited = isFrozen ? namesOf(view, view.routedNodes().filter(awaitsRecovery)) : unconfirmedNodes(view, blocks)
+  if (awaited.length > 0) return awaitedNodesText(awaited)
+  const size = `${blockCountOf(subnet)} blocks of ${blockSizeOf(subnet)} addresses`
+  return `all ${size} in ${routedSubnet} are taken; run fewer tasks, or recreate the network with a larger subnet`
+}
+
+export function awaitedNodesText(names: readonly string[]): string {
+  return `old addresses may still be in use on ${names.slice(0, 5).join(', ')}; if a node is down, bring it back or run skein node rm`
+}
+
+/** Only the nodes that have or had a block of a network receive its routes. */
+function membersOf(view: View, blocks: readonly Block[]): readonly RoutedNode[] {
+  return [...new Set(blocks.map(({ node }) => node))].flatMap((node) => view.routedNode(node) ?? [])
+}
+
+function awaitsRecovery({ report, recoveredAt = 0 }: RoutedNode): boolean {
+  return report.confirmed < recoveredAt
+}
+
+function namesOf(view: View, members: readonly RoutedNode[]): readonly string[] {
+  return members.map(({ node }) => view.node(node)?.name ?? node)
+}

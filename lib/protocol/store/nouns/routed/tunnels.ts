@@ -1,0 +1,72 @@
+/** Finds the pairs of nodes that share a routed network and cannot reach each other. Pure. */
+
+import type { Node } from '../../../../model/nodes/node.js'
+import { isActive, isInUse } from '../../../../model/routed/allocate.js'
+import type { Service } from '../../../../model/spec/service.js'
+import type { Task } from '../../../../model/tasks/task.js'
+import type { View } from '../../view.js'
+import { routedNetworksOf } from './queries.js'
+
+export interface BrokenTunnel {
+  /** In the order of their names. */
+  readonly nodes: readonly [Node, Node]
+  readonly why: string
+  readonly remedy: string
+}
+
+/**
+ * The broken tunnels between ready nodes that run tasks on the network. A node that is down is reported as that.
+ * @param ended A node that counts as running a task, because its task has just ended.
+ */
+export function brokenTunnelsOf(view: View, network: string, ended?: string): readonly BrokenTunnel[] {
+  const member = (id: string): Node | undefined => {
+    const node = view.node(id)
+    return node?.state === 'ready' && (id === ended || view.routedAddresses(network, id).some(isInUse)) ? node : undefined
+  }
+  const broken = new Map<string, BrokenTunnel>()
+  const blocks = view.routedBlocks(network).filter(isActive)
+  for (const id of new Set(blocks.map(({ node }) => node))) {
+    for (const otherId of view.routedNode(id)?.report.unreachable ?? []) {
+      const [one, other] = [member(id), member(otherId)]
+      if (one === undefined || other === undefined) continue
+      const nodes = one.name < other.name ? ([one, other] as const) : ([other, one] as const)
+      broken.set(`${nodes[0].id} ${nodes[1].id}`, { nodes, ...explain(view, nodes) })
+    }
+  }
+  return [...broken.values()]
+}
+
+/** Why the service's tasks may not reach others on one of its routed networks. Undefined if nothing is wrong. */
+export function networkProblemOf(view: View, { id, specVersion }: Service): string | undefined {
+  if (!view.hasRoutedNetworks) return undefined
+  for (const network of routedNetworksOf(view, view.spec(id, specVersion)?.task)) {
+    const [tunnel] = brokenTunnelsOf(view, network.id)
+    if (tunnel === undefined) continue
+    const [one, other] = tunnel.nodes
+    return `${one.name} and ${other.name} cannot reach each other on the routed network ${network.name}: ${tunnel.why}; ${tunnel.remedy}`
+  }
+  return undefined
+}
+
+/** The leader's time when the last outage of the task's routed networks ended. Infinite while one lasts, and 0 if there was none. */
+export function networkOutageEndMs(view: View, { node = '', addresses }: Task): number {
+  if (addresses === undefined) return 0
+  if (Object.keys(addresses).some((network) => brokenTunnelsOf(view, network, node).length > 0)) return Number.POSITIVE_INFINITY
+  return view.routedNode(node)?.reconnectedAtMs ?? 0
+}
+
+function explain(view: View, nodes: BrokenTunnel['nodes']): Omit<BrokenTunnel, 'nodes'> {
+  const reportOf = ({ id }: Node) => view.routedNode(id)?.report
+  const unable = nodes.find((node) => reportOf(node)?.obstacle)
+  if (unable !== undefined) return { why: `WireGuard does not work on ${unable.name}`, remedy: reportOf(unable)?.obstacle ?? '' }
+  if (nodes.every(({ address }) => address === ''))
+    return {
+      why: 'neither node accepts connections',
+      remedy: 'give one of them a reachable address with --listen and --advertise',
+    }
+  const ports = [...new Set(nodes.map((node) => reportOf(node)?.port))].join(' and ')
+  return {
+    why: 'WireGuard packets do not arrive',
+    remedy: `allow UDP port ${ports} between ${nodes[0].name} and ${nodes[1].name} in the firewalls of the hosts and the provider`,
+  }
+}
