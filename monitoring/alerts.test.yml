@@ -169,6 +169,15 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, duty: invoices }
             exp_annotations: { summary: "Duty invoices has failed since it last worked. See `skein duty ls`." }
+  - interval: 1m
+    input_series:
+      - { series: 'skein_network_unreachable{instance="a", network="db", node="h1", other_node="h2"}', values: 1x5 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: SkeinNodesUnreachable
+        exp_alerts:
+          - exp_labels: { severity: critical, network: db, node: h1, other_node: h2 }
+            exp_annotations: { summary: "h1 and h2 cannot reach each other on db. See `skein status`." }
   # A certificate that is still being ordered has no end.
   - interval: 1m
     input_series:

@@ -131,6 +131,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The scheduled off-site backup is not working. See `skein status`."
+      - alert: SkeinNodesUnreachable
+        expr: max without (instance) (skein_network_unreachable) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.node }} and {{ $labels.other_node }} cannot reach each other on {{ $labels.network }}. See `skein status`."
       - alert: SkeinCertificateProblem
         expr: max without (instance) (skein_route_certificate_ok) == 0
         for: 15m

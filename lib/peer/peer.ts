@@ -63,6 +63,7 @@ import {
 } from './wiring/network.js'
 import { PeerState, started } from './wiring/peer-state.js'
 import { awaitVote, settleRole, startAgent, startControlFileEarly, startRoles } from './wiring/roles.js'
+import { startRoutedNetworks } from './wiring/routed.js'
 
 /**
  * Starts a peer: it restarts from `dir`, joins through `join`, or bootstraps a new cluster. Resolves when the peer is usable,
@@ -236,6 +237,7 @@ class RunningPeer extends ClusterMembers implements Peer {
         start: () => startIngress(state, this.#caller, () => this.#keepsContainers ?? true),
         stop: () => state.ingress?.stop(),
       },
+      { name: 'routed networks', start: () => startRoutedNetworks(state, this.#caller), stop: () => state.routed?.stop() },
       { name: 'leader', start: () => state.roles?.part?.usable },
       {
         name: 'agent',

@@ -38,7 +38,16 @@ export function mtuOf(engine: EngineNetwork | undefined): number {
 
 /** The name follows from the ids, so firewall rules can refer to a bridge before it exists and after the engine recreates it. */
 export function routedBridgeOf(node: string, network: string): string {
-  return `br-${hexOf(node).slice(0, 4)}${hexOf(network)}`
+  return routedBridgePrefixOf(node) + hexOf(network)
+}
+
+/** Firewalls are set up to admit `br-+`. The engine's own names continue with hexadecimal digits, so none has this prefix. */
+export function routedBridgePrefixOf(node: string): string {
+  return `br-s${hexOf(node).slice(0, 3)}`
+}
+
+export function isRoutedBridge(device: string): boolean {
+  return /^br-s[\da-f]{11}$/.test(device)
 }
 
 /** All WireGuard devices of skein begin with this. */

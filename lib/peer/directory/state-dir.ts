@@ -13,7 +13,7 @@ import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version
  * - `db/`: the applied index and the agent's tasks; its lock also locks the directory
  * - `raft/`: a manager's log and snapshots
  * - `members`: the last known member list
- * - `tasks/`: task logs, and the unpacked code of processes
+ * - `tasks/`: task logs, the unpacked code of processes, and the last plan of routed networks
  * - `blobs/`: encrypted files and layers
  * - `proxy/`: the sockets of proxies that outlive the peer (0700)
  * - `.gitignore`: keeps all this out of a repository

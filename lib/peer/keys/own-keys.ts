@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Access } from '../../model/nodes/access.js'
@@ -111,6 +112,15 @@ export class OwnKeys {
     this.#stored = { ...this.#stored, trust, removed, demoted }
     if (!isSame) this.credentials.replace({ trust })
     return true
+  }
+
+  /** Creates the key at the first call. Any 32 bytes are an X25519 key. */
+  async wireGuardKey(): Promise<Uint8Array> {
+    if (this.#stored.wireGuardKey !== undefined) return this.#stored.wireGuardKey
+    const wireGuardKey = randomBytes(32)
+    this.#stored = { ...this.#stored, wireGuardKey }
+    await this.save()
+    return wireGuardKey
   }
 
   /** See `StoredKeys.meeting`. */

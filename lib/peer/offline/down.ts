@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SkeinError } from '../../base/errors.js'
 import { keptProxiesOf } from '../../runtime/ingress/index.js'
+import { removeRoutesOf } from '../../runtime/routed/index.js'
 import { readIdentity, type StateDir, stateDirAt } from '../directory/state-dir.js'
 import { withDownNote } from '../stopping/down-note.js'
 
@@ -43,6 +44,7 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
   try {
     const { removeKept } = await import('../../runtime/drivers/docker/remove-kept.js')
     const removed = engine === undefined ? [] : await removeKept(identity.node, engine)
+    await removeRoutesOf(identity.node, stateDirAt(dir).tasks)
     return {
       hasStoppedPeer: byPeer !== undefined,
       containers: [...new Set([...(byPeer?.containers ?? []), ...removed])],

@@ -7,6 +7,7 @@ import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Service } from '../../protocol/contract/service-state.js'
+import { brokenTunnelsOf } from '../../protocol/store/nouns/routed/tunnels.js'
 import type { View } from '../../protocol/store/view.js'
 import type { Metrics } from '../types.js'
 import { backupMetrics, cacheMetrics, queueMetrics, volumeMetrics, workloadMetrics } from './workload-metrics.js'
@@ -33,6 +34,7 @@ export async function leaderMetrics(cluster: Cluster, manager: FullManager, cloc
     ...backupMetrics(view, clock.wallMs()),
     ...queueMetrics(queues?.items ?? []),
     ...cacheMetrics(caches),
+    ...routedMetrics(view),
   }
 }
 
@@ -45,6 +47,17 @@ export function clusterMetrics(view: View, services: readonly Service[], certifi
     // 0 while there is no certificate, so that one alert on the time left covers that case too.
     skein_route_certificate_end_seconds: byHost(certificates, ({ notAfter }) => (notAfter?.getTime() ?? 0) / 1_000),
     skein_route_certificate_ok: byHost(certificates, ({ problem }) => Number(problem === undefined)),
+  }
+}
+
+function routedMetrics(view: View): MetricValues {
+  return {
+    skein_network_unreachable: view.routedNetworks().flatMap((network) =>
+      brokenTunnelsOf(view, network.id).map(({ nodes: [node, other] }) => ({
+        labels: { network: qualifiedName(network, network.name), node: node.name, other_node: other.name },
+        value: 1,
+      })),
+    ),
   }
 }
 

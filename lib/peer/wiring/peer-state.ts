@@ -15,6 +15,7 @@ import type { JoinToken } from '../../protocol/security/index.js'
 import type { Agent } from '../../runtime/agent/index.js'
 import type { NodeMeter } from '../../runtime/agent/usage/node-meter.js'
 import type { Ingress } from '../../runtime/ingress/index.js'
+import type { RoutedNetworks } from '../../runtime/routed/index.js'
 import type { OwnDirectory } from '../directory/data-directory.js'
 import { OwnIdentity } from '../directory/identity-file.js'
 import type { StateDir, StoredIdentity } from '../directory/state-dir.js'
@@ -68,6 +69,7 @@ export class PeerState {
   pool: LinkPool | undefined
   roles: RoleChange | undefined
   ingress: Ingress | undefined
+  routed: RoutedNetworks | undefined
   agent: Agent | undefined
   meter: NodeMeter | undefined
   gossip: PeerGossip | undefined

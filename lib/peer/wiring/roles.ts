@@ -150,6 +150,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     rows: gossip.ownTasks,
     witness: gossip.ownEndpoints,
     traffic: peer.ingress,
+    routes: peer.routed,
     // First called when a session opens.
     onManagers: (managers) => {
       peer.identity.heardManagers(managers)

@@ -29,6 +29,8 @@ export interface StoredKeys {
   readonly removed?: readonly string[] | undefined
   /** The last known ids of demoted nodes, whose manager certificates are no longer honoured. */
   readonly demoted?: readonly string[] | undefined
+  /** The private key for routed networks. It is created with the cluster's first such network. */
+  readonly wireGuardKey?: Uint8Array | undefined
 }
 
 /** The file's name in a peer's directory. */
@@ -175,9 +177,10 @@ interface Packed {
   readonly meeting?: string | undefined
   readonly removed?: readonly string[] | undefined
   readonly demoted?: readonly string[] | undefined
+  readonly wireGuardKey?: string | undefined
 }
 
-function pack({ keys, certificate, trust, dataKey, founding, meeting, removed, demoted }: StoredKeys): Packed {
+function pack({ keys, certificate, trust, dataKey, founding, meeting, removed, demoted, wireGuardKey }: StoredKeys): Packed {
   return {
     privateKey: text(writePrivateKey(keys)),
     certificate: certificate && text(certificate),
@@ -190,13 +193,14 @@ function pack({ keys, certificate, trust, dataKey, founding, meeting, removed, d
     meeting: meeting && text(meeting),
     removed,
     demoted,
+    wireGuardKey: wireGuardKey && text(wireGuardKey),
   }
 }
 
 function parse(plain: Uint8Array, file: string): StoredKeys {
   try {
     const packed = JSON.parse(Buffer.from(plain).toString()) as Packed
-    const { privateKey, certificate, trust, dataKey, founding, meeting, removed, demoted } = packed
+    const { privateKey, certificate, trust, dataKey, founding, meeting, removed, demoted, wireGuardKey } = packed
     return {
       keys: readPrivateKey(bytes(privateKey), file),
       certificate: certificate === undefined ? undefined : bytes(certificate),
@@ -206,6 +210,7 @@ function parse(plain: Uint8Array, file: string): StoredKeys {
       ...(meeting !== undefined && { meeting: bytes(meeting) }),
       ...(removed !== undefined && { removed: removed.map(String) }),
       ...(demoted !== undefined && { demoted: demoted.map(String) }),
+      ...(wireGuardKey !== undefined && { wireGuardKey: bytes(wireGuardKey) }),
     }
   } catch (cause) {
     throw corrupt(file, cause)

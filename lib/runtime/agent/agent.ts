@@ -32,7 +32,7 @@ import { TaskAccess } from './task-access.js'
 import { noTaskRows, TaskDb, type TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import type { HaltReason } from './task-states.js'
-import type { TaskTraffic } from './task-traffic.js'
+import type { TaskRoutes, TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import type { MeteredTask } from './usage/task-meter.js'
 import { pauseOrThrow, within } from './waits.js'
@@ -72,6 +72,7 @@ export interface AgentOptions {
   readonly witness?: TaskWitness
   /** Without it, tasks get no ports and are stopped without a drain. */
   readonly traffic?: TaskTraffic | undefined
+  readonly routes?: TaskRoutes | undefined
   /** Unpacks `task.files`. The agent closes it. */
   readonly folders?: TaskFolders
   /** Where and for how long the lines of tasks are kept. Without it, they end with their tasks. */
@@ -151,6 +152,7 @@ export class Agent implements AsyncDisposable {
       reporter: this.#reporter,
       witness: options.witness,
       traffic: options.traffic,
+      routes: options.routes,
       folders: options.folders,
       clock: options.clock,
       random: options.random,
@@ -202,6 +204,7 @@ export class Agent implements AsyncDisposable {
         statusChanged: () => this.#statusChanged(),
         reportFiles: this.#options.reportFiles,
         names: this.#options.traffic?.names,
+        routes: this.#options.routes,
         blobs: this.#options.blobs,
       })
     if (this.#stopped === undefined) this.#logs?.archive.open()

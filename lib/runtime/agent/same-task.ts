@@ -26,7 +26,7 @@ function lastingPart({ spec }: AssignedTask, labelled: readonly string[]): unkno
   const lasting = {
     ...spec,
     env: Object.fromEntries(Object.entries(env).filter(([name]) => !labelled.includes(`env.${name}`))),
-    networks: spec.networks.map(({ id }) => ({ id })),
+    networks: spec.networks.map(({ id, routed }) => ({ id, routed })),
     ...(labelled.includes('mounts') && { mounts: undefined }),
     ...(labelled.includes('hostname') && { container: { ...spec.container, hostname: undefined } }),
   }

@@ -1,7 +1,9 @@
+import type { RoutedPlan } from '../../model/routed/plan.js'
 import type { CatalogUpdate, ServiceVariable } from '../../model/traffic/catalog.js'
 import { variableOf } from '../../model/traffic/port.js'
 import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 import type { ContainerNames } from '../drivers/container-names.js'
+import type { ContainerRoutes } from '../drivers/container-routes.js'
 import type { Unit } from '../drivers/driver.js'
 
 /** Carries connections to the tasks of this node. For each task the calls come in the order below; any but `close` may be skipped. */
@@ -25,6 +27,12 @@ export interface TaskTraffic {
 export interface TaskNames extends ContainerNames {
   /** Opens the task's local addresses of services, until `close`. Undefined if it gets none. */
   variablesOf(task: AssignedTask, signal: AbortSignal): Promise<AssignedTask['serviceVariables']>
+}
+
+/** Connects the containers of routed networks to other nodes. */
+export interface TaskRoutes extends ContainerRoutes {
+  /** Called before the assignments that came in the same message are applied. */
+  setPlan(plan: RoutedPlan | null): void
 }
 
 /** Tasks share their variables, and so also the text of each value. */

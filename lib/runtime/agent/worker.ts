@@ -27,7 +27,7 @@ import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
 import { assignedOf, cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
 import { type HaltReason, isStopWanted } from './task-states.js'
-import type { TaskTraffic } from './task-traffic.js'
+import type { TaskRoutes, TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
 import { inTurns } from './turns.js'
 import { within } from './waits.js'
@@ -41,6 +41,7 @@ export interface WorkerOptions {
   readonly reporter: Reporter
   readonly witness?: TaskWitness | undefined
   readonly traffic?: TaskTraffic | undefined
+  readonly routes?: TaskRoutes | undefined
   readonly folders?: TaskFolders | undefined
   readonly logs?: LogCollector | undefined
   readonly probeTroubles?: ProbeTroubles | undefined
@@ -175,6 +176,7 @@ export class Worker {
     this.#purgeLogs(assignments)
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
+    if (assignments.routedPlan !== undefined || type === 'complete') this.#options.routes?.setPlan(assignments.routedPlan ?? null)
     await inTurns(set, (some) => {
       this.#forgetOthers(some, assignments.checksSpecs === true)
       return this.#assign(some)

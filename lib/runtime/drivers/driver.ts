@@ -6,6 +6,7 @@ import type { HealthCheck } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { ExecOptions, LogOptions, PathStat, UnitLogLine, UnitStats } from '../../model/tasks/task-io.js'
 import type { ContainerNames } from './container-names.js'
+import type { ContainerRoutes } from './container-routes.js'
 import type { EngineStore } from './engine-store.js'
 import type { TaskBlobs } from './task-blobs.js'
 
@@ -57,6 +58,8 @@ export interface DriverHost {
   readonly logger: Logger
   /** Serves the names of services on the bridges of containers. */
   readonly names?: ContainerNames | undefined
+  /** Connects containers on routed networks to other nodes. @internal */
+  readonly routes?: ContainerRoutes | undefined
   /** The files and layers that the specs of this node's tasks name. */
   readonly blobs?: TaskBlobs | undefined
   /** Tells the leader what became of a task's sent files. Never rejects. */

@@ -19,6 +19,8 @@ export interface Destination extends Choice {
   readonly prefersLocal?: boolean
   /** Connect to this task only, by id. */
   readonly task?: string | undefined
+  /** The client is a task of the same service, so `task` may still be starting. */
+  readonly isSibling?: boolean
   /** The request has been dialled and counted before. */
   readonly isRepeat?: boolean
   /** Offers an idle connection from an earlier `dial` to the chosen task. */

@@ -14,7 +14,7 @@ import type { Diagnosis, DoctorOptions, Finding } from '../../../protocol/contra
 import type { HostReport, Node } from '../../../protocol/contract/nodes.js'
 import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
-import type { Facts } from './findings.js'
+import { type Facts, listedWarning } from './findings.js'
 import { findHosts } from './hosts.js'
 import { findOverload } from './overload.js'
 import { findPlatform } from './platform.js'
@@ -87,6 +87,7 @@ async function findAll(
     ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, isHealthCheck: health === true, nowMs }),
     ...findOverload(nodes, problems),
     ...hosts,
+    ...problems.filter(({ id }) => id.startsWith('tunnel/')).map((problem) => listedWarning('networks', problem)),
     ...findPlatform(nodes, nowMs),
     ...services,
     ...copies,

@@ -27,7 +27,17 @@ export type Check = 'quorum' | 'nodes' | 'addresses' | 'releases' | 'certificate
 /** The result of one check by `doctor`, with a remedy if something is wrong. */
 export interface Finding {
   /** The check that found it. */
-  readonly check: Check | HostProblem['check'] | 'load' | 'elections' | 'services' | 'copies' | 'backups' | 'runtime' | 'mtu'
+  readonly check:
+    | Check
+    | HostProblem['check']
+    | 'load'
+    | 'elections'
+    | 'services'
+    | 'copies'
+    | 'backups'
+    | 'runtime'
+    | 'mtu'
+    | 'networks'
   /** `watch`: the peer may be stopped, but the finding needs attention. `stop`: do not stop the peer yet. */
   readonly state: 'fine' | 'watch' | 'stop'
   /** Set if the check found nothing bad, but could not be made in full. Its state is then never `fine`. */

@@ -2,6 +2,7 @@
 
 import type Dockerode from 'dockerode'
 import { gpuKind } from '../../../model/nodes/generic.js'
+import { defaultHostname } from '../../../model/routed/hostname.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { type Scoped, scopeOf } from '../../../model/tenants/scope.js'
 import type { NetworkBridge } from '../container-names.js'
@@ -14,6 +15,8 @@ export interface Attachment {
   readonly id: string
   readonly name: string
   readonly aliases: readonly string[]
+  /** The container's address on a routed network. Elsewhere the engine chooses one. */
+  readonly address?: string
   /** Absent for a network that skein did not create. */
   readonly bridge?: NetworkBridge | undefined
 }
@@ -50,9 +53,28 @@ export interface NetworkUser extends Pick<Assigned, 'id' | 'service' | 'serviceN
   readonly spec: Scoped & Pick<Assigned['spec'], 'networks' | 'container'>
 }
 
-/** SERVICE.SLOT.TASK, as in Swarm, after the namespace's scope. */
-export function containerName({ id, service, serviceName = service, slot, spec }: Assigned): string {
-  return `${scopeOf(spec)}${serviceName}.${slot}.${id}`.replace(/[^-\w.]/g, '_')
+/**
+ * SERVICE.SLOT.TASK, as in Swarm, after the namespace's scope. A container whose host name skein has chosen is named after that, so
+ * that `docker inspect $HOSTNAME` works as it does with the engine's default.
+ */
+export function containerName(task: Assigned): string {
+  const { id, service, serviceName = service, slot, spec } = task
+  return `${scopeOf(spec)}${chosenHostname(task) ?? `${serviceName}.${slot}.${id}`}`.replace(/[^-\w.]/g, '_')
+}
+
+function chosenHostname({ id, service, serviceName = service, spec }: Assigned): string | undefined {
+  return spec.container?.hostname === undefined && routedAddressOf(spec) ? defaultHostname(serviceName, id) : undefined
+}
+
+function routedAddressOf({ networks }: Assigned['spec']): string | undefined {
+  return networks.find(({ routed }) => routed)?.routed?.address
+}
+
+/** Servers announce the first address of their host name. The engine writes these entries before its own. */
+function extraHosts(task: Assigned): readonly string[] | undefined {
+  const { hosts, hostname = chosenHostname(task) } = task.spec.container ?? {}
+  const address = routedAddressOf(task.spec)
+  return address && task.spec.networks.some(({ routed }) => !routed) ? [...(hosts ?? []), `${hostname}:${address}`] : hosts
 }
 
 /** The names under which other containers on a network find the task's service. */
@@ -62,8 +84,8 @@ export function aliasesOf({ service, serviceName = service, spec }: NetworkUser,
   return [...names].flatMap((name) => [name, `tasks.${name}`])
 }
 
-export function endpointOf({ id, aliases }: Attachment): Dockerode.EndpointSettings {
-  return { NetworkID: id, Aliases: [...aliases] }
+export function endpointOf({ id, aliases, address }: Attachment): Dockerode.EndpointSettings {
+  return { NetworkID: id, Aliases: [...aliases], ...(address && { IPAMConfig: { IPv4Address: address } }) }
 }
 
 export function createBody(task: Assigned, around: ContainerSetting) {
@@ -79,7 +101,7 @@ export function createBody(task: Assigned, around: ContainerSetting) {
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     User: container.user,
     WorkingDir: spec.workingDir,
-    Hostname: container.hostname,
+    Hostname: container.hostname ?? chosenHostname(task),
     Tty: container.tty,
     OpenStdin: container.openStdin,
     ...(spec.attach && { Tty: spec.attach.terminal !== undefined, OpenStdin: true, StdinOnce: true, AttachStdin: true }),
@@ -103,7 +125,8 @@ export function createBody(task: Assigned, around: ContainerSetting) {
   }
 }
 
-function hostConfig({ spec, genericIds }: Assigned, around: ContainerSetting) {
+function hostConfig(task: Assigned, around: ContainerSetting) {
+  const { spec, genericIds } = task
   const { container = {}, limit } = spec
   return {
     NetworkMode: container.networkMode ?? around.network?.name,
@@ -122,7 +145,7 @@ function hostConfig({ spec, genericIds }: Assigned, around: ContainerSetting) {
     ...securityOf(container.securityOptions),
     Sysctls: container.sysctls,
     Ulimits: Object.entries(container.ulimits ?? {}).map(([Name, { soft, hard }]) => ({ Name, Soft: soft, Hard: hard })),
-    ExtraHosts: container.hosts,
+    ExtraHosts: extraHosts(task),
     Dns: around.dnsServers ?? container.dns?.servers,
     DnsSearch: container.dns?.search,
     DnsOptions: around.dnsOptions ?? container.dns?.options,

@@ -138,7 +138,7 @@ class DockerDriver {
     this.#host = host
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
-    this.#networks = new Networks(this.#engine, host.node, settings.pools)
+    this.#networks = new Networks(this.#engine, host.node, settings.pools, host.routes)
     this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
     this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
@@ -206,6 +206,10 @@ class DockerDriver {
 
   checkHost(): Promise<readonly HostProblem[]> {
     return this.#hostCheck.check()
+  }
+
+  async surveyNetworks(signal: AbortSignal) {
+    return await this.#networks.survey(this.#watch.info ?? (await this.#ready()), signal)
   }
 
   /** The builds of a namespace share a network. No network of a user has a dot in its name. */
@@ -315,6 +319,7 @@ class DockerDriver {
       const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
       const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
       const sent = await this.#sent.mountsOf(task, image, signal)
+      await this.#networks.prepareRoutes(task, signal)
       const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
       if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
       const files = await this.#files.write(task)
@@ -460,6 +465,7 @@ class DockerDriver {
         await this.disk.awaitRoom(task, signal)
         await this.data.awaitPredecessors(task, signal)
         await this.#sent.beforeStart(task, id, signal)
+        await this.#networks.beforeStart(task, signal)
       },
       release: () => this.#tracked(this.#release(task, id)),
       abandon: async (log) => {

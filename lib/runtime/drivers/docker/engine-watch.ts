@@ -18,6 +18,7 @@ export interface EngineInfo extends StoreInfo {
   readonly OperatingSystem: string
   readonly SecurityOptions?: readonly string[] | null
   readonly LiveRestoreEnabled?: boolean
+  readonly FirewallBackend?: { readonly Driver: string }
   readonly isPodman?: boolean
 }
 

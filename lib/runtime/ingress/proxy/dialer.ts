@@ -117,10 +117,10 @@ export class Dialer {
   }
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
-  open({ id, node, address }: Located, { service, port, carries = 'tcp' }: Destination): Promise<Duplex> {
+  open({ id, node, address }: Located, { service, port, carries = 'tcp', isSibling }: Destination): Promise<Duplex> {
     const { node: self, local, tunnels, balancer, sleepers } = this.#world
     const beganMs = performance.now()
-    const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs) }
+    const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs), ...(isSibling && { isSibling }) }
     const attempt = new Promise<Duplex>((resolve, reject) => {
       let stream: Duplex | undefined
       let isSettled = false
@@ -142,7 +142,7 @@ export class Dialer {
       }
       const timer = setTimeout(() => fail(new Error(`task ${id} did not respond within ${attemptMs} ms`)), attemptMs)
       try {
-        if (node === self) watch(local.connect(id, port, carries))
+        if (node === self) watch(local.connect(id, port, carries, isSibling))
         else tunnels.to(node, address).then((tunnel) => isSettled || watch(tunnel.open(request)), fail)
       } catch (error) {
         fail(error)

@@ -44,6 +44,8 @@ export interface TaskConnection {
 type ConnectedTask = LocalTask & { readonly open: OpenConnections<TaskConnection> }
 
 export class LocalTasks {
+  /** The address of a container that runs, but has not passed its checks yet. */
+  startingHostOf = (_task: string): string | undefined => undefined
   readonly #tasks = new Map<string, ConnectedTask>()
 
   get all(): ReadonlyMap<string, LocalTask> {
@@ -69,15 +71,21 @@ export class LocalTasks {
   }
 
   /** The stream emits `connect`, or closes with the reason in `errored`. @throws {Error} if there is no such task or port */
-  connect(id: string, ref: PortRef, carries: Carries): Duplex {
-    const task = this.#tasks.get(id)
+  connect(id: string, ref: PortRef, carries: Carries, isSibling = false): Duplex {
+    const task = this.#tasks.get(id) ?? (isSibling ? this.#starting(id) : undefined)
     if (task === undefined) throw new Error(`task ${id} takes no connections`)
-    if (task.isUnready) throw new Error(`task ${id} is not ready`)
+    if (task.isUnready && !isSibling) throw new Error(`task ${id} is not ready`)
     const at = findPort(task.ports, ref)?.at ?? undeclared(task, ref)
     if (at === undefined) throw new Error(`task ${id} has no port ${ref.name ?? ref.target ?? 'PORT'}/${ref.protocol}`)
     const socket = ref.protocol === 'udp' ? connectUdp(at) : connectTcp(at, carries)
     task.open.add(socket.on('error', ignore), { socket, carries })
     return socket
+  }
+
+  /** No drain waits for these connections. They link the members of a cluster, and last as long as their tasks. */
+  #starting(id: string): ConnectedTask | undefined {
+    const ownHost = this.startingHostOf(id)
+    return ownHost === undefined ? undefined : { service: '', ports: [], ownHost, open: new OpenConnections() }
   }
 }
 

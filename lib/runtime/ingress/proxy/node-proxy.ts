@@ -412,12 +412,13 @@ export class NodeProxy {
     const { catalog, local, passages, counters } = this.#context
     return {
       // A connection from an older node may carry an open request, which must keep its time.
-      serve: ({ task, port, isLastResort, carries = 'http' }, stream, accept) => {
+      serve: ({ task, port, isLastResort, isSibling, carries = 'http' }, stream, accept) => {
         const service = catalog.service(local.all.get(task)?.service ?? '')
         if (port.protocol === 'tcp') passages.add(stream, { socket: stream, carries, service, isTunnelled: true })
         try {
-          if (local.all.get(task)?.isUnhealthy === true && !isLastResort) throw new Error(`task ${task} is unhealthy`)
-          spliceOnConnect(stream, local.connect(task, port, carries), accept)
+          if (local.all.get(task)?.isUnhealthy === true && !isLastResort && !isSibling)
+            throw new Error(`task ${task} is unhealthy`)
+          spliceOnConnect(stream, local.connect(task, port, carries, isSibling), accept)
         } catch (error) {
           stream.destroy(error as Error)
         }

@@ -8,7 +8,7 @@ import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../../model/nodes/host-problem.js'
 import { type Scoped, scopedImage, scopedOf } from '../../../../model/tenants/scope.js'
 import type { Assigned } from '../../driver.js'
-import type { EngineStore, EngineStoreHost } from '../../engine-store.js'
+import type { EngineCalls, EngineStore, EngineStoreHost } from '../../engine-store.js'
 import { Builds } from '../build/builds.js'
 import { BuildCache } from '../build/cache.js'
 import type { DockerData } from '../data/docker-data.js'
@@ -44,6 +44,7 @@ export interface StoreDriver {
   readonly data: Pick<TaskData, 'find'>
   readonly holders: Pick<Holders, 'hold'>
   checkHost(): Promise<readonly HostProblem[]>
+  surveyNetworks(signal: AbortSignal): Promise<EngineCalls['surveyNetworks'][1]>
   transfers(): Promise<DockerData>
   withBuildNetwork(owner: Scoped, build: string, work: (network: string) => Promise<void>): Promise<void>
 }
@@ -117,6 +118,7 @@ export class DockerStore implements EngineStore {
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     readBuilt: async ({ build, ...part }) => this.#builds.get(build).readBuilt(part),
     endBuild: ({ build }) => this.#builds.end(build),
+    surveyNetworks: async (_params, signal) => this.#driver().surveyNetworks(signal),
     surveyHost: async (_params, signal) => surveyHost(this.#engine(), signal),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
     inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),

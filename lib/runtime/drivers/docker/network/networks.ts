@@ -1,16 +1,20 @@
 /** Keeps a bridge network on the engine for each cluster network, for as long as a task of this node uses it. */
 
-import { readFile } from 'node:fs/promises'
-import { networkInterfaces } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../../../base/errors.js'
+import { blockSizeOf } from '../../../../model/routed/allocate.js'
+import { bridgeNameOption, mtuOf, mtuOption, routedBridgeOf } from '../../../../model/routed/network.js'
 import { type Scoped, scopeOf } from '../../../../model/tenants/scope.js'
-import type { NetworkRef } from '../../../../model/traffic/network.js'
-import { freeSubnet, parseSubnet, type Subnet } from '../../../../model/traffic/subnet.js'
+import { type NetworkRef, separatesContainers } from '../../../../model/traffic/network.js'
+import { freeSubnet, parseSubnet, type Subnet, subnetOf } from '../../../../model/traffic/subnet.js'
+import type { ContainerRoutes, PreparedRoutes } from '../../container-routes.js'
 import { type Attachment, aliasesOf, type NetworkUser } from '../create-body.js'
 import { type Engine, ignoring, statusOf } from '../engine.js'
+import type { EngineInfo } from '../engine-watch.js'
 import { label, namespaceLabels, ofNode } from '../labels.js'
-import { addressPlan, routedSubnets, subnetSize } from './subnets.js'
+import { addressPlan, subnetSize } from './subnets.js'
+import { surveyNetworks, usedRanges } from './survey-networks.js'
 
 type Listed = Dockerode.NetworkInspectInfo
 type Bridge = Pick<Attachment, 'id' | 'name' | 'bridge'>
@@ -19,17 +23,22 @@ type Bridge = Pick<Attachment, 'id' | 'name' | 'bridge'>
 const reservedNames = ['default', 'bridge', 'host', 'none', 'container']
 /** Another client of the engine may take a name or a subnet between the listing and the creation. */
 const createTriesMax = 8
+const addressPollMs = 250
 
 export class Networks {
   readonly #engine: Engine
   readonly #node: string
   readonly #pools: readonly Subnet[]
+  readonly #routes: ContainerRoutes | undefined
+  /** By task id. */
+  readonly #prepared = new Map<string, PreparedRoutes>()
   /** The ids of the tasks on each cluster network. */
   readonly #users = new Map<string, Set<string>>()
   readonly #bridges = new Map<string, Bridge>()
   #queue: Promise<unknown> = Promise.resolve()
 
-  constructor(engine: Engine, node: string, pools: readonly Subnet[]) {
+  constructor(engine: Engine, node: string, pools: readonly Subnet[], routes?: ContainerRoutes) {
+    this.#routes = routes
     this.#engine = engine
     this.#node = node
     this.#pools = pools
@@ -40,21 +49,50 @@ export class Networks {
     for (const { id } of networksOf(task)) this.#users.set(id, (this.#users.get(id) ?? new Set<string>()).add(task.id))
   }
 
+  survey(info: EngineInfo, signal: AbortSignal): ReturnType<typeof surveyNetworks> {
+    return this.#inTurn(() => surveyNetworks(this.#engine, this.#node, info, signal))
+  }
+
+  /** Call before `join` for a new container. Rejects if one of its routed networks does not work on this node. */
+  async prepareRoutes(task: NetworkUser, signal: AbortSignal): Promise<void> {
+    if (this.#routes !== undefined && networksOf(task).some(({ routed }) => routed))
+      this.#prepared.set(task.id, await this.#routes.prepare(networksOf(task), signal))
+  }
+
+  /** A container may outlive its task for a while, for example if the engine was away. Its address is reused only after its end. */
+  async beforeStart(task: NetworkUser, signal: AbortSignal): Promise<void> {
+    for (const { routed } of networksOf(task))
+      while (routed && (await this.#hasAddress(routed.address, signal))) await sleep(addressPollMs, undefined, { signal })
+    await this.#prepared.get(task.id)?.connect(signal)
+  }
+
+  async #hasAddress(address: string, signal: AbortSignal): Promise<boolean> {
+    const query = { filters: ofNode(this.#node) }
+    const running = await this.#engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query, signal })
+    return running.some(({ NetworkSettings }) =>
+      Object.values(NetworkSettings.Networks).some((each) => each.IPAddress === address),
+    )
+  }
+
   /** Creates the task's networks where they are missing. Call `leave` afterwards, also after a failure. */
   async join(task: NetworkUser): Promise<readonly Attachment[]> {
     this.#hold(task)
     const attachments: Attachment[] = []
     for (const network of networksOf(task)) {
-      const bridge = await this.#inTurn(() => this.#ensure(network, task.spec)).catch((cause: unknown) => {
-        throw new Error(`network ${network.name}: ${messageOf(cause)}`, { cause })
-      })
-      attachments.push({ ...bridge, aliases: reservedNames.includes(bridge.name) ? [] : aliasesOf(task, network.name) })
+      const bridge = await this.#inTurn(() => this.#ensure(withRoutedSettings(this.#node, network), task.spec)).catch(
+        (cause: unknown) => {
+          throw new Error(`network ${network.name}: ${messageOf(cause)}`, { cause })
+        },
+      )
+      const aliases = reservedNames.includes(bridge.name) ? [] : aliasesOf(task, network.name)
+      attachments.push({ ...bridge, aliases, ...(network.routed && { address: network.routed.address }) })
     }
     return attachments
   }
 
   /** Ends the task's use of its networks. Returns whether one of them is now unused. */
   leave(task: NetworkUser): boolean {
+    this.#prepared.delete(task.id)
     const count = this.#users.size
     for (const { id } of networksOf(task)) {
       const users = this.#users.get(id)
@@ -105,16 +143,23 @@ export class Networks {
     const own = listed.find(({ Labels }) => Labels?.[label.node] === this.#node && Labels[label.network] === network.id)
     const bridge =
       own === undefined
-        ? await this.#create(network, owner, listed)
+        ? await this.#create(network, owner, await this.#withoutStale(network, listed))
         : ownBridge(network, owner, own, parseSubnet(own.IPAM?.Config?.[0]?.Subnet ?? ''))
     this.#bridges.set(network.id, bridge)
     return bridge
   }
 
+  /** Removes the bridge that a former node of this host has left on a routed network's subnet. The engine refuses if it is in use. */
+  async #withoutStale({ id, routed }: NetworkRef, listed: readonly Listed[]): Promise<readonly Listed[]> {
+    const stale = routed && listed.find(({ Labels }) => Labels?.[label.network] === id)
+    if (stale !== undefined) await this.#engine.call('DELETE', `/networks/${stale.Id}`).catch(ignoring(404))
+    return listed.filter((each) => each !== stale)
+  }
+
   async #create(network: NetworkRef, owner: Scoped, listed: readonly Listed[]): Promise<Bridge> {
-    const { id, engine: settings = {} } = network
+    const { id, routed, engine: settings = {} } = network
     const name = scopeOf(owner) + network.name
-    const taken = await takenSubnets(listed)
+    const taken = [...(await usedRanges(listed)).map((range) => subnetOf(range.subnet)), ...(this.#routes?.subnets() ?? [])]
     const plainName = reservedNames.includes(name) ? `skein_${name}` : name
     const fixed = parseSubnet(settings.subnet ?? '')
     for (let tries = 1; ; tries++) {
@@ -129,7 +174,7 @@ export class Networks {
         Driver: 'bridge',
         Internal: settings.internal,
         Options: settings.driverOptions,
-        IPAM: { Driver: 'default', Config: [addressPlan(subnet)] },
+        IPAM: { Driver: 'default', Config: [addressPlan(subnet, routed && blockSizeOf(subnet))] },
         Labels: { [label.node]: this.#node, [label.network]: id, ...namespaceLabels(owner) },
       }
       try {
@@ -150,9 +195,7 @@ function ownBridge(
   { Id, Name }: Pick<Listed, 'Id' | 'Name'>,
   subnet: Subnet | undefined,
 ): Bridge {
-  const device = engine?.driverOptions?.['com.docker.network.bridge.name'] ?? `br-${Id.slice(0, 12)}`
-  // The engine reads this option with Go's ParseBool.
-  const isSeparate = /^[0f]/i.test(engine?.driverOptions?.['com.docker.network.bridge.enable_icc'] ?? '')
+  const device = engine?.driverOptions?.[bridgeNameOption] ?? `br-${Id.slice(0, 12)}`
   return {
     id: Id,
     name: Name,
@@ -161,19 +204,24 @@ function ownBridge(
       device,
       subnet,
       ...(owner.namespace !== undefined && { isWalled: true }),
-      ...(isSeparate && { separatesContainers: true }),
+      ...(separatesContainers(engine) && { separatesContainers: true }),
     },
   }
 }
 
-function networksOf({ spec }: NetworkUser): readonly NetworkRef[] {
-  return spec.container?.networkMode === undefined ? spec.networks : []
+function withRoutedSettings(node: string, network: NetworkRef): NetworkRef {
+  const { id, engine, routed } = network
+  if (routed === undefined) return network
+  const driverOptions = {
+    ...engine?.driverOptions,
+    [mtuOption]: String(mtuOf(engine)),
+    [bridgeNameOption]: routedBridgeOf(node, id),
+  }
+  return { ...network, engine: { ...engine, subnet: routed.subnet, driverOptions } }
 }
 
-/** A bridge on one of these subnets would cut the host off from addresses that it reaches today. */
-async function takenSubnets(listed: readonly Listed[]): Promise<Subnet[]> {
-  const ofEngine = listed.flatMap(({ IPAM }) => IPAM?.Config ?? []).map((config) => config.Subnet)
-  const ofHost = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ cidr }) => cidr))
-  const routes = await readFile('/proc/net/route', 'utf8').catch(() => '') // only Linux has the file
-  return [...ofEngine, ...ofHost].flatMap((text) => parseSubnet(text ?? '') ?? []).concat(routedSubnets(routes))
+/** Routed networks come first, so that a name on several networks resolves to an address that works everywhere. */
+function networksOf({ spec }: NetworkUser): readonly NetworkRef[] {
+  if (spec.container?.networkMode !== undefined) return []
+  return spec.networks.toSorted((a, b) => Number(b.routed !== undefined) - Number(a.routed !== undefined))
 }

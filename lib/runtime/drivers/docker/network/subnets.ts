@@ -6,11 +6,14 @@ export const defaultPools = ['10.208.0.0/12', '198.18.0.0/15']
 /** A /22 holds 509 containers in its lower half. A larger subnet would leave room for fewer networks than a cluster may have. */
 export const subnetSize = 1024
 
-/** The engine assigns addresses of the lower half only. The upper half stays free for virtual addresses of services. */
-export function addressPlan({ first, size }: Subnet): { Subnet: string; IPRange: string; Gateway: string } {
+/**
+ * The engine assigns addresses of the lower half only. The upper half stays free for virtual addresses of services.
+ * @param rangeSize On a routed network, the engine gets only the first block.
+ */
+export function addressPlan({ first, size }: Subnet, rangeSize = size / 2): { Subnet: string; IPRange: string; Gateway: string } {
   return {
     Subnet: formatSubnet({ first, size }),
-    IPRange: formatSubnet({ first, size: size / 2 }),
+    IPRange: formatSubnet({ first, size: rangeSize }),
     Gateway: formatIPv4(first + 1),
   }
 }

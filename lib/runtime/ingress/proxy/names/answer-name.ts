@@ -1,13 +1,18 @@
 /** Decides what a host name means to a container. Pure. */
 
 import { parseTaskId } from '../../../../model/tasks/task.js'
-import type { CatalogService } from '../../../../model/traffic/catalog.js'
+import type { CatalogService, CatalogTask } from '../../../../model/traffic/catalog.js'
+import { overlaps, parseSubnet } from '../../../../model/traffic/subnet.js'
 import type { Catalog } from '../../../discovery/index.js'
+import { preferHealthy } from '../../../discovery/prefer-healthy.js'
 import type { Found } from './dns-messages.js'
+import type { RoutedNames } from './routed-names.js'
 
 /** One network as this node sees it. */
 export interface NetworkView {
   readonly names: ReadonlyMap<string, readonly CatalogService[]>
+  /** Set if the network is routed. */
+  readonly routed?: RoutedNames | undefined
   /** Undefined if none is free, or if the task's node seems dead. @param owner A service's name or a task's id. */
   virtualAddressOf(owner: string): string | undefined
   /** The own address of a container of this node. */
@@ -23,39 +28,105 @@ export interface Asker {
 /** A service keeps its address, so its time only bounds how long a moved alias lingers. Tasks come and go. */
 const ttlSeconds = { service: 5, task: 1 }
 const tasksPrefix = 'tasks.'
+const reverseSuffix = '.in-addr.arpa'
 
-/** Undefined if no service on the asker's networks has the name. */
+/** Undefined if nothing on the asker's networks has the name. */
 export function answerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
-  const meant = servicesNamed(name, asker, catalog)
-  if (meant !== undefined) {
-    const { network, services } = meant
-    const addresses = services.flatMap(
-      (service) =>
-        ownAddress(service, asker, network, catalog) ??
-        network.virtualAddressOf(service.name) ??
-        taskAddresses(service, network, catalog),
-    )
-    return { addresses, ttlSeconds: ttlSeconds.service }
-  }
-  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, catalog) : undefined
-  if (listed === undefined) return answerSlotName(name, asker, catalog)
-  return {
-    addresses: listed.services.flatMap((service) => taskAddresses(service, listed.network, catalog)),
-    ttlSeconds: ttlSeconds.task,
-  }
+  return (
+    answerContainerName(name, asker, catalog) ??
+    answerServiceName(name, asker, catalog) ??
+    answerTaskList(name, asker, catalog) ??
+    answerSlotName(name, asker, catalog) ??
+    answerReverse(name, asker)
+  )
 }
 
-/** `db-2` means the task in slot 2 of the service with the hostname `db-{{.Task.Slot}}`. */
+/** On a routed network, a host name or a task's name means that very container, unless a service has the same name. */
+function answerContainerName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+  const found = asker.networks.flatMap((network) => (network.routed?.tasksNamed(name) ?? []).map((task) => ({ task, network })))
+  if (found.length === 0) return undefined
+  const stackOf = ({ service }: { readonly service: string }) => catalog.service(service)?.stack
+  const ofOwnStack = found.filter(({ task }) => asker.task && stackOf(task) === stackOf(asker.task))
+  const candidates = ofOwnStack.length > 0 ? ofOwnStack : found
+  const { network } = candidates[0] as (typeof found)[number]
+  const tasks = candidates.filter((each) => each.network === network).map(({ task }) => task)
+  // Another service's name wins, and so does the name of a service whose connections must pass the proxy.
+  const services = servicesNamed(name, asker, catalog)?.services ?? []
+  const isOfService = services.some(({ id, isAlwaysProxied }) => isAlwaysProxied || tasks.every(({ service }) => service !== id))
+  if (isOfService || network.routed?.isServiceName(name)) return undefined
+  const addresses = foremost(tasks).flatMap((task) => addressOf(task, network, catalog) ?? [])
+  return { addresses, ttlSeconds: ttlSeconds.task }
+}
+
+function answerServiceName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+  const meant = servicesNamed(name, asker, catalog)
+  if (meant === undefined) return undefined
+  const { network, services } = meant
+  // The host name of a routed container that has no task must not lead to a virtual address, which a member would remember.
+  const listsTasks = (service: CatalogService): boolean =>
+    isDirect(service, network) && (service.isDnsrr === true || network.routed?.isServiceName(name) === false)
+  const addresses = services.flatMap(
+    (service) =>
+      (listsTasks(service)
+        ? undefined
+        : (ownAddress(service, asker, network, catalog) ?? network.virtualAddressOf(service.name))) ??
+      taskAddresses(service, asker, network, catalog),
+  )
+  return { addresses, ttlSeconds: services.some(listsTasks) ? ttlSeconds.task : ttlSeconds.service }
+}
+
+function answerTaskList(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+  const listed = name.startsWith(tasksPrefix) ? servicesNamed(name.slice(tasksPrefix.length), asker, catalog) : undefined
+  const addresses = listed?.services.flatMap((service) => taskAddresses(service, asker, listed.network, catalog))
+  return addresses && { addresses, ttlSeconds: ttlSeconds.task }
+}
+
+/**
+ * `db-2` means the task in slot 2 of the service with the hostname `db-{{.Task.Slot}}`. The service's own tasks also find one that is
+ * starting, because a health check may need a quorum.
+ */
 function answerSlotName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
   for (const { 0: slot, index } of name.matchAll(/[1-9]\d*/g)) {
     const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, asker, catalog)
     if (meant === undefined) continue
     const { network, services } = meant
-    const tasks = services.flatMap(({ id }) => catalog.ready(id)).filter(({ id }) => parseTaskId(id)?.slot === Number(slot))
+    const visible = services.flatMap(({ id }) =>
+      id === asker.task?.service ? catalog.tasksOf(id).filter(({ state }) => state !== 'draining') : catalog.ready(id),
+    )
+    const tasks = foremost(visible.filter(({ id }) => parseTaskId(id)?.slot === Number(slot)))
     const addresses = tasks.flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
     return { addresses, ttlSeconds: ttlSeconds.task }
   }
   return undefined
+}
+
+/** No other server knows the addresses of a routed network, so an unused one is not forwarded. */
+function answerReverse(name: string, { networks }: Asker): Found | undefined {
+  if (!name.endsWith(reverseSuffix)) return undefined
+  const address = name.slice(0, -reverseSuffix.length).split('.').reverse().join('.')
+  const range = parseSubnet(`${address}/32`)
+  const names = range && networks.find(({ routed }) => routed && overlaps(routed.subnet, range))?.routed
+  return names && { addresses: [], pointer: names.nameAt(address), ttlSeconds: ttlSeconds.task }
+}
+
+/** Of the tasks that share a name, the ready ones win, then those that start, then those that stop, and last those that wait. */
+function foremost(tasks: readonly CatalogTask[]): readonly CatalogTask[] {
+  const groups = [isReady, isStarting, ({ state }: CatalogTask) => state === 'draining'].map((test) => tasks.filter(test))
+  return groups.find(({ length }) => length > 0) ?? tasks
+}
+
+/** A routed container needs neither its peer nor a proxy. */
+function isReady({ state, isAway, routed }: CatalogTask): boolean {
+  return state === 'ready' || (isAway === true && routed !== undefined)
+}
+
+function isStarting({ state, routed }: CatalogTask): boolean {
+  return state === 'starting' && !routed?.isHeld
+}
+
+/** True if clients connect to the service's containers without a proxy. */
+function isDirect({ isAlwaysProxied }: CatalogService, { routed }: NetworkView): boolean {
+  return routed !== undefined && !isAlwaysProxied
 }
 
 /** Two stacks on a shared network may both have a `db`. The asker's own stack wins, and otherwise its first network. */
@@ -85,10 +156,24 @@ function ownAddress(service: CatalogService, { task }: Asker, network: NetworkVi
   return isAlone || catalog.task(task.id)?.state === 'starting' ? network.containerAddressOf(task.id) : undefined
 }
 
-function taskAddresses(service: CatalogService, network: NetworkView, catalog: Catalog): readonly string[] {
-  const ready = catalog.ready(service.id)
+function taskAddresses(service: CatalogService, asker: Asker, network: NetworkView, catalog: Catalog): readonly string[] {
+  const tasks = isDirect(service, network) ? routedMembers(service, asker, catalog) : catalog.ready(service.id)
   // A client of `tasks.NAME` wakes a sleeping service through the service's own address.
-  if (ready.length === 0 && service.wakeTimeoutMs !== undefined) return [network.virtualAddressOf(service.name) ?? []].flat()
-  const directly = (id: string): string | undefined => (service.isAlwaysProxied ? undefined : network.containerAddressOf(id))
-  return ready.flatMap(({ id }) => directly(id) ?? network.virtualAddressOf(id) ?? network.containerAddressOf(id) ?? [])
+  if (tasks.length === 0 && service.wakeTimeoutMs !== undefined) return [network.virtualAddressOf(service.name) ?? []].flat()
+  return tasks.flatMap((task) => addressOf(task, network, catalog) ?? [])
+}
+
+/** Members of a cluster must meet before they are healthy. Other services see starting tasks only while none is ready. */
+function routedMembers({ id }: CatalogService, asker: Asker, catalog: Catalog): readonly CatalogTask[] {
+  const tasks = catalog.tasksOf(id)
+  const [ready, starting] = [tasks.filter(isReady), tasks.filter((task) => task.routed && isStarting(task))]
+  if (asker.task?.service === id) return [...ready, ...starting]
+  return ready.length > 0 ? preferHealthy(ready, ({ isFailing }) => isFailing) : starting.filter(({ isWithheld }) => !isWithheld)
+}
+
+function addressOf(task: CatalogTask, network: NetworkView, catalog: Catalog): string | undefined {
+  const own = network.routed?.addressOf(task) ?? network.containerAddressOf(task.id)
+  return catalog.service(task.service)?.isAlwaysProxied
+    ? (network.virtualAddressOf(task.id) ?? own)
+    : (own ?? network.virtualAddressOf(task.id))
 }

@@ -12,6 +12,8 @@ export interface Query {
 
 export interface Found {
   readonly addresses: readonly string[]
+  /** The answer to a reverse lookup. */
+  readonly pointer?: string | undefined
   readonly ttlSeconds: number
 }
 
@@ -41,7 +43,8 @@ export function failure(query: Query, code: (typeof codes)[keyof typeof codes]):
 }
 
 /** Other types than A get an empty answer. After "no such name" for AAAA, musl would discard the addresses too. */
-export function answer(query: Query, { addresses, ttlSeconds }: Found, protocol: 'udp' | 'tcp'): Buffer {
+export function answer(query: Query, { addresses, pointer, ttlSeconds }: Found, protocol: 'udp' | 'tcp'): Buffer {
+  if (pointer !== undefined) return pointerReply(query, pointer, ttlSeconds)
   if (addresses.length === 0) return failure(query, codes.noSuchName)
   const wanted = query.type === 'A' ? addresses.length : 0
   const count = Math.min(wanted, Math.floor((replyBytesMax[protocol] - query.questionEnd) / recordBytes))
@@ -55,6 +58,12 @@ export function answer(query: Query, { addresses, ttlSeconds }: Found, protocol:
     for (const part of address.split('.')) at = reply.writeUInt8(Number(part), at)
   }
   return reply
+}
+
+function pointerReply(query: Query, data: string, ttl: number): Buffer {
+  const answers = query.type === 'PTR' ? [{ type: 'PTR' as const, name: query.name, ttl, data }] : []
+  const head = beginReply(query, dns.AUTHORITATIVE_ANSWER, answers.length).subarray(0, query.questionEnd)
+  return Buffer.concat([head, dns.encode({ answers }).subarray(headerBytes)])
 }
 
 /** Copies the query's id and question, and leaves room for the records. dns-packet's encoder is slower and repeats each name. */

@@ -1,5 +1,6 @@
 /** Serves one bridge: its DNS server, and every port of its virtual addresses. */
 import { messageOf } from '../../../../base/errors.js'
+import { isRoutedBridge } from '../../../../model/routed/network.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { namesOn } from '../../../discovery/index.js'
 import { dnsAddressOf, type NetworkBridge } from '../../../drivers/container-names.js'
@@ -11,6 +12,7 @@ import type { DirectPaths } from './direct-paths.js'
 import type { DnsServer } from './dns-server.js'
 import { isForwarding } from './firewall.js'
 import type { Redirects } from './redirects.js'
+import { RoutedNames } from './routed-names.js'
 import type { DirectPort, Rules, VirtualPort } from './rules.js'
 import { rulesMax, VirtualPorts } from './virtual-ports.js'
 
@@ -35,6 +37,7 @@ export class VirtualNetwork implements NetworkView {
   /** By name. */
   #services = new Map<string, CatalogService>()
   #hasWarned = false
+  #routed: RoutedNames | undefined
   /** The kernel has refused the rules for direct connections. */
   #isProxyOnly = false
   /** An earlier proxy served this bridge, and the catalog has not arrived since. */
@@ -53,6 +56,17 @@ export class VirtualNetwork implements NetworkView {
     this.redirects = this.#ports.redirects
     this.#book = this.#ports.book
     this.#isTakingOver = this.#ports.isInherited
+  }
+
+  /** Built at the first query after a change, because tasks may change far more often than anyone asks. */
+  get routed(): RoutedNames | undefined {
+    if (!isRoutedBridge(this.bridge.device)) return undefined
+    this.#routed ??= new RoutedNames(this.bridge, [...this.#services.values()], this.#world.context.catalog)
+    return this.#routed
+  }
+
+  catalogChanged(): void {
+    this.#routed = undefined
   }
 
   readServices(all: readonly CatalogService[]): void {

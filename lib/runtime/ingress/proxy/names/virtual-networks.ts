@@ -4,6 +4,7 @@ import { limited } from '../../../../base/async/limited.js'
 import { messageOf } from '../../../../base/errors.js'
 import type { ProxyAnswer } from '../../../../protocol/contract/peers/proxy.js'
 import { dnsAddressOf, type NamedContainer, type NetworkBridge, probeName } from '../../../drivers/container-names.js'
+import { savedRules } from '../../../drivers/net-tools.js'
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Activity } from '../drain-rules.js'
 import type { DirectConnections } from '../drains.js'
@@ -11,7 +12,7 @@ import { answerName } from './answer-name.js'
 import { Containers, isOn } from './containers.js'
 import { DirectPaths } from './direct-paths.js'
 import { DnsServer, type Resolution, type Zone } from './dns-server.js'
-import { deviceForm, savedRules, sweep, uninstall } from './firewall.js'
+import { deviceForm, sweep, uninstall } from './firewall.js'
 import { isInstalled } from './rules.js'
 import { TaskRange } from './task-range.js'
 import { VirtualNetwork } from './virtual-network.js'
@@ -50,7 +51,12 @@ export class VirtualNetworks implements ProxyPart, DirectConnections {
       changed: () => this.refresh(),
     })
     context.listeners.isStray = (client) => this.#isInUse && this.#isVirtual(client.localAddress)
+    context.local.startingHostOf = (task) => {
+      const addresses = this.#containers.all.get(task)?.running?.addresses ?? {}
+      return context.catalog.task(task)?.state === 'starting' ? Object.values(addresses)[0] : undefined
+    }
     context.catalog.observe(({ services, removed }) => {
+      for (const network of this.#networks.values()) network.catalogChanged()
       if (services.length + removed.length === 0) return
       for (const network of this.#networks.values()) network.readServices(context.catalog.services())
     })

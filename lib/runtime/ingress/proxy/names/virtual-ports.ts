@@ -119,7 +119,8 @@ export class VirtualPorts {
     if (to.protocol === 'tcp') this.#world.proxied?.(service.id)
     const task = owner === service.name || owner === service.id ? undefined : owner
     const number = this.#world.targetOf?.(service, to) ?? to.port
-    return { ...destinationAt(service, portByNumber(service, to.protocol, number)), task }
+    const isSibling = task !== undefined && this.#world.containers.at(client)?.service === service.id
+    return { ...destinationAt(service, portByNumber(service, to.protocol, number)), task, isSibling }
   }
 
   #noteUse(port: VirtualPort): void {

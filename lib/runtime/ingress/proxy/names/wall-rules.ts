@@ -2,6 +2,8 @@
  * Writes and reads the iptables rules that confine the bridges of namespaces. They lie in the table `mangle`, which a packet passes
  * before the engine's rules can accept or translate it. Pure.
  */
+
+import { isRoutedBridge, tunnelPrefix } from '../../../../model/routed/network.js'
 import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { Protocol } from '../../../../model/traffic/port.js'
 
@@ -71,6 +73,8 @@ function rulesOf(node: string, { walled, others, nodes, open, taskRange }: WallP
     `-A ${toNode} -j DROP`,
     // The engine translates the ports that are published in host mode.
     `-A ${passing} -m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j RETURN`,
+    // The rules of routed networks admit only packets from the same network.
+    ...walled.flatMap(({ device }) => (isRoutedBridge(device) ? `-A ${passing} -i ${tunnelPrefix}+ -o ${device} -j RETURN` : [])),
     ...walled.map(({ device }) => `-A ${passing} ! -i ${device} -o ${device} -j DROP`),
     ...walled.map(({ device }) => `-A ${passing} -i ${device} -g ${toOthers}`),
     ...others.map((device) => `-A ${toOthers} -o ${device} -j DROP`),

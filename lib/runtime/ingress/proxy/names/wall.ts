@@ -7,8 +7,8 @@ import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import type { HttpPorts } from '../../../../model/traffic/http-route.js'
 import { formatSubnet } from '../../../../model/traffic/subnet.js'
 import { type NetworkBridge, virtualRangeOf } from '../../../drivers/container-names.js'
+import { hasDevice, restoreRules, savedRules } from '../../../drivers/net-tools.js'
 import { ignore } from '../splice.js'
-import { hasDevice, restore, savedRules } from './firewall.js'
 import { blocksMetadata, type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
 
 export interface WallWorld {
@@ -56,7 +56,7 @@ export class Wall {
     this.#last = walled
     const plan = { ...this.#planFor(walled, bridges), taskRange }
     if (isDeepStrictEqual(plan, this.#installed)) return
-    await restore(wallScript(this.#world.node, plan, await savedRules()))
+    await restoreRules(wallScript(this.#world.node, plan, await savedRules()))
     // The wall knows only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
     for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignore)
     this.#installed = plan

@@ -13,6 +13,8 @@ export interface OpenRequest {
   readonly carries?: Carries | undefined
   /** The opening node has no better task, and takes this one even if it is unhealthy. */
   readonly isLastResort: boolean
+  /** See `Destination.isSibling`. Nodes of releases before 0.9.0 ignore it. */
+  readonly isSibling?: boolean | undefined
 }
 
 /** What a node announces about one of its tasks. */
@@ -34,6 +36,7 @@ const nothing = Buffer.alloc(0)
 const readOpen = object({
   task: string,
   isLastResort: boolean,
+  isSibling: optional(boolean),
   carries: optional(oneOf('tcp', 'session', 'http')),
   port: object({ protocol: oneOf('tcp', 'udp'), name: optional(string), target: optional(natural), isOnly: optional(boolean) }),
 })

@@ -1,0 +1,74 @@
+/** The names and addresses of single containers on one routed network. Pure. */
+
+import { parseTaskId } from '../../../../model/tasks/task.js'
+import type { CatalogService, CatalogTask } from '../../../../model/traffic/catalog.js'
+import type { Subnet } from '../../../../model/traffic/subnet.js'
+import { type Catalog, namesOn } from '../../../discovery/index.js'
+import type { NetworkBridge } from '../../../drivers/container-names.js'
+
+/** An index of one state of the catalog. */
+export class RoutedNames {
+  readonly subnet: Subnet
+  readonly #network: string
+  readonly #byName = new Map<string, CatalogTask[]>()
+  readonly #byAddress = new Map<string, { readonly task: CatalogTask; readonly taskName: string }>()
+  readonly #serviceNames: ReadonlyMap<string, unknown>
+
+  /** @param services Those on the network. */
+  constructor(
+    { network, subnet }: Pick<NetworkBridge, 'network' | 'subnet'>,
+    services: readonly CatalogService[],
+    catalog: Catalog,
+  ) {
+    this.#network = network
+    this.subnet = subnet
+    this.#serviceNames = namesOn(
+      network,
+      services.map(({ hostname: _, ...service }) => service),
+    )
+    for (const service of services) {
+      const domain = service.networks.find(({ id }) => id === network)?.name.toLowerCase()
+      for (const task of catalog.tasksOf(service.id)) {
+        const address = this.addressOf(task)
+        if (address === undefined || task.routed === undefined) continue
+        const taskName = `${service.name}.${parseTaskId(task.id)?.slot}.${task.id}`.toLowerCase()
+        this.#byAddress.set(address, { task, taskName })
+        for (const name of new Set([task.routed.hostname, taskName])) {
+          this.#add(name, task)
+          this.#add(`${name}.${domain}`, task)
+        }
+      }
+    }
+  }
+
+  addressOf({ routed }: CatalogTask): string | undefined {
+    return routed?.addresses[this.#network]
+  }
+
+  isServiceName(name: string): boolean {
+    return this.#serviceNames.has(name)
+  }
+
+  /** The tasks that have this host name or task name. */
+  tasksNamed(name: string): readonly CatalogTask[] {
+    return this.#byName.get(name) ?? []
+  }
+
+  /** A name that resolves to this address and no other, because servers confirm a reverse lookup that way. */
+  nameAt(address: string): string | undefined {
+    const { task, taskName } = this.#byAddress.get(address) ?? {}
+    const hostname = task?.routed?.hostname ?? ''
+    const isUnique = this.tasksNamed(hostname).length === 1 && !this.isServiceName(hostname)
+    return isUnique && isDnsName(hostname) ? hostname : taskName
+  }
+
+  #add(name: string, task: CatalogTask): void {
+    const tasks = this.#byName.get(name)
+    if (tasks === undefined) this.#byName.set(name, [task])
+    else tasks.push(task)
+  }
+}
+
+function isDnsName(name: string): boolean {
+  return name.length <= 64 && name.split('.').every((part) => /^[-\w]{1,63}$/.test(part))
+}

@@ -1,0 +1,21 @@
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+import type { RoutedReport } from '../../model/routed/plan.js'
+import type { EngineCalls } from '../drivers/engine-store.js'
+
+export type HostSurvey = EngineCalls['surveyNetworks'][1]
+
+/** What routed networks need from their peer. */
+export interface RoutedDeps {
+  readonly node: string
+  /** The folder that keeps the last plan for the next start. Undefined if the peer has no directory. */
+  readonly dir: string | undefined
+  readonly clock: Clock
+  readonly logger: Logger
+  /** The UDP port for WireGuard, unless another program has it. */
+  preferredPort(): number
+  /** The node's lasting X25519 key, 32 bytes. */
+  privateKey(): Promise<Uint8Array>
+  survey(signal: AbortSignal): Promise<HostSurvey>
+  report(report: RoutedReport, signal: AbortSignal): Promise<unknown>
+}

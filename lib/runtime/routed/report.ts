@@ -1,0 +1,41 @@
+/** Builds a node's report from the state of its device and its host. Pure. */
+
+import { type RoutedPlan, type RoutedReport, reportTextMax } from '../../model/routed/plan.js'
+import { overlaps, subnetOf } from '../../model/traffic/subnet.js'
+import type { HostSurvey } from './deps.js'
+
+export interface DeviceStatus extends Pick<RoutedReport, 'publicKey' | 'port' | 'obstacle' | 'unreachable'> {
+  /** WireGuard has no peer or block that the plan lacks. */
+  readonly matchesPlan: boolean
+}
+
+/** @param survey Taken after the plan arrived. Undefined while the engine is away. */
+export function reportOf(plan: RoutedPlan, status: DeviceStatus, survey: HostSurvey | undefined): RoutedReport {
+  const { publicKey, port, obstacle, unreachable, matchesPlan } = status
+  const { clashes = [], confirmed = 0 } = plan.recorded ?? {}
+  const isConfirmed = matchesPlan && survey?.addresses.every((address) => ownsAddress(plan, address))
+  return {
+    publicKey,
+    port,
+    obstacle: (survey?.obstacle ?? obstacle).slice(0, reportTextMax),
+    clashes: survey === undefined ? clashes : clashesOf(plan, survey),
+    unreachable,
+    confirmed: isConfirmed ? plan.revision : confirmed,
+  }
+}
+
+export function ownsAddress({ networks }: RoutedPlan, address: string): boolean {
+  return networks.some(({ blocks }) => blocks.some((block) => overlaps(subnetOf(block), subnetOf(`${address}/32`))))
+}
+
+/** A new bridge would cut the host off from the range that it overlaps. A bridge that exists already does no further harm. */
+export function clashesOf({ networks }: RoutedPlan, { ranges }: HostSurvey): RoutedReport['clashes'] {
+  const used = ranges.map((range) => ({ ...range, parsed: subnetOf(range.subnet) }))
+  return networks.flatMap(({ id, subnet }) => {
+    const wanted = subnetOf(subnet)
+    const clash = used.find(({ parsed }) => overlaps(parsed, wanted))
+    if (clash === undefined || used.some(({ network }) => network === id)) return []
+    const why = `${subnet} overlaps ${clash.subnet}, which is used by ${clash.user}; remove that, or recreate the network with another subnet`
+    return { network: id, why: why.slice(0, reportTextMax) }
+  })
+}

@@ -1,0 +1,179 @@
+/** The loop that keeps the node's device equal to its plan, and the leader's record equal to the node's state. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { abortable } from '../../base/async/abort.js'
+import { deferred } from '../../base/async/deferred.js'
+import { messageOf } from '../../base/errors.js'
+import { pause } from '../../base/pause.js'
+import type { PlannedPeer, RoutedPlan } from '../../model/routed/plan.js'
+import type { NetworkRef } from '../../model/traffic/network.js'
+import { overlaps, subnetOf } from '../../model/traffic/subnet.js'
+import type { PreparedRoutes } from '../drivers/container-routes.js'
+import type { HostSurvey, RoutedDeps } from './deps.js'
+import { publicKeyOf, WireGuardDevice } from './device.js'
+import { Endpoints } from './endpoints.js'
+import { clashesOf, ownsAddress, reportOf } from './report.js'
+import { keepaliveEveryMs, silentMs, Tunnels } from './tunnels.js'
+
+/** Rules that a reload of the host's firewall has removed are back within this time. */
+const repairEveryMs = 4_000
+/** The time between readings of WireGuard's counters while a container waits for them. */
+const pollMs = 200
+/** Without a leader nobody records a broken tunnel. A container then starts after this time. */
+const connectMaxMs = silentMs + 5_000
+/** A new route or engine network that clashes is reported within this time. Each task is also checked before it is created. */
+const surveyEveryMs = 10_000
+
+export class Router {
+  readonly #deps: RoutedDeps
+  readonly #device: WireGuardDevice
+  readonly #tunnels = new Tunnels()
+  readonly #endpoints = new Endpoints()
+  readonly #stopping = new AbortController()
+  #plan: RoutedPlan = { revision: 0, networks: [], peers: [] }
+  /** The plan comes from the leader, and not from the disk. */
+  #isCurrent = false
+  #loop: Promise<void> | undefined
+  #pause = new AbortController()
+  /** Resolves at the end of the next round to begin. */
+  #nextRound = deferred()
+  #repairAtMs = 0
+  #keepaliveAtMs = 0
+  #port: number | undefined
+  #obstacle = ''
+  #survey: { readonly plan: RoutedPlan; readonly atMs: number; readonly host: HostSurvey | undefined } | undefined
+  #reporting: Promise<void> | undefined
+  #waitingContainers = 0
+
+  constructor(deps: RoutedDeps) {
+    this.#deps = deps
+    this.#device = new WireGuardDevice(deps)
+  }
+
+  follow(plan: RoutedPlan, source: 'stored' | 'current'): void {
+    this.#plan = plan
+    this.#isCurrent = source === 'current'
+    this.#repairSoon()
+    this.#loop ??= this.#run()
+  }
+
+  /** See `ContainerRoutes.prepare`. */
+  async prepare(networks: readonly NetworkRef[], signal: AbortSignal): Promise<PreparedRoutes> {
+    const sinceMs = this.#deps.clock.now()
+    this.#pause.abort()
+    const [host] = await Promise.all([this.#deps.survey(signal), this.#afterRound(signal)])
+    const clashes = clashesOf(this.#plan, host)
+    for (const { id, name, routed } of networks) {
+      const disowned = routed && !ownsAddress(this.#plan, routed.address) && `${routed.address} no longer belongs to this node`
+      const why = host.obstacle || this.#obstacle || clashes.find(({ network }) => network === id)?.why || disowned
+      if (routed && why) throw new Error(`the routed network ${name} is unavailable: ${why}`)
+    }
+    return { connect: (starting) => this.#connect(networks, sinceMs, starting) }
+  }
+
+  async stop(device: 'remove' | 'keep-if-used'): Promise<void> {
+    this.#stopping.abort()
+    this.#pause.abort()
+    await this.#loop
+    await this.#reporting
+    if (device === 'keep-if-used' && (await this.#device.isUsed().catch(() => false))) this.#device.release()
+    else await this.#device.remove()
+  }
+
+  /** A container that started sooner could fail, or pass its trial, before the leader knows that it is cut off. */
+  async #connect(networks: readonly NetworkRef[], sinceMs: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const subnets = networks.flatMap(({ routed }) => (routed ? subnetOf(routed.subnet) : []))
+    const isUndecided = (peer: PlannedPeer): boolean =>
+      peer.isReady &&
+      peer.blocks.some((block) => subnets.some((subnet) => overlaps(subnetOf(block), subnet))) &&
+      !this.#tunnels.wasHeardSince(peer, sinceMs) &&
+      !this.#plan.recorded?.unreachable.includes(peer.node)
+    const untilMs = clock.now() + connectMaxMs
+    this.#waitingContainers++
+    try {
+      // The container's bridges may be new.
+      this.#repairSoon()
+      do await this.#afterRound(signal)
+      while (this.#plan.peers.some(isUndecided) && clock.now() < untilMs && !this.#stopping.signal.aborted)
+    } finally {
+      this.#waitingContainers--
+    }
+  }
+
+  #repairSoon(): void {
+    this.#repairAtMs = 0
+    this.#pause.abort()
+  }
+
+  #afterRound(signal: AbortSignal): Promise<void> {
+    return abortable(this.#nextRound.promise, signal, 'routes')
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#stopping.signal.aborted) {
+      const round = this.#nextRound
+      this.#nextRound = deferred()
+      this.#pause = new AbortController()
+      await this.#round()
+      round.resolve()
+      const idleMs = Math.max(pollMs, this.#keepaliveAtMs - this.#deps.clock.now())
+      await pause(this.#deps.clock, this.#waitingContainers > 0 ? pollMs : idleMs, this.#pause.signal)
+    }
+    this.#nextRound.resolve()
+  }
+
+  /** Never rejects. */
+  async #round(): Promise<void> {
+    const { logger } = this.#deps
+    const [plan, isCurrent] = [this.#plan, this.#isCurrent]
+    // A device that has just vanished is created again before the node counts as unable.
+    const obstacle = await this.#apply(plan, isCurrent)
+      .catch(() => this.#apply(plan, isCurrent, { repairs: true }))
+      .then(() => '', messageOf)
+    if (obstacle !== '' && obstacle !== this.#obstacle) logger.warn({ why: obstacle }, 'this node cannot use routed networks')
+    this.#obstacle = obstacle
+    if (!isCurrent) return
+    // A slow engine or a missing leader must not delay the keepalives.
+    this.#reporting ??= this.#report(plan, obstacle)
+      .catch((error: unknown) => logger.debug({ why: messageOf(error) }, 'could not report on the routed networks'))
+      .finally(() => {
+        this.#reporting = undefined
+      })
+  }
+
+  async #apply(plan: RoutedPlan, isCurrent: boolean, { repairs = this.#obstacle !== '' } = {}): Promise<void> {
+    const { clock } = this.#deps
+    const isRepairDue = repairs || clock.now() >= this.#repairAtMs
+    const isKeepaliveDue = isRepairDue || clock.now() >= this.#keepaliveAtMs
+    if (isRepairDue) this.#repairAtMs = clock.now() + repairEveryMs
+    if (isKeepaliveDue) this.#keepaliveAtMs = clock.now() + keepaliveEveryMs
+    if (plan.networks.length === 0) return await this.#device.remove()
+    if (isRepairDue) await this.#device.ensure(plan)
+    // A cloned VM boots with its original's key and plan, but without containers. It must not take the original's sessions.
+    if (!isCurrent && !(await this.#device.isUsed())) return
+    const state = await this.#device.read()
+    this.#port = state.port
+    this.#tunnels.sample(plan.peers, state, clock.now(), plan.recorded?.unreachable ?? [])
+    const endpointOf = (peer: PlannedPeer) => this.#endpoints.of(peer, this.#tunnels.isSilent(peer))
+    if (isKeepaliveDue) await this.#device.set(this.#tunnels.update(plan.peers, state, endpointOf))
+  }
+
+  async #report(plan: RoutedPlan, obstacle: string): Promise<void> {
+    const { clock, survey, privateKey, preferredPort } = this.#deps
+    const { signal } = this.#stopping
+    const isUnconfirmed = plan.revision !== plan.recorded?.confirmed
+    if (this.#survey?.plan !== plan || isUnconfirmed || clock.now() >= this.#survey.atMs + surveyEveryMs)
+      this.#survey = { plan, atMs: clock.now(), host: await survey(signal).catch(() => undefined) }
+    const status = {
+      publicKey: publicKeyOf(await privateKey()),
+      port: this.#port || preferredPort(),
+      obstacle,
+      unreachable: plan.peers.filter((peer) => this.#tunnels.isSilent(peer)).map(({ node }) => node),
+      // A device that does not exist has no stale routes.
+      matchesPlan: obstacle === '' || !this.#device.exists,
+    }
+    const report = reportOf(plan, status, this.#survey.host)
+    if (!isDeepStrictEqual(report, this.#plan.recorded)) await this.#deps.report(report, signal)
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * The firewall rules and the policy routing of one node. Pure.
+ *
+ * Either keeps networks apart by itself, because a reload of the host's firewall removes the rules for a few seconds. Neither lets a
+ * packet of a routed network reach the uplink unencrypted.
+ */
+import { hashText, mix } from '../../base/hash.js'
+import { blockRange } from '../../model/routed/allocate.js'
+import { routedBridgeOf, tunnelDeviceOf, tunnelPrefix } from '../../model/routed/network.js'
+import type { PlannedNetwork, RoutedPlan } from '../../model/routed/plan.js'
+import { formatSubnet, subnetOf } from '../../model/traffic/subnet.js'
+
+/** What a node owns on its host. Peers that share a host have different names. */
+export interface HostNames {
+  readonly device: string
+  /** The name of its chain in the tables `raw` and `filter`. */
+  readonly chain: string
+  /** The number of its routing table. */
+  readonly table: number
+}
+
+export function hostNamesOf(node: string): HostNames {
+  const device = tunnelDeviceOf(node)
+  return { device, chain: `SKEIN_NET_${device.slice(tunnelPrefix.length)}`, table: 2 ** 20 + (mix(hashText(node)) >>> 2) }
+}
+
+/** The networks on which the node has a block. */
+export function joinedNetworks(node: string, plan: RoutedPlan): readonly (PlannedNetwork & { readonly bridge: string })[] {
+  return plan.networks
+    .filter(({ blocks }) => blocks.length > 0)
+    .map((each) => ({ ...each, bridge: routedBridgeOf(node, each.id) }))
+}
+
+/**
+ * The input for `iptables-restore --noflush` that replaces the node's rules.
+ * @param saved The output of iptables-save.
+ */
+export function firewallScript(node: string, plan: RoutedPlan, saved: string): string {
+  const { device, chain } = hostNamesOf(node)
+  const networks = joinedNetworks(node, plan)
+  // The engine masquerades every tracked packet that leaves a bridge. Untracked packets keep their source address.
+  const raw = networks.flatMap(({ bridge, subnet, blocks }) => {
+    const range = subnetOf(subnet)
+    const local = [formatSubnet(blockRange(range, 0)), ...blocks]
+    return [
+      ...blocks.flatMap((block) => ['NOTRACK', 'ACCEPT'].map((target) => `-i ${device} -s ${subnet} -d ${block} -j ${target}`)),
+      ...local.map((block) => `-i ${bridge} -d ${block} -j RETURN`),
+      `-i ${bridge} -d ${formatSubnet({ ...range, size: range.size / 2 })} -j NOTRACK`,
+    ]
+  })
+  const filter = networks.flatMap(({ bridge, subnet }) => [
+    `-i ${device} -o ${bridge} -s ${subnet} -j ACCEPT`,
+    `-i ${bridge} -o ${device} -s ${subnet} -j ACCEPT`,
+  ])
+  // At each start, the engine moves DOCKER-USER and its own drops to the top of FORWARD. A flush of FORWARD unhooks DOCKER-USER.
+  const forward = ['FORWARD', ...(saved.includes('\n:DOCKER-USER ') ? ['DOCKER-USER'] : [])]
+  const table = (name: string, hooks: readonly string[], rules: readonly string[]): readonly string[] => [
+    `*${name}`,
+    `:${chain} - [0:0]`,
+    ...hooks.flatMap((hook) => [
+      ...(saved.includes(`-A ${hook} -j ${chain}\n`) ? [`-D ${hook} -j ${chain}`] : []),
+      `-I ${hook} -j ${chain}`,
+    ]),
+    ...rules.map((rule) => `-A ${chain} ${rule}`),
+    'COMMIT',
+  ]
+  return [
+    ...table('raw', ['PREROUTING'], [...raw, `-i ${device} -j DROP`]),
+    ...table('filter', [`INPUT -i ${device}`, ...forward], [...filter, `-i ${device} -j DROP`, `-o ${device} -j DROP`]),
+    '',
+  ].join('\n')
+}
+
+/** False if rules of an installed script have been removed. They are counted, because iptables-save spells them differently. */
+export function hasAllRules(node: string, script: string, saved: string): boolean {
+  const rule = new RegExp(`^-[AI] .*${hostNamesOf(node).chain}`, 'gm')
+  return script.match(rule)?.length === saved.match(rule)?.length
+}
+
+/** The host's routing, as `ip -json` prints it. */
+export interface HostRouting {
+  readonly rules: readonly {
+    readonly priority: number
+    readonly iif?: string
+    readonly src?: string
+    readonly srclen?: number
+    readonly table?: string
+  }[]
+  /** Those of the node's table. */
+  readonly routes: readonly { readonly dst: string; readonly dev?: string }[]
+  /** The names of the interfaces that are up. */
+  readonly devices: ReadonlySet<string>
+}
+
+/** The lines for `ip -batch` that make the host's routing match the plan. Empty if it does. */
+export function routingChanges(node: string, plan: RoutedPlan, host: HostRouting): readonly string[] {
+  const { device, table } = hostNamesOf(node)
+  const networks = joinedNetworks(node, plan)
+  // Only packets that stay within one network use the table. So neither the host nor another network reaches remote containers.
+  const lookup = (from: string, subnet: string): string => `pref 100 iif ${from} from ${subnet} to ${subnet} lookup ${table}`
+  // While a bridge is missing, packets for its block would follow the default route.
+  const discard = `pref 101 iif ${device} blackhole`
+  const wantedRules = [discard, ...networks.flatMap(({ bridge, subnet }) => [lookup(bridge, subnet), lookup(device, subnet)])]
+  const rules = host.rules.flatMap(({ iif = '', src, srclen, ...rule }) => {
+    if (rule.table === String(table)) return lookup(iif, `${src}/${srclen}`)
+    return iif === device && rule.priority === 101 ? discard : []
+  })
+  const route = (block: string, to = ''): string => `${block} dev ${to} table ${table}`
+  const wantedRoutes = [
+    ...networks.flatMap(({ bridge, blocks }) => (host.devices.has(bridge) ? blocks.map((block) => route(block, bridge)) : [])),
+    ...plan.peers.flatMap(({ blocks }) => blocks.map((block) => route(block, device))),
+  ]
+  const routes = host.routes.map(({ dst, dev }) => route(dst, dev))
+  return [...changes('rule', rules, wantedRules), ...changes('route', routes, wantedRoutes)]
+}
+
+function changes(kind: string, present: readonly string[], wanted: readonly string[]): readonly string[] {
+  const [has, wants] = [new Set(present), new Set(wanted)]
+  return [
+    ...present.filter((each) => !wants.has(each)).map((each) => `${kind} del ${each}`),
+    ...wanted.filter((each) => !has.has(each)).map((each) => `${kind} add ${each}`),
+  ]
+}
