@@ -11,6 +11,7 @@ import { gzipSync } from 'node:zlib'
 const scopes = {
   '0.6.0': { levels: [1, 2, 3, 4, 5, 6], taskLevels: [4, 6], writers: ['0.4.0', '0.5.0', '0.6.0'] },
   '0.7.0': { levels: [7], taskLevels: [7], writers: ['0.7.0'] },
+  '0.8.0': { levels: [8], taskLevels: [8], writers: ['0.8.0'] },
 }
 
 const root = join(import.meta.dirname, '..')
@@ -82,6 +83,7 @@ await record(
 )
 await record(releaseLevel, 'every operation in reverse order', operations.toReversed())
 if (releaseLevel >= 7) await recordAdditionsOfLevel7(releaseLevel)
+if (releaseLevel >= 8) await recordAdditionsOfLevel8(releaseLevel)
 
 const directories = {}
 for (const name of [...scope.levels.map((n) => `format-${n}`), ...scope.writers.map((each) => `written-by-${each}.tgz`)]) {
@@ -186,6 +188,29 @@ async function recordAdditionsOfLevel7(level) {
     { ...update, spec: routed(2) },
     { op: 'routes.release', id },
     { op: 'service.remove', id },
+  ])
+}
+
+async function recordAdditionsOfLevel8(level) {
+  await record(level, 'a service is stopped, changed and started', [
+    ...placed,
+    observe('running', ''),
+    { op: 'service.unobserved', id, specVersion: 1 },
+    { op: 'service.stop', id, by: 'admin' },
+    observe('shutdown', ''),
+    { ...update, mayFail: true },
+    { op: 'service.start', id, isChanged: true },
+  ])
+  await record(level, 'the cache is resized', [{ op: 'cache.configure', cacheBytes: 2 ** 22 }])
+  const network = 'network00001'
+  await record(level, 'a task on a network with a subnet', [
+    { op: 'network.create', id: network, name: 'back', labels: {}, engine: { subnet: '10.192.0.0/24' } },
+    { ...placed[0], spec: { name: 'web', task: { image: 'web:1', networks: ['back'] } } },
+    ...placed.slice(1),
+    observe('running', ''),
+    { op: 'node.remove', id: a },
+    { op: 'service.remove', id },
+    { op: 'network.remove', id: network },
   ])
 }
 

@@ -45,7 +45,7 @@ function assertCompiles(types) {
 async function loadInternals(dir) {
   const bundles = readdirSync(dir).flatMap((name) => (name.endsWith('.js') ? join(dir, name) : []))
   const patched = Object.entries(internals).map(([name, path]) => {
-    const file = bundles.find((each) => readFileSync(each, 'utf8').includes(`\n// ${path}.ts\n`))
+    const file = bundles.find((each) => readFileSync(each, 'utf8').split('\n').includes(`// ${path}.ts`))
     if (file === undefined) throw new Error(`no bundle in the archive contains ${path}.ts`)
     appendFileSync(file, `\nexport { ${name} as recorded_${name} }\n`)
     return [name, file]

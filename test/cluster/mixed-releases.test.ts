@@ -1,4 +1,4 @@
 import { lastRelease } from '../support/earlier-releases.js'
 import { testMixedCluster } from './mixed-cluster.js'
 
-testMixedCluster(lastRelease, 7)
+testMixedCluster(lastRelease, 8)

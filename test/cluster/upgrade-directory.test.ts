@@ -19,10 +19,10 @@ t.test(`the directory of ${lastRelease} opens whole, and that release refuses it
   const all = peer.namespace('*')
   let keys = 0
   for await (const _ of all.kv.list('')) keys++
-  t.equal(keys, 3_303)
+  t.equal(keys, 3_304)
   t.same(
     (await all.services.list()).items.map(({ name }) => name),
-    ['agent', 'five_web', 'r_web', 'report', 'web', 'z_site'],
+    ['agent', 'five_web', 'r_web', 'report', 'six_web', 'web', 'z_site'],
   )
   await peer.stop()
 

@@ -9,10 +9,12 @@
  * 7. Retired volumes are listed with their size and expiry, and a purge leaves no token in a volume.
  * 8. All managers compute the same tables. `protocol/store/replay` does that for the logs of earlier releases.
  */
+
 import assert from 'node:assert/strict'
 import { isSkeinError } from '../../lib/base/errors.js'
 import { hashText } from '../../lib/base/hash.js'
 import { seededRandom } from '../../lib/base/random.js'
+import { releaseLevel } from '../../lib/base/version.js'
 import { omissionsOf } from '../../lib/features/backup/leader/left-out.js'
 import { isSaved, savedBindings } from '../../lib/features/backup/leader/plan.js'
 import { type DataOperation, dataOperations, type Fate, fateOf, placeKinds } from '../../lib/model/data/fates.js'
@@ -26,7 +28,7 @@ import { examples, specOf } from './kinds.js'
 import { operations, type Scene } from './operations.js'
 import { DataSite, token } from './site.js'
 
-/** `old-worker`: the token's host runs 0.7.0 in a cluster at level 8. `election`: the leader is killed after the command. */
+/** `old-worker`: the token's host runs 0.7.0 in a cluster at the newest level. `election`: the leader is killed after the command. */
 export const variants = ['plain', 'election', 'compose', 'old-worker'] as const
 
 export interface Case {
@@ -83,7 +85,7 @@ async function setUp(site: DataSite, { kind, operation, variant }: Case): Promis
   await site.within(60_000, () => clusterUnrest(site) === undefined)
   const home = site.host('h1')
   if (variant === 'old-worker') {
-    await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === 8)
+    await site.within(10_000, () => site.leader?.peer?.manager.store.view().cluster?.level === releaseLevel)
     home.release = 'last'
     ;(await home.stopPeer('keep-tasks'))()
     await site.within(60_000, () => clusterUnrest(site) === undefined)

@@ -1,7 +1,9 @@
 /** Commands that do something harmful say so at that moment, and are silent otherwise. The engine and its registry are simulated. */
+
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
+import { releaseLevel } from '../../lib/base/version.js'
 import { inlineDriver, type RuntimeDriver, type ServiceSpec } from '../../lib/index.js'
 import { setAside } from '../../lib/model/traffic/handover.js'
 import type { EngineStore } from '../../lib/runtime/drivers/engine-store.js'
@@ -36,7 +38,7 @@ async function setUp(t: Test) {
   }
   const logger = { ...silentLogger, warn: (_: object, text: string) => void state.logged.push(text) }
   const peer = await startPeer(t, { name: 'n1', listen: '127.0.0.1:0', drivers: [inline, docker], logger })
-  await eventually('the feature level has risen', async () => (await peer.clusterStatus()).level === 8)
+  await eventually('the feature level has risen', async () => (await peer.clusterStatus()).level === releaseLevel)
   const env = { SKEIN_CONNECT: await peer.invite('manager') }
   /** Resolves with what the command has printed on stderr. */
   const cli = async (line: string, { code = 0, file = {} as object } = {}): Promise<string> => {

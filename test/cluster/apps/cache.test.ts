@@ -1,9 +1,11 @@
 /** The cache and large messages on real sockets: threads, the command line, metrics, and an upgrade. */
+
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
+import { releaseLevel } from '../../../lib/base/version.js'
 import { createCache } from '../../../lib/features/cache/index.js'
 import { connect } from '../../../lib/index.js'
 import { lacksRelease } from '../../support/earlier-releases.js'
@@ -73,6 +75,6 @@ t.test('below level 8 the cache stores nothing, and large messages are refused',
   await t.rejects(client.caches.configure({ cacheBytes: 2 ** 22 }), { message: /^cache.configure: .*level 8/ })
   t.strictSame(warnings, ['the cache stores nothing until all managers are upgraded'])
   await client.level.release()
-  await eventually('level 8', async () => (await client.clusterStatus()).level === 8)
+  await eventually('the feature level rises', async () => (await client.clusterStatus()).level === releaseLevel)
   t.strictSame([await cache.set('k', 1), await cache.get('k', patient)], [true, 1])
 })

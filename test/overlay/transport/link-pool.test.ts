@@ -87,12 +87,12 @@ for (const network of networks()) {
       const pools = new Pools(t, network)
       const server = await pools.listen('server', makeHost())
       const refused = eventOf(server, 'refused')
-      const client = pools.client('client', makeHost(), { versions: { min: 9, max: 9 } })
+      const client = pools.client('client', makeHost(), { versions: { min: 99, max: 99 } })
       t.match(await failure(client.dial(server.address)), {
         code: 'ERR_SKEIN_WIRE_VERSION',
-        detail: { ours: 9, theirs: releaseLevel },
+        detail: { ours: 99, theirs: releaseLevel },
       })
-      t.match(await refused, { error: { code: 'ERR_SKEIN_WIRE_VERSION', detail: { ours: releaseLevel, theirs: 9 } } })
+      t.match(await refused, { error: { code: 'ERR_SKEIN_WIRE_VERSION', detail: { ours: releaseLevel, theirs: 99 } } })
     })
 
     t.test('nobody at the address is ERR_SKEIN_UNREACHABLE; a taken port is ERR_SKEIN_PORT_IN_USE', async (t) => {

@@ -2,7 +2,7 @@
 // so fix the code. `scripts/record-replay.mjs` shows the operations of each log.
 import { testDirectories, testEntries } from './recordings.js'
 
-for (const release of ['0.6.0', '0.7.0'] as const) {
+for (const release of ['0.6.0', '0.7.0', '0.8.0'] as const) {
   testDirectories(release)
   testEntries(release, 'snapshots')
 }
