@@ -66,6 +66,12 @@ export function routedInstead(
 /** Documentation addresses (RFC 5737, RFC 3849). Looking them up finds the default route. */
 export const anywhere = ['192.0.2.1', '2001:db8::1']
 
+/** Whether the host has several IPv4 addresses that others might dial, as a container on two networks does. */
+export function hasSeveralNetworks(interfaces: readonly InterfaceAddress[]): boolean {
+  const outside = interfaces.filter((each) => !each.internal && !each.isEngineBridge && !unanswered.test(each.address))
+  return outside.filter(({ family }) => family === 'IPv4').length > 1
+}
+
 export function hasAddress(interfaces: readonly InterfaceAddress[], hostPort: string): boolean {
   return interfaces.some(({ address }) => address === parseHostPort(hostPort)?.host)
 }

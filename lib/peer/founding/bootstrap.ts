@@ -117,6 +117,11 @@ export class Bootstrap {
     return this.#obstacles.describe(present) + probing
   }
 
+  /** See `FoundingObstacles.wrongAddresses`. */
+  get wrongAddresses(): string | undefined {
+    return this.#obstacles.wrongAddresses(this.#core.present(this.#world.clock.now()))
+  }
+
   /** See `Probes.skipped`. */
   get skipped(): readonly string[] {
     return this.#probes.skipped
@@ -274,7 +279,7 @@ export class Bootstrap {
         }
         const request: MeetRequest = { secret: token.secret, expect, from: self, known: this.#known(), question }
         const { from, known, answer } = readMeetAnswer(await link.call('join.meet', request, { deadlineMs: callMs }))
-        this.#obstacles.answered(address)
+        this.#obstacles.answered(address, from?.id)
         if (from !== undefined) this.#meet(from, known)
         const { id, name } = from ?? { id: '', name: '' }
         // The address may be an alias of our own.

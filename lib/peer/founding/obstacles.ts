@@ -8,12 +8,16 @@ const rememberMs = 5_000
 const patienceMs = 5_000
 /** Maximum number of addresses in one log line. */
 const toldMax = 8
+const addressRemedy =
+  'Set advertise to an address or name that the other peers can reach. Containers on several hosts can use a routed network instead (skein deploy --routed)'
 
 export class FoundingObstacles {
   readonly #name: string
   readonly #expect: number
   /** Address → why the last request failed. */
   readonly #unanswered = new Map<string, string>()
+  /** Address → the id of the participant that last responded there. */
+  readonly #responders = new Map<string, string>()
   /** This peer's address, if the join string does not name it. */
   #unnamed: string | undefined
   #unresolved: readonly string[] = []
@@ -25,12 +29,14 @@ export class FoundingObstacles {
     this.#expect = expect
   }
 
-  answered(address: string): void {
+  answered(address: string, id?: string): void {
+    if (id !== undefined) this.#responders.set(address, id)
     this.#unanswered.delete(address)
     this.#otherNumbers.delete(address)
   }
 
   unanswered(address: string, error: unknown): void {
+    this.#responders.delete(address)
     const namesAddress =
       (isSkeinError(error, 'ERR_SKEIN_UNREACHABLE') && error.detail.address === address) ||
       (isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER') && error.detail.reason === 'unrecognized')
@@ -69,8 +75,26 @@ export class FoundingObstacles {
     return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'expect', got: this.#expect })
   }
 
-  /** One line that lists the present participants and the known addresses of missing ones. */
+  /** Names the participants that respond at some address, but not at the one that they advertise. Undefined if there is none. */
+  wrongAddresses(present: readonly Attendee[]): string | undefined {
+    const reached = new Set(this.#responders.values())
+    const own = present.find(({ name }) => name === this.#name)
+    const wrong = present.flatMap(({ id, name, address }) => {
+      if (id === own?.id || !reached.has(id)) return []
+      if (address === own?.address) return `${name} advertises ${address}, the same address as this peer`
+      if (this.#unanswered.has(address)) return `${name} advertises ${address}, which this peer cannot reach`
+      return (this.#responders.get(address) ?? id) === id ? [] : `${name} advertises ${address}, where another peer responds`
+    })
+    return wrong.length === 0 ? undefined : `${wrong.slice(0, toldMax).join('; ')}. ${addressRemedy}`
+  }
+
+  /** One line that lists the present participants, the known addresses of missing ones, and wrong addresses. */
   describe(present: readonly Attendee[]): string {
+    const wrong = this.wrongAddresses(present)
+    return this.#attendance(present) + (wrong === undefined ? '' : `; but ${wrong}`)
+  }
+
+  #attendance(present: readonly Attendee[]): string {
     const names = present.map(({ name }) => (name === this.#name ? `${name} (this peer)` : name))
     const here = `${present.length} of ${this.#expect} here: ${names.join(', ')}`
     const addresses = new Set(present.map(({ address }) => address))

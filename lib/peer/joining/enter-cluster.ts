@@ -100,6 +100,9 @@ export class ClusterJoin {
       )
       const end = await ended
       if (end.type === 'decided' && end.beginning.members.some((each) => each.id === id)) warnOfBootstrap(logger, meeting.skipped)
+      // A majority can bootstrap without the peers that it cannot dial.
+      const { wrongAddresses } = meeting
+      if (wrongAddresses !== undefined) logger.warn({}, `some managers cannot be reached: ${wrongAddresses}`)
       return end
     } finally {
       this.#meeting = undefined

@@ -10,6 +10,7 @@ import { headOf } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { Identity } from '../../protocol/security/index.js'
 import { Ingress } from '../../runtime/ingress/index.js'
+import { awaitNames } from '../address/await-names.js'
 import { hasAddress, isOnBridge, namedAddress, widenedListen } from '../address/choose-address.js'
 import { followAddress } from '../address/follow-address.js'
 import { advertisedAddress, listenAgain, openPool } from '../address/listen.js'
@@ -107,8 +108,17 @@ function onRaftFrame(peer: PeerState, from: string, whole: Uint8Array): void {
 }
 
 export async function chooseAddress(peer: PeerState): Promise<void> {
+  const {
+    seeds,
+    clock,
+    stopping: { signal },
+  } = peer
+  if (seeds !== undefined && peer.plan?.invitation?.token.seed !== undefined) {
+    await awaitNames({ ...peer.options, seeds, bound: peer.thePool().address, interfaces: hostAddresses(), clock, signal })
+    throwIfStopping(signal)
+  }
   const others = [
-    ...((await peer.seeds?.list()) ?? []),
+    ...((await seeds?.list()) ?? []),
     ...peer.managerAddresses().flatMap((each) => (each.node === peer.id ? [] : [each.address])),
   ]
   const surroundings = { interfaces: hostAddresses(), sourceTo: hostSourceTo, others, last: peer.stored?.address }

@@ -66,3 +66,28 @@ t.test('a founder that is alone, at an address that nobody dials, is told to set
   obstacles.named(['a:1', 'a:5'], 'a:5')
   t.notMatch(obstacles.describe([me]), /listen/)
 })
+
+t.test('a founder names the peers that respond, but not at the address that they advertise', async (t) => {
+  const obstacles = new FoundingObstacles('me', 2)
+  obstacles.answered('proxy:1', 'ally')
+  t.equal(obstacles.describe([me, ally]), '2 of 2 here: me (this peer), ally')
+  t.match(
+    obstacles.describe([me, { ...ally, address: me.address }]),
+    /here: .*; but ally advertises me:1, the same address as this peer\. Set advertise .*--routed/,
+  )
+  obstacles.unanswered(ally.address, new Error('refused'))
+  t.match(obstacles.wrongAddresses([me, ally]), 'ally advertises ally:1, which this peer cannot reach')
+  obstacles.answered(ally.address, 'third')
+  t.match(obstacles.wrongAddresses([me, ally]), 'ally advertises ally:1, where another peer responds')
+  obstacles.answered(ally.address, 'ally')
+  t.equal(obstacles.wrongAddresses([me, ally]), undefined)
+})
+
+t.test('a peer that has stopped or was replaced has no wrong address', async (t) => {
+  const obstacles = new FoundingObstacles('me', 3)
+  obstacles.answered(ally.address, 'ally')
+  obstacles.unanswered(ally.address, new Error('refused'))
+  t.equal(obstacles.wrongAddresses([me, ally]), undefined)
+  obstacles.answered(ally.address, 'heir')
+  t.equal(obstacles.wrongAddresses([me, ally, { ...attendee('heir'), address: ally.address }]), undefined)
+})

@@ -1,0 +1,42 @@
+/** Delays a founder's choice of its address until the names of its join string show which network it shares with the others. */
+import type { Clock } from '../../base/clock.js'
+import type { Logger } from '../../base/logger.js'
+import { pause } from '../../base/pause.js'
+import type { Seeds } from '../../control/client/connection/seeds.js'
+import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
+import { hasSeveralNetworks } from './choose-address.js'
+
+export interface NamesWorld {
+  readonly seeds: Seeds
+  /** Where the peer listens; '' when it only dials out. */
+  readonly bound: string
+  readonly advertise: string | undefined
+  readonly expect: number | undefined
+  readonly interfaces: readonly InterfaceAddress[]
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly signal: AbortSignal
+}
+
+/** The wait is bounded because a founder whose names never resolve can still be found by the others. */
+const waitMs = 30_000
+const retryMs = 250
+
+/**
+ * A container often starts before `tasks.NAME` lists it, and its default route may be a bridge that ends at its host. A peer
+ * that joins corrects such an address later (`follow-address`), but founders with wrong addresses never elect a leader.
+ */
+export async function awaitNames(world: NamesWorld): Promise<void> {
+  const { seeds, bound, advertise, expect = 1, interfaces, clock, logger, signal } = world
+  const hasChoice = bound !== '' && advertise === undefined && isAnywhere(bound) && hasSeveralNetworks(interfaces)
+  if (expect === 1 || !hasChoice) return
+  const endMs = clock.now() + waitMs
+  while (!signal.aborted && (await seeds.list()).length === 0) {
+    if (clock.now() >= endMs) {
+      const words = 'no name of the join string resolves, so this peer advertises the address of its default route'
+      logger.warn({ names: seeds.unknown }, `${words}; if the other peers are on another network, set advertise`)
+      return
+    }
+    await pause(clock, retryMs, signal)
+  }
+}
