@@ -26,6 +26,7 @@ import type { Build } from './parcel.js'
 import { isManager, planServers, type Work } from './plan.js'
 import { withTargets } from './records.js'
 import { type Founding, openFounding, type RestoreServersOptions } from './restore.js'
+import { hasRoutedNetwork } from './routing.js'
 import { serverError } from './ssh.js'
 
 /** The options of `addServers`. */
@@ -180,7 +181,7 @@ async function findCluster(
     if (isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')) refuse([error])
     if (managers.every(({ facts }) => facts.unit?.isActive)) return { cluster: { id, nodes: undefined }, outage: error as Error }
   }
-  return { cluster: { id, nodes: stale ? undefined : items } }
+  return { cluster: { id, nodes: stale ? undefined : items, isRouted: await hasRoutedNetwork(client) } }
 }
 
 /** The short-lived key with which commands on a manager reach its peer. */
@@ -301,5 +302,8 @@ async function warningsOf(jobs: readonly Job[], client: Client, o: AddOptions): 
   const texts = found.flatMap(({ check, text, remedy, unknown }) =>
     check === 'datagrams' && unknown ? early : `${check}: ${text}${remedy ? `; ${remedy}` : ''}`,
   )
+  // Only the restored cluster knows its networks, so the plan could not include them.
+  if (o.restore !== undefined && !o.routed && (await hasRoutedNetwork(client)))
+    texts.push('the restored cluster has routed networks; prepare the servers for them with skein server add --routed')
   return [...texts, ...visitors.flat()]
 }

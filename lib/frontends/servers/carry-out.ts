@@ -8,10 +8,21 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Situation } from './draft.js'
 import type { ChangeOptions } from './fleet.js'
 import type { Server } from './inspect.js'
-import { adopt, installDocker, prepareDirectory, restart, switchTo, upload, uploadAcme, writeFiles } from './install.js'
+import {
+  adopt,
+  installDocker,
+  installPackages,
+  prepareDirectory,
+  restart,
+  switchTo,
+  upload,
+  uploadAcme,
+  writeFiles,
+} from './install.js'
 import { type NodeOptions, skeinIn } from './node-source.js'
 import { type Build, packSkein } from './parcel.js'
 import type { Work } from './plan.js'
+import { enableWireGuard } from './routing.js'
 import { checkSettings, type ServerSettings } from './settings.js'
 import { changeEnv, paths } from './unit.js'
 
@@ -19,6 +30,8 @@ import { changeEnv, paths } from './unit.js'
 export interface InstallOptions extends ChangeOptions, NodeOptions {
   /** They reach every server of the cluster, and those that are added later. */
   readonly settings?: ServerSettings | undefined
+  /** Prepares the servers for routed networks, by installing WireGuard. That also happens if the cluster has such a network. */
+  readonly routed?: boolean | undefined
 }
 
 /** Checks the options, and packs this skein. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -28,6 +41,8 @@ export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
     if (got !== undefined && !form.test(got)) throw invalidOption(option, `${option}: expected ${words}`, got)
   }
   checkSettings(settings)
+  if (o.routed !== undefined && typeof o.routed !== 'boolean')
+    throw invalidOption('routed', 'routed: expected true or false', o.routed)
   expect('node-mirror', nodeMirror, /^https?:\/\/[^\s@]+$/, 'an http or https URL without credentials')
   expect('node-sha256', nodeSha256, /^[\da-f]{64}$/, '64 hexadecimal digits')
   for (const { name, address } of Object.values(chosen)) {
@@ -44,7 +59,7 @@ export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
   const build = packSkein()
   const names = { skein: build.skein.name, acme: build.acme?.name, acmeCommand: build.acmeCommand }
   const nodeOptions = { node, nodeMirror, nodeSha256: nodeSha256 ?? fileSha256 }
-  return { build, situation: { build: names, settings, chosen, wallMs: systemClock.wallMs(), ...nodeOptions } }
+  return { build, situation: { build: names, settings, chosen, routed: o.routed, wallMs: systemClock.wallMs(), ...nodeOptions } }
 }
 
 async function checksumOf(node: string): Promise<string> {
@@ -57,13 +72,14 @@ async function checksumOf(node: string): Promise<string> {
   return hash.digest('hex')
 }
 
-/** Brings Docker, Node and skein. No peer is affected yet. */
+/** Brings Docker, WireGuard, Node and skein. No peer is affected yet. */
 export async function bringSoftware(server: Server, work: Work, build: Build, o: InstallOptions): Promise<void> {
   const { target } = server.facts
   if (work.needsDocker) {
     o.onProgress?.(`${target}: installing Docker`)
     await installDocker(server)
   }
+  await installPackages(server, work.routing.packages)
   if (work.adoptAs !== undefined) await adopt(server, work.adoptAs)
   if (skeinIn(work.folder) === build.skein.name) await upload(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
@@ -83,6 +99,7 @@ export async function configure(
   const { shell, facts } = server
   const { start, folder, files } = work
   if (work.isNew || facts.unit === undefined) await prepareDirectory(server, work.asideAs)
+  await enableWireGuard(server, work.routing)
   const firstStart = { [paths.firstStart]: changeEnv('', { SKEIN_JOIN: first.join ?? null }) }
   // Both files come before the unit, so that an interrupted run neither forgets the restart nor founds a cluster.
   if (start === 'restart') await writeFiles(shell, { [paths.dueRestart]: '' })

@@ -14,12 +14,16 @@ export type KnownNode = Pick<Node, 'id' | 'name' | 'role' | 'becoming' | 'state'
 export interface Situation extends NodeOptions {
   readonly servers: readonly Facts[]
   /** Undefined if the first server founds a cluster. `nodes` is undefined while no leader can list them. */
-  readonly cluster: { readonly id: string | undefined; readonly nodes: readonly KnownNode[] | undefined } | undefined
+  readonly cluster:
+    | { readonly id: string | undefined; readonly nodes: readonly KnownNode[] | undefined; readonly isRouted?: boolean }
+    | undefined
   readonly build: { readonly skein: string; readonly acme: string | undefined; readonly acmeCommand: string }
   readonly settings: ServerSettings
   /** By target, the node's name and its address for other servers. */
   readonly chosen: Readonly<Record<string, { readonly name?: string | undefined; readonly address?: string | undefined }>>
   readonly firewall: boolean
+  /** The caller has asked to prepare the servers for routed networks. */
+  readonly routed?: boolean | undefined
   readonly wallMs: number
   /** For `server install`, which also moves a member to this version. */
   readonly switchesVersion?: boolean

@@ -18,7 +18,7 @@ export function missingRules(
   port: number,
   sources: readonly string[],
 ): string[] {
-  const mention = (word: number | string) => present.filter((rule) => rule.split(/[ ,]|\/(?=tcp|udp)/).includes(String(word)))
+  const mention = (word: number | string) => present.filter((rule) => mentions(rule, word))
   const isOpen = mention(port).some((rule) => /^ufw allow \d+(?: |$)/.test(rule))
   const closed = sources.filter(
     (source) => !isOpen && !mention(source).some((rule) => mention(port).includes(rule) && !rule.includes(' proto ')),
@@ -29,9 +29,23 @@ export function missingRules(
   ]
 }
 
-/** The addresses that skein's own rules admit to the peer's port. */
+/** The rules for WireGuard's port that ufw lacks. */
+export function missingUdpRules(present: readonly string[], port: number, sources: readonly string[]): string[] {
+  const ofPort = present.filter((rule) => mentions(rule, port) && !mentions(rule, 'tcp'))
+  if (ofPort.some((rule) => /^ufw allow \d/.test(rule))) return []
+  return sources
+    .filter((source) => !ofPort.some((rule) => mentions(rule, source)))
+    .map((source) => `allow from ${source} to any port ${port} proto udp`)
+}
+
+function mentions(rule: string, word: number | string): boolean {
+  return rule.split(/[ ,]|\/(?=tcp|udp)/).includes(String(word))
+}
+
+/** The addresses that skein's own rules admit to the peer's ports. */
 export function admittedSources(present: readonly string[]): string[] {
-  return present.flatMap((rule) => /^ufw allow from (\S+) to any port \d+ comment 'skein'$/.exec(rule)?.[1] ?? [])
+  const own = /^ufw allow from (\S+) to any port \d+(?: proto udp)? comment 'skein'$/
+  return [...new Set(present.flatMap((rule) => own.exec(rule)?.[1] ?? []))]
 }
 
 /** Oracle Cloud's images admit only ssh through that file, whatever the provider's firewall allows. */

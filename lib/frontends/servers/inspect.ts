@@ -34,6 +34,10 @@ export interface Facts {
   readonly freeBytes: { readonly versions: number; readonly dir: number }
   /** The rules of an active ufw, as the commands that add them. */
   readonly ufw: readonly string[] | undefined
+  /** The installed programs among those that routed networks use. */
+  readonly networkTools: readonly string[]
+  /** Whether the kernel has WireGuard, or can load it. */
+  readonly hasWireGuardModule: boolean
   /** The programs of Node that can be copied. */
   readonly nodes: readonly { readonly version: string; readonly path: string }[]
   /** The folders in /opt/skein, and the one that `current` leads to. */
@@ -92,6 +96,8 @@ const hostQuestions = {
   listeners: `cd /proc/net; grep -H ':0000 0A ' tcp tcp6; grep -H ':0000 07 ' udp udp6`,
   programs: 'ss -Hlntup',
   ufw: `grep -qi '^ENABLED=.*yes' /etc/ufw/ufw.conf && ufw status | grep -qx 'Status: active' && ufw show added`,
+  networkTools: 'for name in wg ip iptables-restore wireguard-go; do command -v $name >/dev/null && echo $name; done',
+  wireGuardModule: '{ [ -d /sys/module/wireguard ] || modprobe -nq wireguard; } && echo yes',
   nodes: `for node in node ${paths.versions}/current/bin/node; do $node -p "${describeNode}"; done`,
   folders: `ls ${paths.versions}`,
   current: `basename "$(readlink -e ${paths.versions}/current)"`,
@@ -109,15 +115,8 @@ export async function inspect(shell: Shell): Promise<Facts> {
   const found = chooseUnit(target, host.units)
   const name = found?.name ?? 'skein.service'
   const envFiles = [...new Set(found?.envFiles.filter((path) => path !== paths.firstStart))]
-  const files = await ask(
-    shell,
-    Object.fromEntries(
-      [paths.command, paths.env, paths.unit(name), paths.dropIn(name), ...envFiles].map((path) => [
-        path,
-        commandText(['cat', path]),
-      ]),
-    ),
-  )
+  const written = [paths.command, paths.env, paths.unit(name), paths.dropIn(name), paths.wireGuardModule, paths.wireGuardSockets]
+  const files = await ask(shell, Object.fromEntries([...written, ...envFiles].map((path) => [path, commandText(['cat', path])])))
   const env = { ...found?.env, ...readEnv(envFiles.map((path) => files[path]).join('\n')) }
   const flags = expand(found?.flags ?? [], hostname, env)
   const dir = flagValue(flags, 'dir') ?? env.SKEIN_DIR ?? (found === undefined ? paths.dir : '')
@@ -151,6 +150,8 @@ export async function inspect(shell: Shell): Promise<Facts> {
     }),
     freeBytes: { versions, dir: ofDir },
     ufw: host.ufw === '' ? undefined : linesOf(host.ufw).filter((line) => line.startsWith('ufw ')),
+    networkTools: linesOf(host.networkTools),
+    hasWireGuardModule: host.wireGuardModule !== '',
     nodes: [...host.nodes.matchAll(/^([\d.]+) (.+)$/gm)].map(([, version = '', path = '']) => ({ version, path })),
     folders: linesOf(host.folders).filter((folder) => /^\d/.test(folder)),
     current: linesOf(host.current)[0],

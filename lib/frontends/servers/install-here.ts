@@ -6,6 +6,8 @@ import { bringSoftware, configure, type InstallOptions, prepare } from './carry-
 import { refuse, type ServerChange } from './fleet.js'
 import { inspect } from './inspect.js'
 import { planServers, type Work } from './plan.js'
+import { hasRoutedNetwork } from './routing.js'
+import { wireGuardPort } from './routing-plan.js'
 import { localShell } from './ssh.js'
 
 /** The options of `installServer`. A machine without a peer needs either `found` or `join`. */
@@ -34,8 +36,8 @@ export async function installServer(o: InstallServerOptions): Promise<ServerChan
   const isMember = Boolean(facts.identity?.cluster)
   if (found ? join !== undefined : join === undefined && !isMember)
     throw invalidOption('join', 'join: give either --found, or a join string with --join-stdin or SKEIN_JOIN', undefined)
-  const id = isMember && join !== undefined ? await clusterOf(join, o) : undefined
-  const cluster = found && !isMember ? undefined : { id, nodes: undefined }
+  const { id, isRouted = false } = join === undefined ? {} : await clusterOf(join, o)
+  const cluster = found && !isMember ? undefined : { id, nodes: undefined, isRouted }
   // The Node that runs this command may be on nobody's PATH.
   const isCopyable = !Reflect.get(process.config.variables, 'node_shared')
   const nodes = [...facts.nodes, ...(isCopyable ? [{ version: process.versions.node, path: process.execPath }] : [])]
@@ -55,19 +57,24 @@ export async function installServer(o: InstallServerOptions): Promise<ServerChan
   await bringSoftware(server, work, build, o)
   await configure(server, work, join === undefined ? {} : { join: join.trim() })
   const ports = `${work.address?.port} (TCP and UDP) from the other servers, and ${work.webPorts.filter(Boolean).join(' and ')} from anywhere`
+  const udpPort = work.routing.bootFile && wireGuardPort(work.flags, work.address?.port)
+  const closed = [
+    ...(isMember ? [] : [ports]),
+    ...(udpPort ? [`${udpPort} (UDP) from the other servers, for routed networks`] : []),
+  ]
   return {
     plan,
     isApplied: true,
-    warnings: facts.ufw && !isMember ? [`ufw is active, and was not changed; allow port ${ports}`] : [],
+    warnings: facts.ufw ? closed.map((each) => `ufw is active, and was not changed; allow port ${each}`) : [],
   }
 }
 
-/** Undefined if the cluster does not answer, or no longer accepts the string. A member does not need it. */
-async function clusterOf(join: string, { signal }: InstallOptions): Promise<string | undefined> {
+/** Empty if the cluster does not answer, or no longer accepts the string. The installation goes on without it. */
+async function clusterOf(join: string, { signal }: InstallOptions): Promise<{ id?: string; isRouted?: boolean }> {
   try {
     await using client = await connect(join, { signal })
-    return (await client.clusterStatus()).cluster
+    return { id: (await client.clusterStatus()).cluster, isRouted: await hasRoutedNetwork(client) }
   } catch {
-    return undefined
+    return {}
   }
 }

@@ -15,6 +15,11 @@ const locked = 'exec 9>/run/skein.lock; flock 9'
 const inPart = `${locked}; mkdir -p ${part}; cd ${part}`
 const finishPart = `chmod -R u=rwX,go=rX .; sync -f .; cd /; [ -e "$1" ] || mv ${part} "$1"; rm -rf ${part}; sync -f "$1"`
 
+/** On a new server, cloud-init or the daily upgrade may hold apt's locks. */
+const aptInstall = `dpkg --configure -a || true
+    for try in $(seq 60); do apt-get update 2>&1 | tee /dev/stderr | grep -q 'Could not get lock' || break; sleep 5; done
+    apt-get install -qy -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300`
+
 const dockerConfig = '/etc/docker/daemon.json'
 
 /** Sets `version` from `bin/node`, or calls `fail`. The official builds of Node 25 and later need a library that minimal servers lack. */
@@ -46,17 +51,26 @@ async function enableLiveRestore(shell: Shell): Promise<void> {
 /** Installs Docker if it is missing, and starts it. An existing engine keeps its settings. */
 export async function installDocker({ shell, facts }: Server): Promise<void> {
   if (facts.docker === 'missing') await enableLiveRestore(shell)
-  await shell.run(`${locked}; export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
-    # Output goes to a file, so that a lost connection does not stop dpkg halfway.
-    trap '[ $? = 0 ] || { echo "Docker could not be installed:"; tail -n 8 /var/log/skein-docker.log; } >&2' EXIT
-    { if ! command -v dockerd || dpkg-query -Wf '\${Status}' docker.io | grep -E 'unpacked|half'; then
-        dpkg --configure -a || true
-        # On a new server, cloud-init or the daily upgrade may hold apt's locks.
-        for try in $(seq 60); do apt-get update 2>&1 | tee /dev/stderr | grep -q 'Could not get lock' || break; sleep 5; done
-        apt-get install -qy -o Dpkg::Use-Pty=0 -o DPkg::Lock::Timeout=300 --install-recommends docker.io
-      fi
-      systemctl enable --now docker
-    } </dev/null >>/var/log/skein-docker.log 2>&1`)
+  const script = `if ! command -v dockerd || dpkg-query -Wf '\${Status}' docker.io | grep -E 'unpacked|half'; then
+      ${aptInstall} --install-recommends docker.io
+    fi
+    systemctl enable --now docker`
+  await shell.run(logged('Docker', '/var/log/skein-docker.log', script))
+}
+
+/** Leaves out recommended packages, because wireguard-tools recommends a kernel. */
+export async function installPackages({ shell }: Server, packages: readonly string[]): Promise<void> {
+  if (packages.length === 0) return
+  const script = `${aptInstall} --no-install-recommends "$@"`
+  await shell.run(logged(packages.join(', '), '/var/log/skein-packages.log', script), { args: packages })
+}
+
+/** Output goes to a file, so that a lost connection does not stop dpkg halfway. */
+function logged(what: string, log: string, script: string): string {
+  return `${locked}; export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
+    trap '[ $? = 0 ] || { echo "${what} could not be installed:"; tail -n 8 ${log}; } >&2' EXIT
+    { ${script}
+    } </dev/null >>${log} 2>&1`
 }
 
 /** Puts this skein and a Node beside the other versions, unless they are there. The peer is not affected. */
@@ -185,7 +199,7 @@ export async function removeContainers({ shell }: Server, node: string): Promise
   await shell.run(script, { args: [node] })
 }
 
-/** Removes what skein has installed, except Docker. `purge` also deletes the directory, the settings and the cluster's volumes. */
+/** Removes what skein has installed, except packages. `purge` also deletes the directory, the settings and the cluster's volumes. */
 export async function uninstall({ shell, facts }: Server, { purge }: { readonly purge: boolean }): Promise<void> {
   const unit = paths.unit(setupOf(facts, '').name)
   const data = `if [ -n "$3" ] && command -v docker >/dev/null; then
@@ -196,6 +210,7 @@ export async function uninstall({ shell, facts }: Server, { purge }: { readonly 
     rmdir "$2" 2>/dev/null || true
     rm -rf "$2".removed-* ${paths.env}; userdel skein 2>/dev/null || true`
   const script = `${locked}; ${purge ? data : ':'}
+    rm -f ${paths.wireGuardModule} ${paths.wireGuardSockets}
     rm -rf "$1" "$1.d" ${paths.firstStart} ${paths.dueRestart}; systemctl daemon-reload; systemctl reset-failed "\${1##*/}" 2>/dev/null || true
     if grep -qs 'Written by skein' ${paths.command}; then rm ${paths.command}; fi; rm -rf ${paths.versions}`
   await shell.run(script, { args: [unit, facts.dir, facts.identity?.cluster ?? ''] })

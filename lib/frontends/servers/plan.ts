@@ -1,10 +1,12 @@
 /** Decides what `server add` and `server install` do on each server, and what forbids it. Pure. */
-import { formatHostPort, parseHostPort } from '../../base/host-port.js'
+import { formatHostPort } from '../../base/host-port.js'
 import { commandText } from '../../base/text/command-text.js'
 import { memory } from '../../base/text/size-text.js'
 import { type Draft, draftServers, type KnownNode, realNodes, type Situation } from './draft.js'
-import { admittedSources, missingRules } from './firewall.js'
+import { admittedSources } from './firewall.js'
+import { hostsOf, peerRules, wireGuardRules } from './firewall-plan.js'
 import { archOf, describeNodeSource, nodeWarnings, oldestNode, skeinIn } from './node-source.js'
+import { planRouting, type RoutingWork, routingNeed, routingObstacles, routingSteps } from './routing-plan.js'
 import { changeFlags, flagValue, inherited, letsEncrypt, webPorts } from './settings.js'
 import { serverError } from './ssh.js'
 import { expand, paths } from './unit.js'
@@ -13,6 +15,7 @@ export interface Work extends Draft {
   readonly rules: readonly string[]
   /** Addresses that skein's ufw rules admit, but that no server has any more. */
   readonly staleSources: readonly string[]
+  readonly routing: RoutingWork
   readonly isPromoted: boolean
 }
 
@@ -28,10 +31,15 @@ export function planServers(situation: Situation) {
   const others = nodes.filter(({ id }) => !situation.servers.some(({ identity }) => identity?.node === id))
   const seesAll = situation.cluster?.nodes !== undefined && others.length === 0
   const inUse = drafts.flatMap((each) => [...hostsOf(each), ...each.facts.interfaces])
+  const need = routingNeed({ isRequested: situation.routed, isInUse: situation.cluster?.isRouted })
+  const members = { servers: drafts, others }
+  const rulesOf = (own: Draft) => [...peerRules(own, members), ...(need ? wireGuardRules(own, members) : [])]
+  const unprepared = routingObstacles(situation.servers, need)
   const works = drafts.map(
     (each): Work => ({
       ...each,
-      rules: situation.firewall ? rulesOf(each, drafts, others) : [],
+      rules: situation.firewall ? rulesOf(each) : [],
+      routing: planRouting(each.facts, need),
       staleSources:
         situation.firewall && seesAll ? admittedSources(each.facts.ufw ?? []).filter((source) => !inUse.includes(source)) : [],
       isPromoted: promoted.includes(each),
@@ -41,7 +49,7 @@ export function planServers(situation: Situation) {
   return {
     works,
     servers: servers.filter(({ steps }) => steps.length > 0),
-    notes: [...new Set(works.flatMap((work) => [...notesOf(work, situation)]))],
+    notes: [...new Set(works.flatMap((work) => [...notesOf(work, situation)])), ...unprepared.notes],
     /** The nodes that this run cannot change. */
     skipped: others.map(({ name, state }) =>
       state === 'down'
@@ -51,6 +59,7 @@ export function planServers(situation: Situation) {
     problems: [
       ...works.flatMap((work) => [...problemsOf(work, situation), ...shortagesOf(work, situation)]),
       ...others.flatMap((node) => conflictWith(node, works) ?? []),
+      ...unprepared.problems,
     ],
   }
 }
@@ -81,21 +90,6 @@ function toPromote(drafts: readonly Draft[], nodes: readonly KnownNode[]): reado
   return managers > 0 && managers + workers.length >= 3 ? workers.slice(0, Math.max(0, 3 - managers)) : []
 }
 
-/** A peer without `--advertise` follows its host's address, so the address that it has stored may be an old one. */
-function hostsOf({ facts, address, flags }: Draft): string[] {
-  const isCurrent =
-    address && (flagValue(flags, 'advertise') !== undefined || !facts.unit?.isOwn || facts.interfaces.includes(address.host))
-  return [...(isCurrent ? [address.host] : []), ...facts.addresses]
-}
-
-/** @param nodes Those that none of the drafts runs. */
-function rulesOf(own: Draft, drafts: readonly Draft[], nodes: readonly KnownNode[]): string[] {
-  const all = new Set([...drafts.flatMap(hostsOf), ...nodes.flatMap(({ address }) => parseHostPort(address)?.host ?? [])])
-  const family = own.address?.host.includes(':') ? /:/ : /^[\d.]+$/
-  const sources = [...all].filter((host) => family.test(host) && !hostsOf(own).includes(host))
-  return own.facts.ufw === undefined ? [] : missingRules(own.facts.ufw, own.webPorts, own.address?.port ?? 0, sources)
-}
-
 function* stepsOf(work: Work): Generator<string> {
   const { facts, folder, start, name, address, adoptAs } = work
   const { unit } = facts
@@ -104,6 +98,7 @@ function* stepsOf(work: Work): Generator<string> {
   if (adoptAs) yield `adopt ${unit?.name} with skein ${unit?.manual?.version}, its flags and ${facts.dir}`
   if (folder !== (adoptAs ?? facts.current)) yield `install skein ${skeinIn(folder)}, with ${describeNodeSource(work.source)}`
   if (work.needsAcme) yield 'install acme-client'
+  yield* routingSteps(work.routing)
   if (work.asideAs) yield `move the directory of the removed node to ${work.asideAs}`
   if (Object.keys(work.files).length > 0) yield `write ${Object.keys(work.files).join(', ')}`
   for (const rule of work.rules) yield `ufw ${rule}`

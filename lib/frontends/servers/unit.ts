@@ -12,6 +12,9 @@ export const paths = {
   firstStart: '/etc/skein.join',
   /** Exists while the peer runs with older settings than its files have. */
   dueRestart: '/run/skein.restart',
+  /** A server that is prepared for routed networks has one of these two, depending on whether its kernel has WireGuard. */
+  wireGuardModule: '/etc/modules-load.d/skein.conf',
+  wireGuardSockets: '/etc/tmpfiles.d/skein.conf',
   unit: (name: string) => `/etc/systemd/system/${name}`,
   dropIn: (name: string) => `/etc/systemd/system/${name}.d/zz-skein.conf`,
 } as const

@@ -29,8 +29,11 @@ import {
   nodeWarnings,
 } from './node-source.js'
 import { withTargets } from './records.js'
+import { hasRoutedNetwork } from './routing.js'
+import { routingNeed, routingObstacles } from './routing-plan.js'
 import { serverError } from './ssh.js'
 import { gateObstacles, holderOf, isVoter, ownHold, restartedTasks, turnOf, weakened } from './upgrade-plan.js'
+import { routingJobs, runRoutingJobs, withRoutingSteps } from './upgrade-routing.js'
 import { beginSwitch, endSwitch, nodeVersionIn, type Running, removeOldVersions, runningOn, switchBack } from './upgrade-steps.js'
 
 /** The options of `upgradeServers`. */
@@ -41,6 +44,10 @@ export interface UpgradeOptions extends ChangeOptions, NodeOptions {
   readonly backup: string
   /** Seals the backup. Default: a random one, which is written beside the backup as `BACKUP.passphrase`. */
   readonly passphrase?: string | undefined
+  /** Prepares the servers for routed networks, by installing WireGuard. That also happens if the cluster has such a network. */
+  readonly routed?: boolean | undefined
+  /** Whether to add the rules for routed networks to an active ufw. Default true. */
+  readonly firewall?: boolean | undefined
 }
 
 interface Job extends Server {
@@ -92,6 +99,13 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
     source: nodeSource(server.facts, situation),
   }))
   refuse(jobs.flatMap((job) => obstacleOf(job, level) ?? []))
+  const need = routingNeed({ isRequested: o.routed, isInUse: await hasRoutedNetwork(client) })
+  const obstacles = routingObstacles(
+    jobs.map(({ facts }) => facts),
+    need,
+  )
+  refuse(obstacles.problems)
+  const routing = routingJobs(jobs, nodes, { need, firewall: o.firewall ?? true })
   const due = jobs.filter((job) => needsRestart(job) || job.running.previous)
   const skipped = nodes
     .filter((node) => !jobs.some((job) => job.node === node))
@@ -99,10 +113,15 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
   const described = await describe(client, due, nodes, o)
   const summary = `upgrade the cluster ${cluster} to skein ${skein}`
   const oldNodes = new Set(jobs.flatMap(({ source }) => nodeWarnings(source.version, situation.wallMs)))
-  const plan = { summary, servers: described.servers, notes: [...described.notes, ...oldNodes, ...skipped] }
+  const plan = {
+    summary,
+    servers: withRoutingSteps(described.servers, routing),
+    notes: [...described.notes, ...obstacles.notes, ...oldNodes, ...skipped],
+  }
   if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
 
   await o.onContext?.(withTargets(o.context, o.context.targets, opened.servers))
+  const unprepared = await runRoutingJobs(routing, need)
   if (due.length > 0) {
     await backUp(client, o)
     const uploads = due.map(async (job) => {
@@ -122,7 +141,7 @@ export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
     jobs.flatMap((job) => (job.source.version === undefined ? nodeVersionIn(job, job.folder) : [])),
   )
   const oldArchives = new Set(unpacked.flatMap((version) => nodeWarnings(version, situation.wallMs)))
-  return { plan, isApplied: true, warnings: [...skipped, ...oldArchives, ...(await finish(client, jobs, o))] }
+  return { plan, isApplied: true, warnings: [...skipped, ...unprepared, ...oldArchives, ...(await finish(client, jobs, o))] }
 }
 
 function needsRestart({ facts, running, folder }: Job): boolean {

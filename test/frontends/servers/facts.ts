@@ -23,6 +23,8 @@ export function bare(n: number, more: Partial<Facts> = {}): Facts {
     listeners: [],
     freeBytes: { versions: 2 ** 33, dir: 2 ** 33 },
     ufw: undefined,
+    networkTools: ['ip'],
+    hasWireGuardModule: true,
     nodes: [],
     folders: [],
     current: undefined,

@@ -5,7 +5,7 @@ import type { Act } from '../command.js'
 import { contextsFile } from '../contexts.js'
 import type { ExitCode } from '../exit-codes.js'
 import { passphraseIn, type Session } from '../session.js'
-import { remote, report, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
+import { remote, report, routedOption, type ServerFlags, serverOptions, withNode, withPlan } from './server.js'
 
 export function addUpgradeCommand(program: Command, act: Act): void {
   const server = program.commands.find((command) => command.name() === 'server') as Command
@@ -22,6 +22,8 @@ export function addUpgradeCommand(program: Command, act: Act): void {
       '--backup <file>',
       'backup file (default: next to the contexts file); encrypted with SKEIN_PASSPHRASE or a random passphrase',
     )
+    .addOption(routedOption())
+    .option('--no-firewall', 'do not add ufw firewall rules for routed networks')
     .action(act(upgrade))
 }
 

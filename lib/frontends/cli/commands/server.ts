@@ -38,6 +38,7 @@ export function addServerCommands(program: Command, act: Act): void {
     .option('--new-context <name>', 'bootstrap or adopt a different cluster, and save it as a context with this name')
     .option('--advertise <target=address>', 'address that other servers use to reach a server; may be repeated', pair)
     .option('--no-firewall', 'do not add ufw firewall rules')
+    .addOption(routedOption())
   withSettings(withPlan(addRestoreFlags(add)), up).action(act(addAll))
   remote(server, 'ls', 'list servers and their nodes').option('-q, --quiet', 'only print SSH targets').action(act(list))
   withPlan(remote(server, 'rm <server...>', 'remove servers from the cluster and uninstall skein, keeping their data'))
@@ -64,6 +65,7 @@ export function addServerCommands(program: Command, act: Act): void {
     .option('--join-stdin', 'read the join string from stdin (or env SKEIN_JOIN)')
     .option('--name <name>', 'node name (default: the host name)')
     .option('--advertise <address>', 'address that other servers use to reach this one')
+    .addOption(routedOption())
     .addOption(formatOption())
   withSettings(withPlan(local), up).action(act(install))
 }
@@ -77,6 +79,10 @@ export function remote(server: Command, usage: string, words: string): Command {
     .option('--ssh-config <file>', "SSH config file (default: the context's, or ~/.ssh/config)")
     .option('--timeout <duration>', 'maximum time to wait, such as 10m', timeout)
     .addOption(formatOption())
+}
+
+export function routedOption(): Option {
+  return new Option('--routed', 'install WireGuard for routed networks (default: if the cluster has one)')
 }
 
 export function withPlan(command: Command): Command {

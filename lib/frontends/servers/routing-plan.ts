@@ -1,0 +1,58 @@
+/** Decides what a server needs for routed networks. Pure. */
+import { parseHostPort } from '../../base/host-port.js'
+import type { Facts } from './inspect.js'
+import { flagValue } from './settings.js'
+import { serverError } from './ssh.js'
+import { paths } from './unit.js'
+
+/** Why servers are prepared: the caller has asked for it, or the cluster has a routed network. */
+export type RoutingNeed = 'requested' | 'in-use'
+
+export interface RoutingWork {
+  /** The missing packages, by Debian's names. */
+  readonly packages: readonly string[]
+  /** The missing file that prepares WireGuard at each boot. */
+  readonly bootFile: string | undefined
+}
+
+const packageOfProgram = { wg: 'wireguard-tools', ip: 'iproute2', 'iptables-restore': 'iptables', 'wireguard-go': 'wireguard-go' }
+
+export function routingNeed(o: Readonly<Record<'isRequested' | 'isInUse', boolean | undefined>>): RoutingNeed | undefined {
+  if (o.isRequested) return 'requested'
+  return o.isInUse ? 'in-use' : undefined
+}
+
+export function planRouting(facts: Facts, need: RoutingNeed | undefined): RoutingWork {
+  if (need === undefined) return { packages: [], bootFile: undefined }
+  const bootFile = facts.hasWireGuardModule ? paths.wireGuardModule : paths.wireGuardSockets
+  return { packages: facts.isDebian ? missingPackages(facts) : [], bootFile: facts.files[bootFile] ? undefined : bootFile }
+}
+
+function missingPackages({ networkTools, hasWireGuardModule }: Facts): string[] {
+  return Object.entries(packageOfProgram)
+    .filter(([program]) => !networkTools.includes(program) && !(program === 'wireguard-go' && hasWireGuardModule))
+    .map(([, name]) => name)
+}
+
+export function* routingSteps({ packages, bootFile }: RoutingWork): Generator<string> {
+  if (packages.length > 0) yield `install ${packages.join(', ')} from the distribution, for routed networks`
+  if (bootFile === paths.wireGuardModule) yield `load the kernel module wireguard, now and at boot (${bootFile})`
+  if (bootFile === paths.wireGuardSockets) yield `create /run/wireguard for wireguard-go, now and at boot (${bootFile})`
+}
+
+/** A server that skein cannot prepare stops only a run that has asked for routed networks. */
+export function routingObstacles(servers: readonly Facts[], need: RoutingNeed | undefined) {
+  const errors = servers
+    .filter((facts) => !facts.isDebian && missingPackages(facts).length > 0)
+    .map((facts) => {
+      const words = `it is neither Debian nor Ubuntu; for routed networks, install ${missingPackages(facts).join(', ')} there`
+      return serverError(facts.target, 'system', words)
+    })
+  return { problems: need === 'requested' ? errors : [], notes: need === 'in-use' ? errors.map(({ message }) => message) : [] }
+}
+
+/** WireGuard listens one port above the peer. Undefined for a worker that only dials out. */
+export function wireGuardPort(flags: readonly string[], advertisedPort: number | undefined): number | undefined {
+  const port = parseHostPort(flagValue(flags, 'listen') ?? '')?.port || advertisedPort
+  return port === undefined ? undefined : port + 1
+}

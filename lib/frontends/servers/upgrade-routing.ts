@@ -1,0 +1,62 @@
+/** The part of `server upgrade` that prepares servers for routed networks, including those that need no new version. */
+import { messageOf } from '../../base/errors.js'
+import { parseHostPort } from '../../base/host-port.js'
+import type { KnownNode } from './draft.js'
+import { addRules } from './firewall.js'
+import { wireGuardRules } from './firewall-plan.js'
+import { refuse, type ServerPlan } from './fleet.js'
+import type { Server } from './inspect.js'
+import { installPackages } from './install.js'
+import { enableWireGuard } from './routing.js'
+import { planRouting, type RoutingNeed, type RoutingWork, routingSteps } from './routing-plan.js'
+
+interface RoutingJob extends Server {
+  readonly work: RoutingWork
+  readonly rules: readonly string[]
+}
+
+export function routingJobs(
+  all: readonly Server[],
+  nodes: readonly KnownNode[],
+  { need, firewall }: { readonly need: RoutingNeed | undefined; readonly firewall: boolean },
+): readonly RoutingJob[] {
+  if (need === undefined) return []
+  const servers = all.map(({ shell, facts }) => ({
+    shell,
+    facts,
+    address: parseHostPort(facts.identity?.address ?? ''),
+    flags: facts.unit?.expanded.flags ?? [],
+  }))
+  const others = nodes.filter(({ id }) => !all.some(({ facts }) => facts.identity?.node === id))
+  return servers.map((server) => ({
+    ...server,
+    work: planRouting(server.facts, need),
+    rules: firewall ? wireGuardRules(server, { servers, others }) : [],
+  }))
+}
+
+/** Puts the jobs' steps before each server's other steps. */
+export function withRoutingSteps(planned: ServerPlan['servers'], jobs: readonly RoutingJob[]): ServerPlan['servers'] {
+  const byTarget = new Map(planned.map(({ target, steps }) => [target, steps]))
+  for (const { facts, work, rules } of jobs)
+    byTarget.set(facts.target, [
+      ...routingSteps(work),
+      ...rules.map((rule) => `ufw ${rule}`),
+      ...(byTarget.get(facts.target) ?? []),
+    ])
+  return [...byTarget].flatMap(([target, steps]) => (steps.length > 0 ? { target, steps } : []))
+}
+
+/** Returns warnings. Unless the caller has asked for routed networks, a package mirror that is down must not block an upgrade. */
+export async function runRoutingJobs(jobs: readonly RoutingJob[], need: RoutingNeed | undefined): Promise<string[]> {
+  const outcomes = await Promise.allSettled(
+    jobs.map(async (job) => {
+      await addRules(job.shell, job.rules)
+      await installPackages(job, job.work.packages)
+      await enableWireGuard(job, job.work)
+    }),
+  )
+  const failures = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : []))
+  if (need === 'requested') refuse(failures)
+  return failures.map((error) => `not prepared for routed networks: ${messageOf(error)}`)
+}

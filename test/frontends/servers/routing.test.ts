@@ -1,0 +1,70 @@
+import t from 'tap'
+import type { Situation } from '../../../lib/frontends/servers/draft.js'
+import { admittedSources, missingUdpRules } from '../../../lib/frontends/servers/firewall.js'
+import type { Facts } from '../../../lib/frontends/servers/inspect.js'
+import { planServers } from '../../../lib/frontends/servers/plan.js'
+import type { Shell } from '../../../lib/frontends/servers/ssh.js'
+import { paths } from '../../../lib/frontends/servers/unit.js'
+import { routingJobs, runRoutingJobs, withRoutingSteps } from '../../../lib/frontends/servers/upgrade-routing.js'
+import { bare, done, situationOf } from './facts.js'
+
+const plan = (servers: readonly Facts[], more?: Partial<Situation>) => planServers(situationOf(servers, more))
+const pair = plan([bare(1, { ufw: [] }), bare(2, { ufw: [] })]).works.map(done)
+const inUse = { cluster: { id: 'c1', nodes: situationOf(pair).cluster?.nodes, isRouted: true } }
+const steps = [
+  'install wireguard-tools, iptables from the distribution, for routed networks',
+  'load the kernel module wireguard, now and at boot (/etc/modules-load.d/skein.conf)',
+  'ufw allow from 10.0.0.2 to any port 7471 proto udp',
+]
+
+t.test('servers are prepared on request or for a routed network, without a restart', async (t) => {
+  t.strictSame(plan(pair).servers, [])
+  for (const more of [{ routed: true }, inUse]) t.strictSame(plan(pair, more).servers[0]?.steps, steps)
+  t.strictSame(plan(pair, { routed: true, firewall: false }).servers[0]?.steps, steps.slice(0, 2))
+})
+
+t.test('prepared servers only get the rules for a new one', async (t) => {
+  const networkTools = ['wg', 'ip', 'iptables-restore']
+  const prepared = plan(pair, inUse)
+    .works.map(done)
+    .map((facts) => ({ ...facts, networkTools, files: { ...facts.files, [paths.wireGuardModule]: 'wireguard' } }))
+  t.strictSame(plan(prepared, inUse).servers, [])
+  const { works } = plan([...prepared, bare(3, { ufw: [] })], { ...inUse, chosen: { 'admin@h3': { address: '10.0.0.3:9000' } } })
+  t.strictSame(works[0]?.rules, ['allow from 10.0.0.3 to any port 7470', 'allow from 10.0.0.3 to any port 7471 proto udp'])
+  t.equal(works[2]?.rules.at(-1), 'allow from 10.0.0.2 to any port 9001 proto udp')
+  t.strictSame(admittedSources(prepared[0]?.ufw ?? []), ['10.0.0.2'])
+})
+
+t.test('only a kernel without the module gets wireguard-go', async (t) => {
+  t.strictSame(plan([bare(1, { hasWireGuardModule: false })], { routed: true }).works[0]?.routing, {
+    packages: ['wireguard-tools', 'iptables', 'wireguard-go'],
+    bootFile: paths.wireGuardSockets,
+  })
+})
+
+t.test('another distribution is told what to install', async (t) => {
+  const servers = [...pair, bare(3, { isDebian: false })]
+  t.match(plan(servers, { routed: true }).problems, [{ message: /h3.*install wireguard-tools, iptables there/ }])
+  const { problems, notes, works } = plan(servers, inUse)
+  t.strictSame([problems, works[2]?.routing.packages], [[], []])
+  t.match(notes.at(-1), /install wireguard-tools/)
+})
+
+t.test("the user's own rule for the port counts, unless it is for TCP", async (t) => {
+  const rules = ['ufw allow 7471/udp', 'ufw allow 7471', 'ufw allow from 10.0.0.2 to any port 7471', 'ufw allow 7471/tcp']
+  t.strictSame(
+    rules.map((rule) => missingUdpRules([rule], 7471, ['10.0.0.2']).length),
+    [0, 0, 0, 1],
+  )
+})
+
+t.test('an upgrade has the same steps, and their failure stops it only if they were requested', async (t) => {
+  const shell = { run: () => Promise.reject(new Error('no mirror')) } as unknown as Shell
+  const servers = pair.map((facts) => ({ shell, facts }))
+  t.strictSame(routingJobs(servers, [], { need: undefined, firewall: true }), [])
+  const jobs = routingJobs(servers, [], { need: 'in-use', firewall: true })
+  const [first, second] = withRoutingSteps([{ target: 'admin@h2', steps: ['switch'] }], jobs)
+  t.strictSame([first?.steps.at(-1), second], ['switch', { target: 'admin@h1', steps }])
+  t.match(await runRoutingJobs(jobs, 'in-use'), [/not prepared.*no mirror/, /no mirror/])
+  await t.rejects(runRoutingJobs(jobs, 'requested'), /no mirror/)
+})
