@@ -1,7 +1,10 @@
 /** `/networks`. */
 import { isSkeinError } from '../../base/errors.js'
+import { isRoutedStack, routedStackLabel } from '../../model/stacks/routed-stack.js'
+import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNetwork } from '../../model/traffic/network.js'
 import type { Call } from '../../protocol/contract/call.js'
+import type { NetworkSpec } from '../../protocol/contract/networks.js'
 import { badRequest, DockerError, notFound, rpcError } from './errors.js'
 import { usersIn } from './in-use.js'
 import {
@@ -62,8 +65,15 @@ export function networkRoutes({ cluster, clock, reads }: ApiWorld): readonly Rou
 
   async function create({ body, call }: ApiRequest) {
     const { spec, warnings } = networkSpecOf(await body(networkCreate))
-    const { id } = await cluster.networks.create(spec, call)
+    const { id } = await cluster.networks.create(await withRoutingOfStack(spec, call), call)
     return json({ Id: id, Warning: warnings.join('; ') }, 201)
+  }
+
+  /** `docker stack deploy` creates a stack's new networks here. */
+  async function withRoutingOfStack(spec: NetworkSpec, call: Call): Promise<NetworkSpec> {
+    const stack = spec.labels?.[stackLabel]
+    if (stack === undefined || !isRoutedStack(stack, (await cluster.networks.list({}, call)).items)) return spec
+    return { ...spec, routed: true, labels: { ...spec.labels, [routedStackLabel]: 'true' } }
   }
 
   async function remove({ ref, call }: ApiRequest) {

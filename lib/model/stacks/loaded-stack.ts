@@ -71,6 +71,8 @@ export interface Stack {
   readonly configs: readonly StackConfig[]
   /** The non-external networks that the services use. A deploy creates missing ones before the services. */
   readonly networks: readonly StackNetwork[]
+  /** By name, the `x-skein-routed` of the external networks that have this key. A deploy checks it. */
+  readonly externalRouting?: Readonly<Record<string, boolean>>
   /** The cluster names of services whose `profiles` are not active. A deploy leaves them unchanged. */
   readonly leftOut: readonly string[]
   /** Keys of the Compose specification this version does not carry out, in the file's order. */
@@ -92,4 +94,6 @@ export interface StackNetwork {
   readonly labels: Readonly<Record<string, string>>
   /** Its settings in each node's container engine. */
   readonly engine?: EngineNetwork
+  /** Its `x-skein-routed`. Without that key, the deploy decides. */
+  readonly routed?: boolean
 }

@@ -16,6 +16,8 @@ export interface StackChange {
   readonly action: 'create' | 'update' | 'remove'
   /** The object's name in the cluster. */
   readonly name: string
+  /** In a plan, the subnet that a new routed network would get. */
+  readonly subnet?: string
 }
 
 /** A whole stack as one deploy or rollback left it. It shows no values of variables. */

@@ -214,6 +214,8 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly shareVolumes?: boolean | undefined
   /** Starts the stopped services that the source names. Without it, they and their dependents may not change. Default false. */
   readonly start?: boolean | undefined
+  /** Routes the networks that this deploy and later ones create, unless they have `x-skein-routed: false`. Needs feature level 9. */
+  readonly routed?: boolean | undefined
   /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. `compose` needs feature level 7. */
   readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. `missing` builds only those that the stack lacks. Default true. */
@@ -297,7 +299,7 @@ export interface RemoveStackOptions extends LongCall<StackEvent> {
   readonly wait?: boolean | undefined
   /** Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history. */
   readonly services?: readonly string[] | undefined
-  /** Keeps the mode, the node and the images for the next deploy. Default false. */
+  /** Keeps the mode, the node, the images and the networks of the option `routed` for the next deploy. Default false. */
   readonly keepSettings?: boolean | undefined
   /** Keeps those settings, and also the history, secrets and configs. Default false. */
   readonly keepHistory?: boolean | undefined

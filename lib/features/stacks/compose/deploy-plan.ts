@@ -83,6 +83,7 @@ function meaningOf(spec: ServiceSpec): readonly unknown[] {
     spec.backup,
     spec.backupModes,
     spec.autoscale,
+    spec.endpointMode ?? 'vip',
   ]
 }
 

@@ -49,9 +49,6 @@ export const knownBuildKeys = known({
   'additional_contexts cache_from cache_to entitlements extra_hosts isolation platforms privileged provenance sbom secrets shm_size ssh tags ulimits':
     'the image is built without this option; if it is needed, build and push the image before the deploy',
 })
-export const knownDeployKeys = known({
-  endpoint_mode: 'the name of a service resolves to a virtual address, and tasks.NAME to its tasks',
-})
 export const knownDeviceRequestKeys = known({ options: "the engine's driver gets no options" })
 export const knownNetworkKeys = known({ 'enable_ipv4 enable_ipv6': 'networks have IPv4 addresses only' })
 export const knownIpamKeys = known({ 'driver options': "the engine's default address management applies" })

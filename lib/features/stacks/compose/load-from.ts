@@ -18,6 +18,7 @@ import { type Findings, noFindings } from './notes.js'
 import { placeOf, type Setting } from './places.js'
 import { containersAmong, type Destination, undecidedIn } from './service/built-containers.js'
 import { askModel } from './service/check-spec.js'
+import { readStackNetworks, type StackNetworks } from './service/networks.js'
 import type { DesiredPayload } from './service/payloads.js'
 import { readStackVolumes, type StackVolumes } from './service/volumes.js'
 import { type Request, type Settings, settingsOf, standardInput } from './settings.js'
@@ -100,6 +101,8 @@ export interface Origin {
   readonly dir: string
   /** The top-level `volumes`, also those that no service mounts. */
   volumes(): StackVolumes
+  /** The top-level `networks`. */
+  networks(): StackNetworks
   placeOf(setting: Setting): Omit<Problem, 'why'>
 }
 
@@ -115,6 +118,7 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
     files,
     dir: lines.dirOf(1),
     volumes: () => readStackVolumes(source as SourceMap, name, noFindings()),
+    networks: () => readStackNetworks(source as SourceMap, name, noFindings()),
     placeOf(setting) {
       const found = placeOf(source as SourceMap, name, services, setting)
       const { file, line } = lines.placeOf(found.line)
@@ -178,6 +182,7 @@ export function accepted({
   secrets,
   configs,
   networks,
+  externalRouting,
   leftOut,
   routedByLabels,
   mode,
@@ -205,6 +210,7 @@ export function accepted({
     networks,
     leftOut,
     ...(mode && { mode }),
+    ...(externalRouting && { externalRouting }),
     ...(routedByLabels && { routedByLabels }),
     notHonoured,
     warnings,

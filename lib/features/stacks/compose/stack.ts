@@ -54,6 +54,7 @@ export interface ParsedStack {
   readonly secrets: readonly DesiredPayload[]
   readonly configs: readonly DesiredPayload[]
   readonly networks: readonly StackNetwork[]
+  readonly externalRouting?: Readonly<Record<string, boolean>>
   /** Names in the cluster of services whose profiles are not active. */
   readonly leftOut: readonly string[]
   readonly findings: Findings
@@ -73,7 +74,10 @@ export interface ParsedStack {
 export function parseStack(
   text: string,
   { stack, dir, env }: ServiceContext,
-): Omit<ParsedStack, 'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'leftOut' | 'lines' | 'findings'> & {
+): Omit<
+  ParsedStack,
+  'name' | 'source' | 'mode' | 'paths' | 'routedByLabels' | 'externalRouting' | 'leftOut' | 'lines' | 'findings'
+> & {
   readonly findings: Omit<Findings, 'budget'>
 } {
   const contents = new Contents()
@@ -160,8 +164,12 @@ function readWithinBudget(texts: readonly StackText[], given: StackContext, unre
   for (const note of variables.notes) findings.warnings.push(note)
   if (entryOf(source, 'services') === undefined)
     findings.problems.push({ path: 'services', line: 1, why: 'missing; a stack file names at least one service' })
+  const external = [...networks.values()].flatMap(({ name, brought, routed }) =>
+    brought === undefined && routed !== undefined ? [[name, routed] as const] : [],
+  )
   return {
     ...parsed,
+    ...(external.length > 0 && { externalRouting: Object.fromEntries(external) }),
     secrets: [...secrets.desired, ...parsed.secrets],
     configs: configs.desired,
     networks: networksUsed(parsed.services, context),
@@ -182,7 +190,9 @@ function networksUsed(services: readonly ServiceSpec[], { stack, networks }: Fil
   for (const { name, brought } of networks.values()) byName.set(name, brought ?? byName.get(name))
   return [...byName.values()]
     .flatMap((network) => (network !== undefined && used.has(network.name) ? [network] : []))
-    .map((network) => (ofContainers.has(network.name) ? network : { name: network.name, labels: network.labels }))
+    .map((network) =>
+      ofContainers.has(network.name) || network.routed !== undefined ? network : { name: network.name, labels: network.labels },
+    )
 }
 
 function without(inactive: ReadonlySet<string>, services: Field, findings: Findings): Field {

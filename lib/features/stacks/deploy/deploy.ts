@@ -34,7 +34,7 @@ import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepa
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
-import { remarkOnChange, warningsSoFar, warnOfInterruptions } from './warnings.js'
+import { remarkOnChange, suggestRouting, warningsSoFar, warnOfInterruptions } from './warnings.js'
 
 const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
@@ -74,6 +74,10 @@ export async function deployLoaded(
   const first = await prepareDeploy(flow, given, o)
   refuseChangedStack(first, ifVersion)
   await remarkOnChange(flow, first)
+  await suggestRouting(
+    flow,
+    first.routingHints.filter(({ isNew }) => isNew),
+  )
   if (
     confirm !== undefined &&
     (await flow.within(
@@ -267,8 +271,9 @@ async function writeDefinitions(
     return overtakesLater ? release.aside : call
   }
   for (const network of prepared.networks) {
-    await cluster.networks.create(network, await claim())
-    record.add('network', 'create', network.name)
+    const { name, routed, subnet } = await cluster.networks.create(network, await claim())
+    record.add('network', 'create', name)
+    if (routed) flow.note('network', `network ${name} is routed, with the subnet ${subnet}`)
   }
   for (const kind of kinds) {
     for (const payload of prepared[`${kind}s`].create) {

@@ -3,24 +3,33 @@
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
 import type { Workflow } from '../../../control/client/workflow.js'
-import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { routedLevel } from '../../../model/routed/network.js'
+import type { Stack, StackNetwork } from '../../../model/stacks/loaded-stack.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
-import { readHosts } from './read-site.js'
+import { chooseRouting, type RoutingOption } from '../routing/choose.js'
+import { isBelowLevel, readHosts } from './read-site.js'
+
+interface NetworkPlan {
+  /** The networks to create. */
+  readonly networks: readonly StackNetwork[]
+  /** The names of the networks that are routed after the deploy. */
+  readonly routed: readonly string[]
+  readonly remarks: readonly Remark[]
+}
 
 /**
  * An external network that only an engine has gets a record that points to it. Other stacks may use that record, so it belongs
  * to none.
- * @throws {SkeinError} ERR_SKEIN_NOT_FOUND if an external network is missing
+ * @throws {SkeinError} ERR_SKEIN_NOT_FOUND if an external network is missing, ERR_SKEIN_PRECONDITION
  */
-export async function networksToMake(
-  flow: Workflow,
-  stack: Stack,
-): Promise<Pick<Stack, 'networks'> & { readonly joinings: readonly Remark[] }> {
-  const { services, networks } = stack
+export async function networksToMake(flow: Workflow, stack: Stack, o: RoutingOption): Promise<NetworkPlan> {
+  const { services } = stack
+  if (o.routed) await refuseBelowLevel(flow, '--routed (the option routed)')
+  else if (stack.networks.some(({ routed }) => routed)) await refuseBelowLevel(flow, 'x-skein-routed')
   const used = new Set(services.flatMap(({ task }) => task.networks ?? []))
-  if (used.size === 0) return { networks: [], joinings: [] }
-  const { items } = await flow.cluster.networks.list({}, flow.call)
+  const { items } = used.size === 0 ? { items: [] } : await flow.cluster.networks.list({}, flow.call)
   const stored = new Map(items.map((network) => [network.name, network]))
+  const networks = chooseRouting(stack, stored, o)
   const missing = [...used].filter((name) => !stored.has(name) && !networks.some((each) => each.name === name))
   const hosts = missing.length === 0 ? [] : await readHosts(flow, stack)
   const joinings = missing.map((name): Remark => {
@@ -38,5 +47,25 @@ export async function networksToMake(
       flow.note('network', `network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
   }
   const joined = missing.map((name) => ({ name, labels: {}, engine: { existing: name } }))
-  return { networks: [...networks.filter(({ name }) => !stored.has(name)), ...joined], joinings }
+  const routed = [...items, ...networks].flatMap((each) => (each.routed && used.has(each.name) ? each.name : []))
+  const text = `--routed has no effect, because ${stack.name} defines no network that may be routed; create an external one with skein network create --routed`
+  const unused: Remark[] = o.routed && routed.length === 0 ? [{ type: 'warning', about: 'network', text }] : []
+  return { networks: [...networks.filter(({ name }) => !stored.has(name)), ...joined], routed, remarks: [...joinings, ...unused] }
+}
+
+/** By name, the subnets that the new routed networks would get. Rejects as their creation would. */
+export async function planSubnets(
+  flow: Workflow,
+  all: readonly StackNetwork[],
+): Promise<ReadonlyMap<string, string | undefined>> {
+  const networks = all.flatMap(({ name, engine, routed }) => (routed ? { name, ...(engine && { engine }) } : []))
+  if (networks.length === 0) return new Map()
+  const { subnets } = await flow.calls.call('networks.plan', { networks }, flow.call, { name: flow.name })
+  return new Map(networks.map(({ name }, at) => [name, subnets[at]]))
+}
+
+async function refuseBelowLevel(flow: Workflow, what: string): Promise<void> {
+  if (!(await isBelowLevel(flow, routedLevel))) return
+  const words = `${what} needs feature level ${routedLevel}; upgrade the managers (skein level show); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
 }

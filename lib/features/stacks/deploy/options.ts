@@ -15,18 +15,19 @@ export const planOptions = [
   'dependencies',
   'recreate',
   'start',
+  'routed',
   'anonymousVolumes',
 ] as const
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkPlanOptions({ name }: Workflow, o: PlanOptions | undefined) {
   const { prune = false, build = true, shareVolumes = false, recreate = false, start = false } = o ?? {}
-  const { mode, pull, services, dependencies, anonymousVolumes } = o ?? {}
-  refuseNonFlags(name, { prune, shareVolumes, recreate, start, dependencies, ...(build !== 'missing' && { build }) })
+  const { mode, pull, services, dependencies, anonymousVolumes, routed } = o ?? {}
+  refuseNonFlags(name, { prune, shareVolumes, recreate, start, routed, dependencies, ...(build !== 'missing' && { build }) })
   refuseOthers(name, 'pull', pull, ['always', 'missing'])
   refuseOthers(name, 'anonymousVolumes', anonymousVolumes, ['keep', 'renew'])
   checkServices(name, services)
-  return { prune, build, shareVolumes, recreate, start, mode, pull, services, dependencies, anonymousVolumes }
+  return { prune, build, shareVolumes, recreate, start, mode, pull, services, dependencies, anonymousVolumes, routed }
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */

@@ -8,12 +8,13 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import type { StackChange } from '../../../protocol/contract/releases.js'
 import type { PlanOptions, StackDiff, StackEvent, StackPlan, StackSource } from '../../../protocol/contract/stacks.js'
+import { defined } from '../compose/readers.js'
 import { leaderRunsReleases } from '../releases.js'
 import { intentOf } from './intent.js'
 import { checkPlanOptions, planOptions } from './options.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
 import { loadSource } from './source.js'
-import { remarkOnChange, warningsSoFar } from './warnings.js'
+import { remarkOnChange, suggestRouting, warningsSoFar } from './warnings.js'
 
 export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
   const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, planOptions)
@@ -25,6 +26,7 @@ export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions
   const prepared = await prepareDeploy(flow, given, o)
   const { stack, services } = prepared
   await remarkOnChange(flow, prepared)
+  await suggestRouting(flow, prepared.routingHints)
   warnOfZeroReplicas(flow, stack.services, [...services.update, ...services.unchanged])
   const planner = new ReleasePlanner({ ...intentOf(stack.services, services, o), sharesAddresses: true })
   for (const step of planner.steps()) if (step.type === 'warning') flow.warn(step.about, step.text)
@@ -55,7 +57,15 @@ export function diffOf(prepared: PreparedDeploy): StackDiff {
   const { create, update, unchanged, remove } = prepared.services
   const builds = prepared.stack.builds.map(({ service, context }) => ({ service, context }))
   const definitions: readonly StackChange[] = [
-    ...prepared.networks.map((network) => ({ kind: 'network', action: 'create', name: network.name }) as const),
+    ...prepared.networks.map(
+      (network) =>
+        ({
+          kind: 'network',
+          action: 'create',
+          name: network.name,
+          ...defined({ subnet: prepared.subnets.get(network.name) }),
+        }) as const,
+    ),
     ...(['secret', 'config'] as const).flatMap((kind) => [
       ...prepared[`${kind}s`].create.map((payload) => ({ kind, action: 'create', name: payload.name }) as const),
       ...prepared[`${kind}s`].relabel.map(({ current }) => ({ kind, action: 'update', name: current.name }) as const),

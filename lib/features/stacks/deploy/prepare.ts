@@ -27,12 +27,14 @@ import { outdatedImages, withKnownImages } from '../images/known.js'
 import { movedTagWarnings } from '../images/moved-tags.js'
 import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
 import { readMemory, refuseWithoutMemory } from '../memory.js'
+import { withEffectiveEndpointMode } from '../routing/choose.js'
+import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
 import { type AppliedMode, applyMode, type ModeOptions } from './apply-mode.js'
 import { downtimeNotes } from './downtime.js'
 import { withExternalVolumes } from './external-volumes.js'
 import { intentOf } from './intent.js'
-import { networksToMake } from './networks.js'
+import { networksToMake, planSubnets } from './networks.js'
 import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
 import { toRecreate, withAnonymousVolumes } from './recreate.js'
@@ -47,6 +49,9 @@ export interface PreparedDeploy extends AppliedMode {
   readonly services: DeployPlan<Service>
   /** The networks to create. */
   readonly networks: Stack['networks']
+  /** By name, the subnets that the routed ones would get now. */
+  readonly subnets: ReadonlyMap<string, string | undefined>
+  readonly routingHints: readonly RoutingHint[]
   readonly secrets: PayloadPlan
   readonly configs: PayloadPlan
   /** The version of the store at which the services were read. */
@@ -73,7 +78,7 @@ export interface PreparedDeploy extends AppliedMode {
 
 export interface PrepareOptions
   extends ModeOptions,
-    Pick<PlanOptions, 'services' | 'dependencies' | 'pull' | 'anonymousVolumes'> {
+    Pick<PlanOptions, 'services' | 'dependencies' | 'pull' | 'anonymousVolumes' | 'routed'> {
   readonly prune: boolean
   readonly build: boolean | 'missing'
   readonly shareVolumes?: boolean
@@ -99,7 +104,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   if (isPartial && !o.isOneOff) refusePartialDuring(given.name, memory.unfinished)
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
-  const { networks, joinings } = await networksToMake(flow, given)
+  const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, given, o)
   const namespace = await namespaceOfDeploy(flow, current)
   await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
   // The mounts of a service depend on the others, and must not differ between a partial deploy and a whole one.
@@ -107,7 +112,8 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const isSelected = (name: string): boolean => !given.leftOut.includes(name)
   const mounted = inStartOrder(applied.files.services.filter(({ name }) => isSelected(name)))
   const others = applied.files.services.filter(({ name }) => !isSelected(name))
-  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, mounted, current)))
+  const effective = o.isRollback ? mounted : mounted.map((spec) => withEffectiveEndpointMode(spec, routed))
+  const specs = (await withinLevel(flow, given, current, await withExternalVolumes(flow, effective, current)))
     .map((spec) => (isPartial ? withoutAbsentDependencies(spec, given, current) : spec))
     .map((spec) => withGenerations(spec, 'secret', secrets.names))
     .map((spec) => withGenerations(spec, 'config', configs.names))
@@ -146,7 +152,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       uploads: applied.files.uploads.filter(({ service }) => isSelected(service)),
     },
     remarks: [
-      ...joinings,
+      ...ofNetworks,
       ...applied.remarks,
       ...stack.services.flatMap(downtimeNotes),
       ...stopped.remarks,
@@ -157,6 +163,9 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     stack,
     services,
     networks,
+    subnets: await planSubnets(flow, networks),
+    // Compose mode keeps a stack on one node.
+    routingHints: applied.mode === 'compose' || o.isRollback ? [] : routingHints(given, routed, running),
     secrets,
     configs,
     since,

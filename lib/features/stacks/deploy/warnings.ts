@@ -6,6 +6,7 @@ import type { Note } from '../../../model/stacks/note.js'
 import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
+import type { RoutingHint } from '../routing/hints.js'
 import { retiredDataWarnings } from './empty-data.js'
 import type { PreparedDeploy } from './prepare.js'
 
@@ -17,6 +18,11 @@ export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): 
   for (const text of await retiredDataWarnings(flow, prepared.services.create, prepared.namespace)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
   await warnOfInterruptions(flow, prepared)
+}
+
+export async function suggestRouting(flow: Workflow, hints: readonly RoutingHint[]): Promise<void> {
+  if (hints.length === 0 || (await flow.cluster.nodes.list(flow.call)).items.length < 2) return
+  for (const { isNew: _, ...remark } of hints) flow.emit(remark)
 }
 
 export async function warnOfInterruptions(flow: Workflow, { services }: PreparedDeploy): Promise<void> {

@@ -4,6 +4,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { refuseNonFlags, type Workflow } from '../../../control/client/workflow.js'
 import { isOneOff, preDeployNameOf } from '../../../model/spec/one-off.js'
 import { membersNamed } from '../../../model/stacks/members.js'
+import { routedStackLabel } from '../../../model/stacks/routed-stack.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Call } from '../../../protocol/contract/call.js'
@@ -22,6 +23,7 @@ interface PlannedRemoval extends Removal {
   /** The one-off commands that end with the whole stack. */
   readonly runs: readonly Service[]
   readonly keepsHistory: boolean
+  readonly keepsSettings: boolean
   readonly isRemembered: boolean
 }
 
@@ -111,6 +113,7 @@ async function removalOf(flow: Workflow, stack: string, o: RemoveStackOptions): 
     isWhole: isWhole && o.services === undefined,
     declared: isNames(o.volumes) ? o.volumes : undefined,
     keepsHistory: o.keepHistory === true || !isWhole,
+    keepsSettings: o.keepSettings === true,
     isRemembered: images.length + removed.length > 0,
   }
 }
@@ -133,13 +136,16 @@ export async function stillStopping(
 /** The objects that go, as they are once the fence is in place. */
 export async function doomedOf(
   flow: Workflow,
-  { stack, services, isWhole, keepsHistory }: PlannedRemoval,
+  { stack, services, isWhole, keepsHistory, keepsSettings }: PlannedRemoval,
 ): Promise<StackDetails | []> {
   const all = await getStack(flow.cluster, stack, flow.call).catch(noneIfGone)
-  if (Array.isArray(all) || !keepsHistory) return all
+  if (Array.isArray(all) || !(keepsHistory || keepsSettings)) return all
+  // The marked networks are how the next deploy knows that the stack is routed.
+  const unmarked = all.networks.filter(({ labels }) => !(routedStackLabel in labels))
+  if (!keepsHistory) return { ...all, networks: unmarked }
   const goes = ({ name }: Service): boolean => isWhole || services.includes(name)
   const staying = all.services.filter((service) => !goes(service))
-  const networks = all.networks.filter(({ name }) => !staying.some(({ spec }) => spec.task.networks?.includes(name)))
+  const networks = unmarked.filter(({ name }) => !staying.some(({ spec }) => spec.task.networks?.includes(name)))
   return { ...all, services: all.services.filter(goes), networks, secrets: [], configs: [] }
 }
 

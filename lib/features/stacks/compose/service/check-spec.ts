@@ -45,6 +45,7 @@ const keyOfSpecPath: readonly (readonly [string, string])[] = [
   ['task.secrets', 'secrets'],
   ['task.configs', 'configs'],
   ['task.networks', 'networks'],
+  ['endpointMode', 'deploy.endpoint_mode'],
   ...plainTaskPaths,
   ['task.files', 'x-skein-files'],
   ['task.workingDir', 'working_dir'],

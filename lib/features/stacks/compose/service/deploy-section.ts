@@ -3,7 +3,6 @@
 import type { Placement, RestartPolicy, ServiceSpec } from '../../../../model/spec/service.js'
 import type { CanaryPolicy } from '../../../../model/tasks/canary.js'
 import { type Field, readCount, readCpus, readDuration, readFlag, readMemory, readText, readTexts, wrong } from '../fields.js'
-import { knownDeployKeys } from '../keys.js'
 import { type Findings, refuse, report, warn } from '../notes.js'
 import { choiceOf, defined, fieldAt, listOf, mapOf, oneOrListOf, type Reader, readInteger, readLabels } from '../readers.js'
 import { readAutoscale } from './autoscale.js'
@@ -16,35 +15,40 @@ export function deployReader(driver: { readonly runsContainer: boolean }) {
   const pids: Reader<number> = driver.runsContainer
     ? readInteger
     : (field, findings) => report(field, 'it applies to containers only', findings)
-  return mapOf(
-    {
-      mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
-      replicas: readCount,
-      labels: readLabels,
-      restart_policy: (field, findings) =>
-        readRestart(field, driver.runsContainer ? readComposeCondition : readCondition, findings),
-      placement: (field, findings) => {
-        const placement = readPlacement(field, findings)
-        return driver.runsContainer ? withNodeLabels(placement, field, findings) : placement
-      },
-      resources: mapOf({
-        limits: mapOf({ ...amounts, pids }),
-        reservations: mapOf({ ...amounts, generic_resources: readGenericResources, devices: readDeviceRequests }),
-      }),
-      update_config: policyReader(choiceOf('rollback', 'pause', 'continue'), readCanary),
-      rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, findings) =>
-        report(field, 'a rollback has no canary', findings),
-      ),
-      'x-skein-autoscale': readAutoscale,
-      'x-skein-deadline': readDuration,
-      'x-skein-min-running': readCount,
-      'x-skein-parallel': readCount,
-      'x-skein-priority': readInteger,
-      'x-skein-schedule': readSchedule,
-      'x-skein-skip-on-rollback': readFlag,
+  return mapOf({
+    mode: choiceOf('replicated', 'global', 'replicated-job', 'global-job'),
+    replicas: readCount,
+    labels: readLabels,
+    endpoint_mode: readEndpointMode,
+    restart_policy: (field, findings) =>
+      readRestart(field, driver.runsContainer ? readComposeCondition : readCondition, findings),
+    placement: (field, findings) => {
+      const placement = readPlacement(field, findings)
+      return driver.runsContainer ? withNodeLabels(placement, field, findings) : placement
     },
-    knownDeployKeys,
-  )
+    resources: mapOf({
+      limits: mapOf({ ...amounts, pids }),
+      reservations: mapOf({ ...amounts, generic_resources: readGenericResources, devices: readDeviceRequests }),
+    }),
+    update_config: policyReader(choiceOf('rollback', 'pause', 'continue'), readCanary),
+    rollback_config: policyReader<'pause' | 'continue', never>(readRollbackAction, (field, findings) =>
+      report(field, 'a rollback has no canary', findings),
+    ),
+    'x-skein-autoscale': readAutoscale,
+    'x-skein-deadline': readDuration,
+    'x-skein-min-running': readCount,
+    'x-skein-parallel': readCount,
+    'x-skein-priority': readInteger,
+    'x-skein-schedule': readSchedule,
+    'x-skein-skip-on-rollback': readFlag,
+  })
+}
+
+/** `vip` is the default, so it adds nothing to the spec. */
+function readEndpointMode(field: Field, findings: Findings): 'dnsrr' | undefined {
+  const mode = field.source.kind === 'scalar' ? field.source.text.toLowerCase() : undefined
+  if (mode !== 'vip' && mode !== 'dnsrr') warn(field, 'ignored, because it is neither vip nor dnsrr', findings)
+  return mode === 'dnsrr' ? mode : undefined
 }
 
 /** @param field The `deploy` section. */

@@ -1,5 +1,6 @@
 /** Reads `networks:` of a stack file: external networks, and networks that the stack defines. */
 
+import { checkRoutedEngine } from '../../../../model/routed/network.js'
 import type { StackNetwork } from '../../../../model/stacks/loaded-stack.js'
 import { checkEngineNetwork, defaultNetwork } from '../../../../model/traffic/network.js'
 import { definitionsOf, identityKeys, identityOf } from '../definitions.js'
@@ -7,13 +8,33 @@ import { namespaceLabel } from '../deploy-plan.js'
 import { type Field, readFlag, readText, wrong } from '../fields.js'
 import { knownAddressKeys, knownIpamKeys, knownNetworkKeys, knownNetworkUseKeys } from '../keys.js'
 import { type Findings, noFindings, refuse, report } from '../notes.js'
-import { asField, defined, listOf, mapOf, type Reader, readLabels, readScalar, recordOf, unlessEmpty } from '../readers.js'
+import {
+  asField,
+  defined,
+  fieldAt,
+  listOf,
+  mapOf,
+  type Reader,
+  readLabels,
+  readScalar,
+  recordOf,
+  unlessEmpty,
+} from '../readers.js'
 import { isNothing } from '../source/source.js'
 import type { Source } from '../source/source-tree.js'
 import { askModel } from './check-spec.js'
 
-/** Maps a name in the file to the name in the cluster. `brought` is undefined for an external network. */
-export type StackNetworks = ReadonlyMap<string, { readonly name: string; readonly brought: StackNetwork | undefined }>
+/** By their names in the file. */
+export type StackNetworks = ReadonlyMap<string, FileNetwork>
+
+interface FileNetwork {
+  /** The name in the cluster. */
+  readonly name: string
+  /** Undefined for an external network. */
+  readonly brought: StackNetwork | undefined
+  readonly routed: boolean | undefined
+  readonly driver: string | undefined
+}
 
 /** A network that a service joins, by its name in the cluster. */
 export interface NetworkUse {
@@ -30,6 +51,7 @@ const readDefinition = mapOf(
     internal: readFlag,
     attachable: readFlag, // needs no setting: other containers of a node can always attach
     ipam: mapOf({ config: readSubnet }, knownIpamKeys),
+    'x-skein-routed': readFlag,
   },
   knownNetworkKeys,
 )
@@ -42,8 +64,14 @@ export function readStackNetworks(root: Source, stack: string, findings: Finding
     const engine = unlessEmpty(
       defined({ internal: given.internal || undefined, subnet: given.ipam?.config, driverOptions: given.driver_opts }),
     )
-    const brought = { name, labels: { ...given.labels, [namespaceLabel]: stack }, ...defined({ engine }) }
-    return [field.key, { name, brought: isExternal ? undefined : brought }] as const
+    const { 'x-skein-routed': routed, driver } = given
+    if (routed) {
+      const key = fieldAt(field, 'x-skein-routed')
+      if (name === defaultNetwork.name || name === 'host') refuse(key, `the network ${name} cannot be routed`, findings)
+      else askModel(key, () => checkRoutedEngine(engine), findings)
+    }
+    const brought = { name, labels: { ...given.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
+    return [field.key, { name, brought: isExternal ? undefined : brought, routed, driver }] as const
   })
   return new Map(networks)
 }
@@ -84,10 +112,11 @@ export function networkUsesOf(
   }
 }
 
-function readDriver(field: Field, findings: Findings): undefined {
+function readDriver(field: Field, findings: Findings): string {
   const driver = readScalar(field, findings) ?? 'overlay'
   if (driver !== 'overlay' && driver !== 'bridge')
     report(field, `each node provides the network as a bridge, not with ${driver}`, findings)
+  return driver
 }
 
 /** Options of other drivers, such as `encrypted` and `parent`, mean nothing to a bridge. */

@@ -78,6 +78,7 @@ export function specOf(
       restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
       ports: portsOf(service, task, findings),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
+      endpointMode: deploy.endpoint_mode,
       drainMs: given['x-skein-drain'],
       priority: deploy['x-skein-priority'],
       update: unlessEmpty(deploy.update_config),

@@ -49,8 +49,8 @@ export function definitionLines(diff: StackDiff): readonly string[] {
         ? `+ send ${path} to ${services.join(', ')}: ${count} ${count === 1 ? 'file' : 'files'}, ${memory(sizeBytes)}`
         : [],
     ),
-    ...diff.definitions.map(({ kind, action, name }) =>
-      action === 'create' ? `+ ${kind} ${name}` : `~ ${kind} ${name}: labels`,
+    ...diff.definitions.map(({ kind, action, name, subnet }) =>
+      action === 'create' ? `+ ${kind} ${name}${subnet ? `: routed, subnet ${subnet}` : ''}` : `~ ${kind} ${name}: labels`,
     ),
   ]
 }

@@ -39,6 +39,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
       prune,
       services: flags.service,
       shareVolumes: flags.shareVolumes,
+      routed: flags.routed,
       start: flags.start,
       pull: flags.pull,
       build,

@@ -14,6 +14,7 @@ export interface PlanFlags {
   readonly prune?: boolean
   readonly service?: readonly string[]
   readonly shareVolumes?: boolean
+  readonly routed?: boolean
   readonly start?: boolean
   readonly pull?: PlanOptions['pull']
   /** False with `--no-build`. */
@@ -33,6 +34,7 @@ export async function planStack(
       ...shownStackCall(session),
       prune: flags.prune,
       shareVolumes: flags.shareVolumes,
+      routed: flags.routed,
       start: flags.start,
       pull: flags.pull,
       build: flags.build,

@@ -44,6 +44,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--service <name>', 'plan a deploy with --service; may be repeated', gathered)
     .option('--prune', 'plan a deploy with --prune')
     .addOption(pullOption())
+    .option('--routed', 'plan a deploy with --routed')
     .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
     .option('--exit-code', exitCodeWords)
@@ -93,6 +94,7 @@ function addDeployOptions(command: Command): Command {
   return command
     .addOption(modeOption())
     .option('--prune', 'remove services that are no longer in the Compose files, once the others are running')
+    .option('--routed', "route the stack's new networks, so that each container's address works on every node (preview)")
     .option('--share-volumes', 'let a new service write the volume of a service that is no longer in the Compose files')
     .option('--service <name>', 'deploy only this service and its dependencies; may be repeated', gathered)
     .addOption(startOption())

@@ -1,0 +1,94 @@
+/** Suggests a routed network to stacks that may fail silently without one, and `dnsrr` to clustered servers on one. Pure. */
+
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { hasOwnAddress } from '../../../model/traffic/port.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
+import { originOf } from '../compose/load-from.js'
+import { clusteredServerOf } from './clustered-servers.js'
+
+export interface RoutingHint extends Remark {
+  /** False if the deployed services already gave reason for it. */
+  readonly isNew: boolean
+}
+
+/**
+ * The hints that apply if the cluster has several nodes.
+ * @param routed The names of the networks that are routed after the deploy.
+ */
+export function routingHints(stack: Stack, routed: readonly string[], deployed: ReadonlyMap<string, ServiceSpec>): RoutingHint[] {
+  const written = [...(originOf(stack)?.networks().values() ?? [])]
+  const declined = written.filter((each) => each.routed === false).map(({ name }) => name)
+  const containers = stack.services.filter(({ task }) => hasOwnAddress(task) && task.networks !== undefined)
+  const isRouted = (spec: ServiceSpec) => networksOf(spec).some((name) => routed.includes(name))
+  const isUndecided = (spec: ServiceSpec) => !isRouted(spec) && !networksOf(spec).every((name) => declined.includes(name))
+  const before = (specs: readonly ServiceSpec[]) => specs.flatMap(({ name }) => deployed.get(name) ?? [])
+  const hints: RoutingHint[] = []
+  const add = (type: Remark['type'], text: string, isNew: boolean) => hints.push({ type, about: 'network', text, isNew })
+  const remedyFor = (specs: readonly ServiceSpec[]) =>
+    stack.networks.some(({ name }) => specs.some((spec) => networksOf(spec).includes(name)))
+      ? 'deploy with --routed'
+      : 'use a network from skein network create --routed'
+
+  const warned: ServiceSpec[] = []
+  for (const [server, members] of clustersOf(containers, stack.name)) {
+    const isNew = !maySpanNodes(before(members))
+    const proxied = members.filter((spec) => isRouted(spec) && !isDnsrr(spec))
+    if (members.some(isUndecided)) {
+      const fact = `the members of ${server} exchange their addresses, which work only within one node on this network`
+      add('warning', `${namesOf(members)}: ${fact}; ${remedyFor(members)}`, isNew)
+      warned.push(...members)
+    } else if (proxied.length > 0) {
+      const fact = `a service's virtual address hides the members of ${server} from each other`
+      add(
+        'warning',
+        `${namesOf(proxied)}: ${fact}; set \`deploy.endpoint_mode: dnsrr\``,
+        isNew || !before(members).every(isRouted),
+      )
+    }
+  }
+  const direct = containers.filter((spec) => isDnsrr(spec) && isUndecided(spec) && !warned.includes(spec))
+  if (direct.length > 0) {
+    const fact = "`endpoint_mode: dnsrr` gives the containers' own addresses only on a routed network"
+    add('warning', `${namesOf(direct)}: ${fact}; ${remedyFor(direct)}`, before(direct).length < direct.length)
+  }
+  const isUsedBy = (specs: readonly ServiceSpec[], name: string) => specs.some((spec) => networksOf(spec).includes(name))
+  const overlays = written
+    .filter(({ name, driver, brought }) => driver === 'overlay' && brought && !routed.includes(name) && !declined.includes(name))
+    .filter(({ name }) => isUsedBy(containers, name) && !isUsedBy([...warned, ...direct], name))
+  if (overlays.length > 0) {
+    const fact = "with `driver: overlay`, service names work across nodes, but containers' own addresses do not"
+    const isNew = overlays.some(({ name }) => !isUsedBy(before(containers), name))
+    add('note', `network ${namesOf(overlays)}: ${fact}; if your software needs them, deploy with --routed`, isNew)
+  }
+  return hints
+}
+
+/** The members of each server that has several. */
+function clustersOf(specs: readonly ServiceSpec[], stack: string): (readonly [string, readonly ServiceSpec[]])[] {
+  const servers = specs.map((spec) => clusteredServerOf(spec, stack))
+  return [...new Set(servers)].flatMap((server) => {
+    const members = specs.filter((_, at) => servers[at] === server)
+    return server !== undefined && maySpanNodes(members) ? [[server, members] as const] : []
+  })
+}
+
+function maySpanNodes(members: readonly ServiceSpec[]): boolean {
+  const hasReplicas = ({ mode, autoscale }: ServiceSpec) => mode === 'global' || (autoscale?.max ?? mode?.replicas ?? 1) > 1
+  const pins = new Set(
+    members.map(({ placement }) => placement?.constraints?.find((each) => /^node\.(?:id|name|hostname) *==/.test(each))),
+  )
+  return (members.length > 1 || members.some(hasReplicas)) && (pins.size > 1 || pins.has(undefined))
+}
+
+function isDnsrr({ endpointMode }: ServiceSpec): boolean {
+  return endpointMode === 'dnsrr'
+}
+
+function networksOf({ task }: ServiceSpec): readonly string[] {
+  return task.networks ?? []
+}
+
+function namesOf(items: readonly { readonly name: string }[]): string {
+  return items.map(({ name }) => name).join(', ')
+}
