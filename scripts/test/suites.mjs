@@ -236,6 +236,7 @@ export const solitary = [
   'system/one-kubernetes',
   'system/server-upgrade/power-cut',
   'system/servers/long-patching',
+  'system/servers/long-routed',
 ]
 
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */

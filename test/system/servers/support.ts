@@ -2,8 +2,8 @@ import type { Test } from 'tap'
 import { bootServers, type Servers } from '../../support/servers.js'
 
 /** Servers that end with the test. `server` runs `skein server` on the laptop. */
-export async function open(t: Test, count: number) {
-  const servers = await bootServers(count)
+export async function open(t: Test, count: number, mode?: 'qemu') {
+  const servers = await bootServers(count, mode)
   t.teardown(servers.stop)
   const server = (words: string) => servers.skein(['server', ...words.split(' '), '--ssh-config', servers.sshConfig])
   return { ...servers, server }
