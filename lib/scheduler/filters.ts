@@ -76,7 +76,6 @@ export class Filters {
       if (this.volumeElsewhere(row) !== undefined) continue
       if (this.#rules.length > 0 && this.brokenRule(row) !== undefined) continue
       let most = size
-      if (this.#routed !== undefined) most = Math.min(most, this.#routed.capacity(this.#table.nodes[row]!))
       if (this.#generic.length > 0) most = Math.min(most, this.scarcest(row).tasks)
       if (reserve.cpuNanos > 0) most = Math.min(most, Math.floor(freeCpuNanos[row]! / reserve.cpuNanos))
       if (reserve.memoryBytes > 0) most = Math.min(most, Math.floor(freeMemoryBytes[row]! / reserve.memoryBytes))

@@ -5,7 +5,7 @@
  * plan, and tells the leader what works. The kernel or wireguard-go carries the packets, so they flow without the peer.
  * Only `routed-networks` is loaded until the cluster has a routed network.
  *
- * May import: base, model, drivers. Must never know: the store, Raft, who leads.
+ * May import: base, storage, model, drivers. Must never know: the store, Raft, who leads.
  * @module
  */
 export { RoutedNetworks, removeRoutesOf } from './routed-networks.js'

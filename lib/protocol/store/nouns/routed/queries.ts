@@ -62,7 +62,10 @@ export function whyUnable(view: View, node: Node, network: RoutedNetwork): strin
   return report.obstacle || report.clashes.find((clash) => clash.network === network.id)?.why
 }
 
-/** Decides for the tasks of one template which nodes can give them their addresses. */
+/**
+ * Decides for the tasks of one template which nodes have an address for another one. Nodes compete for the free blocks, so a plan may
+ * assign too many tasks. `tasks.assign` skips those, and the next plan finds their node full.
+ */
 export class RoutedPlacement {
   readonly #view: View
   readonly #networks: readonly (readonly [RoutedNetwork, AddressSpace])[]
@@ -76,10 +79,6 @@ export class RoutedPlacement {
   private constructor(view: View, networks: readonly RoutedNetwork[]) {
     this.#view = view
     this.#networks = networks.map((network) => [network, addressSpaceOf(view, network)])
-  }
-
-  capacity({ id }: Node): number {
-    return Math.min(...this.#networks.map(([, space]) => capacityOf(space, id)))
   }
 
   /** @param released By network id, the addresses of a task on this node that ends first. */

@@ -1,0 +1,90 @@
+import dns from 'dns-packet'
+import t from 'tap'
+import type { CatalogService, CatalogTask } from '../../lib/model/traffic/catalog.js'
+import { subnetOf } from '../../lib/model/traffic/subnet.js'
+import { Catalog, namesOn } from '../../lib/runtime/discovery/index.js'
+import { answerName } from '../../lib/runtime/ingress/proxy/names/answer-name.js'
+import { answer, readQuery } from '../../lib/runtime/ingress/proxy/names/dns-messages.js'
+import { RoutedNames } from '../../lib/runtime/ingress/proxy/names/routed-names.js'
+
+const [db, app] = ['db0000000000', 'app000000000']
+type TaskShape = Partial<CatalogTask> & { slot?: number; hostname?: string; isHeld?: true }
+
+/** The task at index N has the address 10.1.0.N+1. */
+function ask(name: string, from: string, shapes: readonly TaskShape[], service: Partial<CatalogService> = {}, isRouted = true) {
+  const common = { networks: [{ id: 'net', name: 'shop_net' }], ports: [], stack: 'shop' }
+  const services = [
+    { id: db, name: 'shop_db', hostname: 'db-#', ...common, ...service },
+    { id: app, name: 'shop_app', ...common },
+  ]
+  const tasks = shapes.map((shape, at): CatalogTask => {
+    const { slot = at + 1, hostname = `db-${slot}`, isHeld, ...rest } = shape
+    const routed = { addresses: { net: `10.1.0.${at + 1}` }, hostname, ...(isHeld && { isHeld }) }
+    return {
+      id: `${db}.${slot}.${at + 1}`,
+      service: db,
+      node: 'n',
+      address: '',
+      state: 'ready',
+      ...(isRouted && { routed }),
+      ...rest,
+    }
+  })
+  const catalog = new Catalog()
+  catalog.apply({ isComplete: true, services, tasks, removed: [] })
+  const network = {
+    names: namesOn('net', services),
+    routed: isRouted ? new RoutedNames({ network: 'net', subnet: subnetOf('10.1.0.0/20') }, services, catalog) : undefined,
+    virtualAddressOf: (owner: string) => `virtual ${owner}`,
+    containerAddressOf: () => undefined,
+  }
+  const found = answerName(name, { task: { id: `${from}.9.9`, service: from }, networks: [network] }, catalog)
+  return found && (found.pointer ?? found.addresses.join().replaceAll('10.1.0.', ''))
+}
+
+const [ready, starting, draining] = [{}, { state: 'starting' }, { state: 'draining' }] as const
+const withheld = { ...starting, isWithheld: true }
+const sleeps = { isAlwaysProxied: true, wakeTimeoutMs: 1 } as const
+
+const cases: readonly (readonly [what: string, question: Parameters<typeof ask>, answer: string | undefined])[] = [
+  ['others see the ready tasks', ['tasks.db', app, [ready, starting, draining, ready]], '1,4'],
+  ['and the starting ones if none is ready', ['tasks.db', app, [starting, starting, { ...starting, isHeld: true }]], '1,2'],
+  ['members see starting tasks too', ['tasks.db', db, [ready, starting, draining]], '1,2'],
+  ['a canary without traffic is hidden from others', ['tasks.db', app, [withheld]], ''],
+  ['but not from members', ['tasks.db', db, [ready, withheld]], '1,2'],
+  ['a container whose peer is away still counts', ['tasks.db', app, [ready, { ...draining, isAway: true }]], '1,2'],
+  ['the list wakes a sleeping service', ['tasks.db', app, [], sleeps], 'virtual shop_db'],
+  ['a service has a virtual address', ['db', app, [ready]], 'virtual shop_db'],
+  ['unless it has dnsrr', ['db', app, [ready, starting], { isDnsrr: true }], '1'],
+  ['which a service that may sleep ignores', ['db', app, [ready], { ...sleeps, isDnsrr: true }], 'virtual shop_db'],
+  ['and so does an ordinary network', ['db', app, [ready], { isDnsrr: true }, false], 'virtual shop_db'],
+  ['a slot name reaches a starting task', ['db-2', app, [ready, starting]], '2'],
+  ['a ready task of the slot wins', ['db-1', app, [draining, { slot: 1 }, { ...starting, slot: 1 }]], '2'],
+  ['an empty slot is not forwarded', ['db-7', app, [ready]], ''],
+  ['any host name resolves', ['mq.h2.test', app, [ready, { ...starting, hostname: 'mq.h2.test' }]], '2'],
+  ['also with the network', ['db-1.shop_net', app, [ready]], '1'],
+  ['a fixed host name means the container', ['pg', app, [{ ...starting, hostname: 'pg' }], { hostname: 'pg' }], '1'],
+  ['and nothing while it has no task', ['pg', app, [], { hostname: 'pg' }], ''],
+  ["a service's name wins over a host name", ['db', app, [{ hostname: 'db' }], { hostname: 'db' }], 'virtual shop_db'],
+  ["also another service's", ['app', db, [{ hostname: 'app' }], { hostname: 'app' }], 'virtual shop_app'],
+  ['a task name', [`shop_db.1.${db}.1.1`, app, [starting]], '1'],
+  ['a reverse lookup', ['2.0.1.10.in-addr.arpa', app, [ready, starting]], 'db-2'],
+  ['gives no shared name', ['1.0.1.10.in-addr.arpa', app, [ready, { slot: 1 }]], `shop_db.1.${db}.1.1`],
+  ['is not forwarded for an unused address', ['9.0.1.10.in-addr.arpa', app, [ready]], ''],
+  ['but is for an outside address', ['9.0.2.10.in-addr.arpa', app, [ready]], undefined],
+  ['on an ordinary network, members find a starting slot', ['db-1', db, [starting], {}, false], `virtual ${db}.1.1`],
+  ['and others do not', ['db-1', app, [starting], {}, false], ''],
+]
+
+t.test('the table of answers', async (t) => {
+  for (const [what, question, expected] of cases) t.equal(ask(...question), expected, what)
+})
+
+t.test('a reverse answer is a valid message', async (t) => {
+  const reply = (type: 'PTR' | 'A') => {
+    const query = readQuery(dns.encode({ type: 'query', id: 7, questions: [{ type, name: '2.0.1.10.in-addr.arpa' }] }))!
+    return dns.decode(answer(query, { addresses: [], pointer: 'db-2', ttlSeconds: 1 }, 'udp'))
+  }
+  t.match(reply('PTR'), { id: 7, rcode: 'NOERROR', answers: [{ type: 'PTR', data: 'db-2', ttl: 1 }] })
+  t.same(reply('A').answers, [])
+})

@@ -1,0 +1,40 @@
+import t from 'tap'
+import { presentService } from '../../lib/control/manager/api/present/present.js'
+import { World } from '../control/orchestrator/rollout/world.js'
+import { createRouted, engineNode, onNetwork, report } from './support.js'
+
+/** Four replicas of `v2` run on two nodes that no longer hear each other. */
+function blocked(order: 'stop-first' | 'start-first') {
+  const world = new World({ replicas: 4, task: { image: 'app' }, update: { order } }, { ...engineNode, nodes: 2, level: 9 })
+  const [one, other] = world.nodeIds as [string, string]
+  createRouted(world, 'net', '10.1.0.0/20')
+  for (const node of world.nodeIds) report(world, node)
+  const deploy = (command: string) => world.deploy(command, onNetwork('net')).run()
+  deploy('v2')
+  report(world, one, { unreachable: [other] })
+  return { world, deploy, other, unblock: () => report(world, one) }
+}
+
+for (const order of ['stop-first', 'start-first'] as const) {
+  for (const [command, end] of [
+    ['v3', 'completed'],
+    ['crashes', 'rolled-back'],
+    ['hangs', 'rolled-back'],
+  ] as const)
+    t.test(`${order}: a version that ${command} is judged only once its nodes can meet`, async (t) => {
+      const { world, deploy, unblock } = blocked(order)
+      t.match(deploy(command).rollout, { phase: 'updating', reason: /n1 and n2 cannot reach each other .* UDP port 7471/ })
+      t.same(world.rollout.failed, [])
+      t.ok(world.leastServing >= 3, 'a failing version reaches only one slot')
+      unblock()
+      t.equal(world.run().rollout.phase, end)
+    })
+}
+
+t.test('a node that is down is no broken tunnel', async (t) => {
+  const { world, other } = blocked('stop-first')
+  const problem = () => presentService(world.tables, world.web).networkProblem
+  t.match(problem(), 'routed network net')
+  world.nodeState(other, 'down')
+  t.equal(problem(), undefined)
+})

@@ -1,0 +1,161 @@
+/**
+ * Nodes fall behind, are partitioned and are removed, while services scale and crash on subnets that are too small. Each node acts on
+ * the last plan and tasks that it has received.
+ */
+import assert from 'node:assert/strict'
+import t from 'tap'
+import { seededRandom } from '../../lib/base/random.js'
+import { routedPlanOf } from '../../lib/control/dispatcher/routed-plans.js'
+import { isMeantToRun } from '../../lib/control/orchestrator/task-facts.js'
+import { isInUse } from '../../lib/model/routed/allocate.js'
+import type { RoutedPlan } from '../../lib/model/routed/plan.js'
+import { isTerminal } from '../../lib/model/tasks/task.js'
+import { formatIPv4, overlaps, subnetOf } from '../../lib/model/traffic/subnet.js'
+import { snapshotInTurns, tablesFromChunks } from '../../lib/protocol/store/snapshot.js'
+import { reportOf } from '../../lib/runtime/routed/report.js'
+import { BenchCluster } from '../control/orchestrator/bench-cluster.js'
+import { createRouted, engineNode, onNetwork, report } from './support.js'
+
+interface Host {
+  plan: RoutedPlan | undefined
+  /** The addresses of the running containers, by task handle. */
+  readonly containers: Map<number, readonly string[]>
+}
+
+class Simulation extends BenchCluster {
+  readonly hosts = new Map<string, Host>()
+  readonly services = [['a'], ['a', 'b'], ['b']]
+  /** How often a block has passed to another node. */
+  handovers = 0
+  readonly #owners = new Map<string, string>()
+  readonly #random: () => number
+  #joined = 0
+
+  constructor(seed: number) {
+    super({ level: 9 })
+    this.#random = seededRandom(seed)
+    createRouted(this, 'a', '10.1.0.0/26')
+    createRouted(this, 'b', '10.2.0.0/25')
+    for (const [at, networks] of this.services.entries()) this.service(`s${at}`, onNetwork(...networks))
+    for (let count = 0; count < 4; count++) this.#join()
+  }
+
+  step(): void {
+    const node = this.#pick([...this.hosts.keys()])
+    const task = this.#pick([...this.tables.tasksOfNode(node)])
+    const actions = [
+      ...Array.from({ length: 5 }, () => () => this.sync(node, { stops: this.#random() < 0.7 })),
+      () => this.scale(this.#pick([0, 1, 2]), this.#pick([0, 0, 1, 3, 12])),
+      () => this.scale(this.#pick([0, 1]), 0),
+      () => this.nodeState(node, 'down'),
+      // The container runs on, as it does when its engine is away.
+      () => task && this.observe(task, 'failed'),
+      () => this.#random() < 0.2 && this.#replace(node),
+    ]
+    this.#pick(actions)()
+    this.nowMs += 20_000
+    this.plan()
+    this.#check()
+  }
+
+  scale(at: number, replicas: number): void {
+    this.update(`s${at}`.padEnd(12, '0'), { ...onNetwork(...this.services[at]!), replicas })
+  }
+
+  sync(node: string, { stops }: { stops: boolean }): void {
+    const host = this.hosts.get(node)!
+    this.nodeState(node, 'ready')
+    host.plan = routedPlanOf(this.tables, node)!
+    const live = [...this.tables.tasksOfNode(node)].filter(({ observed }) => !isTerminal(observed))
+    const wanted = live.filter(isMeantToRun)
+    for (const handle of stops ? host.containers.keys() : [])
+      if (!wanted.some((task) => task.handle === handle)) host.containers.delete(handle)
+    for (const task of live) if (!isMeantToRun(task) && !host.containers.has(task.handle)) this.observe(task, 'shutdown')
+    const running = () => [...host.containers.values()].flat()
+    for (const task of wanted.filter(({ desired }) => desired === 'running')) {
+      const addresses = Object.values(task.addresses!)
+      // The driver waits until its engine has freed the address.
+      if (addresses.some((address) => running().includes(address))) continue
+      host.containers.set(task.handle, addresses)
+      this.observe(task, 'running')
+    }
+    const status = { publicKey: node, port: 1, obstacle: '', unreachable: [], matchesPlan: true }
+    report(this, node, reportOf(host.plan, status, { ranges: [], addresses: running() }))
+  }
+
+  #check(): void {
+    const running = [...this.hosts].flatMap(([node, { containers }]) =>
+      [...containers.values()].flat().map((address) => ({ node, address })),
+    )
+    assert.equal(new Set(running.map(({ address }) => address)).size, running.length, 'two containers share an address')
+    const routes = [...this.hosts.values()].flatMap(({ plan }) => plan?.peers ?? [])
+    for (const { node, address } of running)
+      for (const peer of routes.filter((each) => each.node !== node))
+        assert(
+          !peer.blocks.some((block) => overlaps(subnetOf(block), subnetOf(`${address}/32`))),
+          'a route leads to the wrong node',
+        )
+    const held = [...this.hosts.keys()].flatMap((node) =>
+      ['a', 'b'].flatMap((network) => this.tables.routedAddresses(network, node)),
+    )
+    const ofTasks = [...this.tables.tasks()].flatMap((task) =>
+      isTerminal(task.observed) ? [] : Object.values(task.addresses ?? {}),
+    )
+    assert.deepEqual(
+      held
+        .filter(isInUse)
+        .map(({ address }) => formatIPv4(address))
+        .sort(),
+      ofTasks.sort(),
+    )
+    for (const { network, index, node } of this.tables.routedBlocks()) {
+      if ((this.#owners.get(network + index) ?? node) !== node) this.handovers++
+      this.#owners.set(network + index, node)
+    }
+  }
+
+  #replace(id: string): void {
+    this.apply({ op: 'node.remove', id })
+    this.hosts.delete(id)
+    this.#join()
+  }
+
+  #join(): void {
+    this.hosts.set(this.node(`n${this.#joined++}x`, engineNode), { plan: undefined, containers: new Map() })
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[Math.floor(this.#random() * items.length)]!
+  }
+}
+
+t.test('no two containers share an address, no route leads astray, and no address leaks', async (t) => {
+  let handovers = 0
+  for (let seed = 1; seed <= Number(process.env.SKEIN_SIM_SEEDS ?? 10); seed++) {
+    const simulation = new Simulation(seed)
+    const { tables, hosts } = simulation
+    t.doesNotThrow(() => {
+      for (let step = 0; step < 200; step++) simulation.step()
+    }, `seed ${seed}`)
+    for (const at of [0, 1, 2]) simulation.scale(at, 3)
+    for (let round = 0; round < 12; round++) {
+      for (const node of hosts.keys()) simulation.sync(node, { stops: true })
+      simulation.nowMs += 600_000
+      simulation.plan()
+    }
+    t.equal(
+      [...hosts.values()].reduce((sum, { containers }) => sum + containers.size, 0),
+      9,
+      'all tasks run once the faults end',
+    )
+    // A new leader may have only a snapshot.
+    const restored = await tablesFromChunks(snapshotInTurns(tables))
+    for (const node of hosts.keys()) {
+      assert.deepEqual(routedPlanOf(restored, node), routedPlanOf(tables, node))
+      assert.deepEqual(restored.routedAddresses('a', node), tables.routedAddresses('a', node))
+    }
+    for (const task of tables.tasks()) assert.deepEqual(restored.task(task.handle)?.addresses, task.addresses)
+    handovers += simulation.handovers
+  }
+  t.ok(handovers >= 10, `blocks changed their node ${handovers} times`)
+})
