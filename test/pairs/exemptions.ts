@@ -35,9 +35,11 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'registries.logout',
     'files.report',
   ],
+  'Only a node with WireGuard calls it. test/routed and the drill cross it with rollouts.': ['networks.report'],
   'They define what a spec may name, which reaches a service only through a deploy.': [
     'networks.create',
     'networks.remove',
+    'networks.setPool',
     'secrets.update',
     'secrets.remove',
     'configs.create',

@@ -1,5 +1,6 @@
 import dns from 'dns-packet'
 import t from 'tap'
+import { toDocker, toSkein } from '../../lib/frontends/docker-api/service-spec/translate.js'
 import type { CatalogService, CatalogTask } from '../../lib/model/traffic/catalog.js'
 import { subnetOf } from '../../lib/model/traffic/subnet.js'
 import { Catalog, namesOn } from '../../lib/runtime/discovery/index.js'
@@ -87,4 +88,13 @@ t.test('a reverse answer is a valid message', async (t) => {
   }
   t.match(reply('PTR'), { id: 7, rcode: 'NOERROR', answers: [{ type: 'PTR', data: 'db-2', ttl: 1 }] })
   t.same(reply('A').answers, [])
+})
+
+t.test("dnsrr from Docker's API takes effect only on a routed network", async (t) => {
+  const sent = { Name: 'db', TaskTemplate: { ContainerSpec: { Image: 'db' } }, EndpointSpec: { Mode: 'dnsrr' as const } }
+  const [plain, { spec, warnings }] = [toSkein(sent), toSkein(sent, undefined, { isRouted: true })]
+  t.same([plain.spec.endpointMode, plain.warnings.length, spec.endpointMode, warnings], [undefined, 1, 'dnsrr', []])
+  t.equal(toDocker({ spec, desired: 1 }).EndpointSpec?.Mode, 'dnsrr')
+  const back = toSkein({ ...sent, EndpointSpec: { Mode: 'vip' } }, { spec, desired: 1 }, { isRouted: true })
+  t.equal(back.spec.endpointMode, undefined)
 })

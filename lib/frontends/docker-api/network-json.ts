@@ -84,7 +84,7 @@ function isUsable(subnet: string): boolean {
 
 /** Shows what was sent, also where skein ignores it. Otherwise Ansible would create the network anew at each run. */
 export function dockerNetworkOf(network: Omit<Network, 'version' | 'updatedAt'>) {
-  const { id, name, labels, createdAt, engine = {} } = network
+  const { id, name, labels, createdAt, engine = {}, subnet = engine.subnet } = network
   const { Driver = 'overlay', Attachable = false, EnableIPv6 = false, Options, IPAM = {} } = sentIn(network, networkCreate)
   return {
     Name: name,
@@ -97,7 +97,7 @@ export function dockerNetworkOf(network: Omit<Network, 'version' | 'updatedAt'>)
     IPAM: {
       Driver: IPAM.Driver || 'default',
       Options: IPAM.Options ?? null,
-      Config: IPAM.Config ?? (engine.subnet === undefined ? [] : [{ Subnet: engine.subnet }]),
+      Config: IPAM.Config ?? (subnet === undefined ? [] : [{ Subnet: subnet }]),
     },
     Internal: engine.internal ?? false,
     Attachable,

@@ -40,6 +40,8 @@ export const logPhrases: readonly string[] = [
   "could not store a container's log",
   'could not take over the containers of the last start',
   'could not tidy up sent files',
+  'could not update the routed networks',
+  'this node cannot use routed networks',
   "could not watch a task's use of the disk",
   'datagrams pass again',
   'deleted a retired volume to free disk space',

@@ -5,7 +5,7 @@
 import * as container from './container-fields.js'
 import { asSet, type Codec, converted, type Field, field, same, toMs, toNanos, unsupported } from './field.js'
 import { mounts } from './mounts.js'
-import { networks, ports } from './network-fields.js'
+import { endpointMode, networks, ports } from './network-fields.js'
 import * as policy from './policy-fields.js'
 
 const cpus: Codec<number, number> = { read: (nanos) => nanos / 1e9, write: (count) => Math.round(count * 1e9) }
@@ -85,13 +85,7 @@ export const fields: readonly Field[] = [
 
   field('TaskTemplate.Networks', networks),
   field('EndpointSpec.Ports', ports),
-  field(
-    'EndpointSpec.Mode',
-    unsupported(
-      (mode, { warn }) =>
-        mode === 'dnsrr' && warn("the service's name has one virtual address; tasks.NAME has one for each task"),
-    ),
-  ),
+  field('EndpointSpec.Mode', endpointMode),
   field('UpdateConfig', policy.pace('update')),
   field('RollbackConfig', policy.pace('rollback')),
 ]

@@ -24,6 +24,16 @@ function isShown({ target, published }: Port): boolean {
   return target !== undefined || published !== undefined
 }
 
+/** `toSkein` sets the mode beforehand, because only it knows whether a network is routed. */
+export const endpointMode: Lens<'vip' | 'dnsrr'> = {
+  show: (spec) => spec.endpointMode,
+  apply(spec, sent, { warn }) {
+    if (sent !== 'dnsrr') return spec.endpointMode === 'dnsrr' ? withValue(spec, 'endpointMode', undefined) : spec
+    if (spec.endpointMode !== 'dnsrr') warn("the service's name has one virtual address; tasks.NAME has one for each task")
+    return spec
+  },
+}
+
 export const ports: Lens<readonly DockerPort[]> = {
   isSet: true,
   show: (spec) => unlessEmpty(portsOf(spec).filter(isShown).map(showPort)),

@@ -45,12 +45,18 @@ export interface Translation {
  * @param isEcho The client sends back what it has read. Swarm raises the version even if nothing changes, and such clients wait
  * for that. A client that sends its own spec again, as `docker stack deploy` does, changes nothing.
  * @param mustWrite Even such a client's unchanged spec counts as a write.
+ * @param isRouted The service joins a routed network.
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC for a field that guards something which skein cannot guard
  */
-export function toSkein(sent: DockerSpec, stored?: Stored, { isEcho = false, mustWrite = false } = {}): Translation {
+export function toSkein(
+  sent: DockerSpec,
+  stored?: Stored,
+  { isEcho = false, mustWrite = false, isRouted = false } = {},
+): Translation {
   const was = stored && withCount(stored)
   const warnings: string[] = []
   let spec: ServiceSpec = was ?? { name: '', task: {} }
+  if (isRouted && sent.EndpointSpec?.Mode === 'dnsrr') spec = { ...spec, endpointMode: 'dnsrr' }
   for (const field of fields) {
     const value = valueAt(sent, field.path)
     const next = field.apply(spec, value, objectionsTo(field.path, warnings))

@@ -39,12 +39,12 @@ type Warnings = readonly string[]
 const dockerModes = { replicated: 'Replicated', global: 'Global', 'replicated-job': 'ReplicatedJob', 'global-job': 'GlobalJob' }
 
 export async function createService(world: ApiWorld, request: ApiRequest): Promise<{ id: string; warnings: Warnings }> {
-  const { sent } = await readSent(world, request)
+  const { sent, isRouted } = await readSent(world, request)
   const { spec, warnings } = await prepare(
     world,
     request,
     sent,
-    toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }),
+    toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }, undefined, { isRouted }),
   )
   const created = await world.cluster.services
     .create(spec, asDeploy(request, spec))
@@ -54,10 +54,10 @@ export async function createService(world: ApiWorld, request: ApiRequest): Promi
 
 export async function updateService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
   const { services } = world.cluster
-  const { sent, isEcho } = await readSent(world, request)
+  const { sent, isEcho, isRouted } = await readSent(world, request)
   const was = await unchangedService(world, request)
   if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
-  const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, mustWrite: hasMisleadingStatus(was) })
+  const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, isRouted, mustWrite: hasMisleadingStatus(was) })
   const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
   if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
   const { spec, warnings } = await prepare(world, request, sent, translation, was.spec)
@@ -129,7 +129,10 @@ async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: Api
 /** Only a server writes `Runtime`, so a spec that has the field was read from one. */
 const readRuntime = struct({ TaskTemplate: struct({ Runtime: string }) })
 
-async function readSent({ cluster }: ApiWorld, { body, call }: ApiRequest): Promise<{ sent: DockerSpec; isEcho: boolean }> {
+async function readSent(
+  { cluster }: ApiWorld,
+  { body, call }: ApiRequest,
+): Promise<{ sent: DockerSpec; isEcho: boolean; isRouted: boolean }> {
   const given = await body((value) => value)
   const spec = readDockerSpec(given)
   const { Mode, Ports = [] } = spec.EndpointSpec ?? {}
@@ -137,7 +140,10 @@ async function readSent({ cluster }: ApiWorld, { body, call }: ApiRequest): Prom
     throw rpcError('InvalidArgument', "EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
   const networks = spec.TaskTemplate?.Networks === undefined ? [] : (await cluster.networks.list({}, call)).items
   const [sent, isEcho] = [withNames(spec, networks), Boolean(readRuntime(given, '').TaskTemplate?.Runtime)]
-  return { sent: isEcho ? sent : await withSentGenerations(cluster, sent, call), isEcho }
+  const isRouted = networks.some(
+    ({ name, routed }) => routed && sent.TaskTemplate?.Networks?.some(({ Target }) => Target === name),
+  )
+  return { sent: isEcho ? sent : await withSentGenerations(cluster, sent, call), isEcho, isRouted }
 }
 
 /** An update that replaces the tasks looks the tag up again, as Swarm's nodes do when they start the new tasks. */
