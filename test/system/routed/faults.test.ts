@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { connect } from '../../../lib/index.js'
 import { eventually } from '../../support/engine.js'
-import { cliMain, cliOf } from '../../support/engine-cli.js'
+import { cliMain, cliOf, publish } from '../../support/engine-cli.js'
 import { labAddress } from '../../support/lab.js'
 import { upInLab } from '../../support/lab-peer.js'
 import { addressOf, deploy, enterRoutedLab, type Host, server, startHost, startPair, tracesOn, who } from './hosts.js'
@@ -24,12 +24,21 @@ const capture = spawn('tcpdump', ['-lnA', '-i', 'lab', 'net 10.192.0.0/12 or udp
 const captured = text(capture.stdout)
 await once(capture.stderr, 'data')
 
+// A tenant may not use the engines' own images.
+const registry = await lab.startRegistry()
+t.teardown(() => registry.stop())
+const image = `${registry.address}/guest`
+await h1.engine.docker.getImage('busybox').tag({ repo: image })
+await publish(h1.engine, image)
 await cluster.namespaces.create({ name: 'team', quota: { routedNetworks: 1 } })
 const team = cluster.namespace('team')
 const { subnet } = await cluster.networks.create({ name: 'net', routed: true })
 await cluster.networks.create({ name: 'closed', routed: true, engine: { internal: true } })
 await team.networks.create({ name: 'net', routed: true })
-await Promise.all([deploy(cluster, server('web', ['net']), server('vault', ['closed'])), deploy(team, server('guest', ['net']))])
+await Promise.all([
+  deploy(cluster, server('web', ['net']), server('vault', ['closed'])),
+  deploy(team, server('guest', ['net'], { image })),
+])
 
 async function reaches(from: Host, to: Host, service = 'web', target = service): Promise<boolean> {
   const answer = await from.run(service, who(await addressOf(to, target)))
