@@ -18,11 +18,17 @@ export interface Host {
   run(service: string, script: string): Promise<string>
 }
 
+/** Names the programs that are missing, of WireGuard's and these. */
+export function missingPrograms(...more: readonly string[]): string | undefined {
+  const missing = ['wg', 'wireguard-go', ...more].filter((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0)
+  return missing.length === 0 ? undefined : `not installed: ${missing.join(', ')}`
+}
+
 /** Skips the whole file if a program is missing. */
 export async function enterRoutedLab(...more: readonly string[]) {
-  const missing = ['wg', 'wireguard-go', ...more].filter((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0)
-  if (missing.length === 0) return await enterLab()
-  console.log(`TAP version 14\nok 1 - routed networks # SKIP not installed: ${missing.join(', ')}\n1..1`)
+  const missing = missingPrograms(...more)
+  if (missing === undefined) return await enterLab()
+  console.log(`TAP version 14\nok 1 - routed networks # SKIP ${missing}\n1..1`)
   process.exit(0)
 }
 
