@@ -45,6 +45,7 @@ export type Change =
   | { readonly kind: 'scale'; readonly replicas: number }
   /** A service beside the shop grows with its visitors, sleeps without them, and is woken. */
   | { readonly kind: 'autoscale' }
+  | { readonly kind: 'routed' }
   /** The app grows while only this host takes tasks. It is rebalanced, and shrinks again. */
   | { readonly kind: 'rebalance'; readonly host: Target }
   /** The host is activated again `seconds` after the drain has ended. */
@@ -108,6 +109,7 @@ const changeWords = {
   pause: { seconds },
   scale: { replicas: count },
   autoscale: {},
+  routed: {},
   rebalance: { host: targets },
   drain: { host: targets, seconds },
   move: { service: ['db', 'cache'] },

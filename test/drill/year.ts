@@ -52,7 +52,7 @@ const changes: readonly Card<Change>[] = [
   (dice) => ({ kind: 'move', service: dice.pick(['db', 'cache']) }),
   (dice) => ({ kind: dice.isOdd ? 'restore-off-site' : 'restore-copy' }),
   () => ({ kind: 'run-job' }),
-  () => ({ kind: 'tenant' }),
+  (dice) => ({ kind: dice.isOdd ? 'tenant' : 'routed' }),
   () => ({ kind: 'backup' }),
 ]
 

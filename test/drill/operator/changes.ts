@@ -16,6 +16,7 @@ import { relabelWithDocker } from './docker.js'
 import { exportShop } from './export.js'
 import { moveData, restoreCopy } from './moves.js'
 import type { Operator } from './operator.js'
+import { runRoutedService } from './routed.js'
 import type { Shop } from './shop.js'
 import { hostTenant } from './tenant.js'
 
@@ -69,6 +70,8 @@ export async function playChange(operator: Operator, change: Change, scene: Scen
       const output = await operator.skein(['service', 'scale', `shop_${shop.names.app}=${change.replicas}`])
       return conclude(operator, { ...shop, replicas: change.replicas }, output, scene)
     }
+    case 'routed':
+      return runRoutedService(operator)
     case 'autoscale':
       return autoscale(operator)
     case 'rebalance':

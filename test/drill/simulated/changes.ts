@@ -57,6 +57,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
       return await restoreCopy(operator)
     case 'run-job':
       return await runJob(operator)
+    // The pretended engines have no WireGuard, so a tenant's stack stands in for the routed service.
+    case 'routed':
     case 'tenant':
       return await hostTenant(operator, `team${serial}`)
     case 'backup':

@@ -37,6 +37,8 @@ mkdir -m 1777 /mnt/software /mnt/tmp
 mount --rbind "$3" /mnt/software
 mount --no-mtab --move /mnt /run
 mount -t tmpfs shm /dev/shm
+mkdir -m 1777 /run/wireguard
+[ ! -d /dev/net ] || { mount -t tmpfs net /dev/net; mknod -m 666 /dev/net/tun c 10 200; }
 [ ! -d /etc/docker ] || mount -t tmpfs docker /etc/docker
 echo "nameserver ${labAddress}" > /run/resolv.conf
 mount --bind /run/resolv.conf /etc/resolv.conf

@@ -1,0 +1,32 @@
+/** A service beside the shop runs on a routed network. Its containers must all reach each other, also after the step's fault. */
+import { exec, nameOf, runningOn } from '../judge/containers.js'
+import type { Operator } from './operator.js'
+
+const commands = {
+  network: 'network create members --routed',
+  service: 'service create --name members --image nginx:1.28-alpine --mode global --network members',
+}
+
+export async function runRoutedService(operator: Operator): Promise<() => Promise<void>> {
+  for (const [kind, command] of Object.entries(commands))
+    await operator.waitUntil(`the ${kind} of the members exists`, async () => {
+      const { code, stderr } = await operator.skein(command.split(' '))
+      return code === 0 || (await operator.read(kind, 'inspect', 'members')) ? undefined : stderr
+    })
+  return async () => {
+    await operator.waitUntil('the members reach each other', () => findUnreachable(operator))
+    await operator.insist(['service', 'rm', 'members'])
+    await operator.insist(['network', 'rm', 'members'])
+  }
+}
+
+async function findUnreachable({ site: { hosts } }: Operator): Promise<string | undefined> {
+  const members = (await runningOn(hosts)).filter(({ service }) => service === 'members')
+  const addresses = new Set(await Promise.all(members.map(async (each) => (await exec(each, 'hostname', '-i'))?.trim() ?? '')))
+  if (addresses.size !== hosts.length) return `${members.length} members have the addresses ${[...addresses].join(', ')}`
+  for (const member of members)
+    for (const address of addresses)
+      if (!(await exec(member, 'ping', '-c1', '-W2', address))?.includes(' 0% packet loss'))
+        return `${nameOf(member)} does not reach ${address}`
+  return undefined
+}
