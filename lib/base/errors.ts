@@ -266,9 +266,13 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || ['[object Error]', '[object DOMException]'].includes(Object.prototype.toString.call(value))
 }
 
-/** The message of any thrown value. */
+/** The message of any thrown value. Never throws. */
 export function messageOf(error: unknown): string {
-  return isError(error) ? error.message : String(error)
+  try {
+    return String(isError(error) ? error.message : error)
+  } catch {
+    return 'a value without a text' // such as an object without a prototype
+  }
 }
 
 /** The `code` of any thrown error, such as `ENOENT`. */
@@ -277,5 +281,5 @@ export function codeOf(error: unknown): unknown {
 }
 
 export function unexpectedOption(option: string, got: unknown, expected: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${String(got)}`, { option, got })
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: expected ${expected}, got ${messageOf(got)}`, { option, got })
 }

@@ -1,9 +1,11 @@
 import { inspect } from 'node:util'
 import createDebug from 'debug'
 import { isError, messageOf } from './errors.js'
+import { LineLimit } from './line-limit.js'
 import type { Logger } from './logger.js'
 import { visible } from './text/visible.js'
 import { real } from './timers.js'
+import { dismissPromise, warnProcess } from './user-code.js'
 
 /** Everything goes to `DEBUG=skein:*`; nothing is printed unless asked for. */
 export function debugLogger(): Logger {
@@ -14,32 +16,6 @@ export function debugLogger(): Logger {
     }
   }
   return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
-}
-
-/** The rate limit: enough lines to show what is wrong, too few for a lasting fault to flood the log. */
-const [linesMax, windowMs] = [10, 10_000]
-
-/** Allows `linesMax` lines in each window. The next allowed line reports how many were dropped. Pure. */
-export class LineLimit {
-  #beganMs = Number.NEGATIVE_INFINITY
-  #lines = 0
-  #leftOut = 0
-
-  /** The text to print; undefined if the line is dropped. */
-  pass(line: string, nowMs: number): string | undefined {
-    if (nowMs - this.#beganMs >= windowMs) {
-      this.#beganMs = nowMs
-      this.#lines = 0
-    }
-    if (this.#lines >= linesMax) {
-      this.#leftOut++
-      return undefined
-    }
-    this.#lines++
-    const more = this.#leftOut === 0 ? '' : ` (${this.#leftOut} lines before it were left out)`
-    this.#leftOut = 0
-    return `${line}${more}`
-  }
 }
 
 /** The default logger. It prints warnings and errors, one line each, so that users can see why a peer is waiting. */
@@ -100,23 +76,21 @@ export function isLogger(value: unknown): boolean {
   return [logger.debug, logger.info, logger.warn, logger.error].every((act) => typeof act === 'function')
 }
 
-/** Wraps the app's logger so that it cannot throw. Only the first exception is reported. */
+/** Wraps the app's logger so that it can neither throw nor reject. Only the first failure is reported. */
 export function guarded(logger: Logger): Logger {
   let isTold = false
   const to =
     (level: keyof Logger) =>
     (o: object, msg: string): void => {
-      try {
-        logger[level](o, msg)
-      } catch (error) {
+      const report = (error: unknown): void => {
         if (!isTold) warnProcess(`the logger threw at ${level} "${msg}": ${messageOf(error)}`, error)
         isTold = true
       }
+      try {
+        dismissPromise(logger[level](o, msg), report)
+      } catch (error) {
+        report(error)
+      }
     }
   return { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
-}
-
-/** Writes to stderr, where a developer would look for an uncaught exception. */
-export function warnProcess(words: string, error: unknown): void {
-  process.emitWarning(words, { type: 'SkeinWarning', ...(error instanceof Error && { detail: error.stack ?? '' }) })
 }

@@ -1,8 +1,7 @@
 /** Isolates the peer from the app's listeners and logger. Their exceptions become process warnings. */
 import { EventEmitter } from 'node:events'
-import { messageOf } from '../base/errors.js'
 import type { Logger } from '../base/logger.js'
-import { warnProcess } from '../base/loggers.js'
+import { notifySafely } from '../base/user-code.js'
 import { nearest } from '../model/validate.js'
 import type { PeerEvents } from './types.js'
 
@@ -22,13 +21,8 @@ export class AppEvents extends EventEmitter<PeerEvents> {
 
   /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */
   tell<E extends keyof PeerEvents>(event: E, news: PeerEvents[E][0]): void {
-    for (const listener of this.listeners(event as keyof PeerEvents)) {
-      try {
-        Reflect.apply(listener, this, [news])
-      } catch (error) {
-        warnProcess(`a listener for '${event}' threw: ${messageOf(error)}`, error)
-      }
-    }
+    for (const listener of this.listeners(event as keyof PeerEvents))
+      notifySafely(`a listener for '${event}'`, () => Reflect.apply(listener, this, [news]))
   }
 }
 

@@ -1,6 +1,6 @@
 /** Checks the arguments that all adapters share. */
 
-import { warnProcess } from '../../base/loggers.js'
+import { warnProcess } from '../../base/user-code.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 
@@ -34,5 +34,5 @@ function isPrefix(prefix: unknown): boolean {
 
 /** An adapter has no logger, and its host may swallow what it throws. */
 export function warn(call: string, words: string): void {
-  warnProcess(`${call}: ${words}`, undefined)
+  warnProcess(`${call}: ${words}`)
 }
