@@ -165,7 +165,7 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   }
   if (kind === 'failing' || kind === 'looping')
     return {
-      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : 'exited'}${where}: ${task.observed === 'complete' ? `${taskText(task)} with code 0, but should keep running` : taskText(task)}`,
+      reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : task.observed === 'complete' ? 'stopped' : 'failed'}${where}: ${task.observed === 'complete' ? `${taskText(task)} with code 0, but should keep running` : taskText(task)}`,
       remedy: logs,
       ways: '',
     }

@@ -1,5 +1,6 @@
 /** Decides whether a link solves a challenge. The link is replayed, and nothing that it claims is believed. */
 
+import { actionLabels } from './action-labels.js'
 import type { Challenge, Goal } from './challenges.js'
 import type { LabCluster } from './cluster.js'
 import { builtInCourse, type Course } from './course.js'
@@ -20,13 +21,13 @@ export interface LinkVerdict {
 }
 
 /**
- * Judges a whole address, or its part from `#`. Never throws for a bad link.
+ * Judges a whole address, or its part from `#`, also within other text. Never throws for a bad link.
  * @param challengeId The challenge that was assigned. By default it is the one that the link names.
  */
 export function checkLink(address: string, course: Course = builtInCourse, challengeId?: string): LinkVerdict {
   let link: Link
   try {
-    link = parseLink(fragmentOf(address))
+    link = parseLink(fragmentOf(linkIn(address)))
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
     return { outcome: 'invalid', reason: `This link cannot be played. ${error.message}.` }
@@ -40,6 +41,11 @@ export function checkLink(address: string, course: Course = builtInCourse, chall
       ? `The link names no challenge. Choose one in the lab, solve it, and copy the link. ${known}`
       : `There is no challenge "${wanted.slice(0, 40)}". A teacher's challenge needs the teacher's file (--course). ${known}`
   return { outcome: 'invalid', reason }
+}
+
+/** A student may hand in the link together with an explanation, as plain text or Markdown. */
+function linkIn(text: string): string {
+  return /#\w+=[^\s<>()[\]"'`]*/.exec(text)?.[0].replace(/[.,]$/, '') ?? text
 }
 
 /** Replays until the goal is met or the challenge's time is over, whatever moment the link shows. */
@@ -71,7 +77,8 @@ export function findFoul(link: Link, start: Link, { verbs, actionsMax }: Challen
   if (!hasOpening || own.some(({ atMs }) => atMs < start.atMs))
     return `The run must keep the challenge's opening, and your actions begin at ${seconds(start.atMs)}.`
   const forbidden = own.find(({ verb }) => !verbs.includes(verb))
-  if (forbidden !== undefined) return `The challenge does not allow the action "${forbidden.verb}".`
+  if (forbidden !== undefined)
+    return `The challenge does not allow the action "${forbidden.verb}" (${actionLabels[forbidden.verb]}).`
   if (own.length > actionsMax) return `The link has ${own.length} actions, and the challenge allows ${actionsMax}.`
   return undefined
 }

@@ -44,7 +44,7 @@ t.test('a crash loop is one entry with one id and one beginning, also in the mom
   }
   t.equal(seen.size, 1, [...seen].join())
   t.match(listOf(world), [
-    { id: `tasks/${world.id}`, severity: 'critical', detail: /web\.1 exited on n\d: now failed/, remedy: /task logs/ },
+    { id: `tasks/${world.id}`, severity: 'critical', detail: /web\.1 failed on n\d: now failed/, remedy: /task logs/ },
   ])
   t.same(titlesOf(world.deploy('v2').run(60_000)), [])
 })

@@ -57,6 +57,12 @@ t.test('an edited link does not pass', async (t) => {
   t.equal(checkLink(linkOf('two-leaders'), undefined, 'lose-a-commit').outcome, 'unsolved', 'the assigned challenge counts')
 })
 
+t.test('a link counts within its explanation', async (t) => {
+  const link = linkOf('lose-a-commit')
+  for (const text of [`${link}\nS3 wins. It lacks x=1.`, `# Answer #1\nSee [my run](${link}).`, `It is ${link}. S3 wins.`])
+    t.equal(checkLink(text).outcome, 'solved', text)
+})
+
 t.test('a text that is no link to a challenge is refused with the reason', async (t) => {
   for (const [link, reason] of [
     ['', 'names no challenge'],

@@ -54,6 +54,11 @@ export function hueOf(name: string): number {
   return hues[hash % hues.length] as number
 }
 
+/** Consecutive replicas, such as `web.1` and `web.2`, get hues that are far apart. */
+export function hueOfTask(name: string): number {
+  return hues[(hues.indexOf(hueOf(name)) * 3) % hues.length] as number
+}
+
 /** Trouble first. A service that the list of problems names counts as troubled, whatever its tasks do. */
 export function sortedServices(services: readonly ServiceRow[], problems: readonly ProblemRow[]): ServiceRow[] {
   const ranks = ranksOf(problems)

@@ -201,7 +201,8 @@ async function watchUntilEnded(cluster: DemoCluster, { scene, say, ending: { sig
       scene.nodes = nodes.items
       scene.tasks = tasks.items
       const { desired, running } = await cluster.services.get(service, call)
-      if (`${running}/${desired}` !== whole) say(`web ${running} of ${desired} running`)
+      const extra = running > desired ? `, plus ${running - desired} about to stop` : ''
+      if (`${running}/${desired}` !== whole) say(`web ${Math.min(running, desired)} of ${desired} running${extra}`)
       whole = `${running}/${desired}`
     } catch (error) {
       if (!signal.aborted) say(`waiting: ${messageOf(error)}`)

@@ -1,3 +1,4 @@
+import { actionLabels } from '../action-labels.js'
 import { goalText } from '../check-link.js'
 import { verbs } from '../link.js'
 import { ContrastButton } from './controls.js'
@@ -33,8 +34,8 @@ export function ChallengeCard({ player }: Props) {
   const forbidden = verbs.filter((verb) => !challenge.verbs.includes(verb))
   const limits =
     forbidden.length > challenge.verbs.length
-      ? `Allowed: ${challenge.verbs.join(', ')}.`
-      : `Not allowed: ${forbidden.join(', ')}.`
+      ? `Allowed: ${challenge.verbs.map((verb) => actionLabels[verb]).join(', ')}.`
+      : `Not allowed: ${forbidden.map((verb) => actionLabels[verb]).join(', ')}.`
   return (
     <section class="panel lesson challenge" key={challenge.id}>
       <div>

@@ -1,3 +1,4 @@
+import { actionLabels } from '../action-labels.js'
 import { seconds, stepMs, type Verb } from '../link.js'
 import { reasonOf } from '../moments.js'
 import { mainRules, ruleNames, rules, switched } from '../rules.js'
@@ -156,9 +157,9 @@ export function ServerControls({ player }: Props) {
   const ids = [...servers.keys()]
   const [isDown, isVoter] = [power !== 'up', conf.voters.includes(id)]
   const cannotCampaign = isDown || !isVoter || role === 'leader'
-  const action = (verb: Verb, label: string, isOff = false) => (
+  const action = (verb: Verb, isOff = false) => (
     <Button isOff={isOff || !player.allows(verb)} onUse={() => player.act(verb, id)}>
-      {label}
+      {actionLabels[verb]}
     </Button>
   )
   const line = (other: number) => {
@@ -188,20 +189,20 @@ export function ServerControls({ player }: Props) {
         </span>
       </div>
       <div class="row">
-        {power === 'crashed' ? action('restart', 'Restart') : action('crash', 'Crash')}
-        {power === 'paused' ? action('resume', 'Resume server') : action('pause', 'Pause server', isDown)}
-        {diskSpeed === 'slow' ? action('fast', 'Fast disk') : action('slow', 'Slow disk')}
-        {action('wipe', 'Erase disk')}
-        {action('split', 'Isolate')}
-        {action('timeout', 'Time out', cannotCampaign)}
+        {power === 'crashed' ? action('restart') : action('crash')}
+        {power === 'paused' ? action('resume') : action('pause', isDown)}
+        {diskSpeed === 'slow' ? action('fast') : action('slow')}
+        {action('wipe')}
+        {action('split')}
+        {action('timeout', cannotCampaign)}
       </div>
       <div class="row">
-        {action('propose', 'Write', isDown)}
-        {action('read', 'Read', isDown)}
-        {action('snapshot', 'Snapshot', isDown)}
-        {action('transfer', 'Transfer here', cannotCampaign)}
-        {action('promote', 'Promote', isVoter)}
-        {action('remove', 'Remove')}
+        {action('propose', isDown)}
+        {action('read', isDown)}
+        {action('snapshot', isDown)}
+        {action('transfer', cannotCampaign)}
+        {action('promote', isVoter)}
+        {action('remove')}
       </div>
       <div class="row">
         <span class="muted">Lines</span>

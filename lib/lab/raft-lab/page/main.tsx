@@ -32,10 +32,10 @@ function Lab({ player }: Props) {
           <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
         </section>
         <div class="column">
-          <ServerControls player={player} />
           <Logs player={player} />
-          <Requests player={player} />
           <Notes player={player} />
+          <Requests player={player} />
+          <ServerControls player={player} />
         </div>
         <Messages player={player} />
         <Departures />

@@ -49,6 +49,8 @@ export function Overview({ status }: { status: StatusRow | undefined }) {
 function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: StatusRow) {
   const { nodes, tasks, isOld } = useSite()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
+  const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
+  const failing = wanted.filter(({ tone }) => tone === 'bad').length
   const doubt = why ? `: ${why}` : unknown ? ' if they can reach each other' : ''
   const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum reachable'
   // Without a leader, the manager that was asked still knows which of the others answer.
@@ -68,8 +70,8 @@ function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: Sta
       <Figure name="Nodes" {...share(ready.length, nodes.length)} note="ready" isOld={isOld} />
       <Figure
         name="Tasks"
-        {...share(wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length, wanted.length)}
-        note="steady"
+        {...share(healthy, wanted.length)}
+        note={healthy === wanted.length ? 'healthy' : failing > 0 ? `${failing} failing` : `${wanted.length - healthy} not ready`}
         isOld={isOld}
       />
       <Backup isOld={isOld} />

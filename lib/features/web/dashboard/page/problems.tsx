@@ -1,3 +1,4 @@
+import { splitAdvice } from '../advice.js'
 import { hrefOf } from './address.js'
 import { LastLines } from './logs/logs.js'
 import { Age, Panel, useFirst } from './parts.js'
@@ -49,7 +50,7 @@ export function Problems({ about, here }: { about?: readonly string[]; here?: st
             {detail}
             {unknown && <span>Current status unknown: {unknown}</span>}
             {crash && <LastLines task={crash} />}
-            <small>{remedy}</small>
+            <small>{splitAdvice(remedy).map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}</small>
             <LogLinks about={about} crash={crash} sinceMs={sinceMs} />
           </div>
         ))}

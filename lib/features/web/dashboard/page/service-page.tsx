@@ -14,11 +14,14 @@ import { useRead } from './use-cluster.js'
 import { Volumes } from './volumes.js'
 
 export function ServicePage({ service }: { service: ServiceRow }) {
-  const { tasks, events, problems, isOld } = useSite()
+  const { tasks, events, problems, isOld, identity } = useSite()
   const { id, name, stack, mode, policy, targets, rollout, runs, why, labels } = service
   const { answer, fault } = useRead('service', id, { revision: `${service.revision} ${isOld}` })
   const [spec, moreOfSpec] = useFirst(answer?.spec ?? [], 300)
   const isExplained = problems?.some(({ subject }) => subject === id)
+  const previous = answer?.versions.find(
+    ({ state, tone, changesOnRollback }) => state !== 'current' && tone !== 'bad' && changesOnRollback?.length !== 0,
+  )
   const facts = {
     URLs: linksOf(answer?.urls),
     Runs: runs && <code>{runs}</code>,
@@ -37,6 +40,13 @@ export function ServicePage({ service }: { service: ServiceRow }) {
           <span class="row end">
             <a href={hrefOf('logs', name)}>Logs</a>
             <ServiceButtons service={service} verbs={service.verbs} />
+            {identity.mayOperate && previous && (
+              <ActionButton
+                name={`${name} to the previous version (${previous.version})`}
+                action={{ verb: 'rollback', target: id, to: previous.version }}
+                changes={previous.changesOnRollback}
+              />
+            )}
           </span>
         </Title>
         <Facts facts={facts} />

@@ -36,7 +36,8 @@ export function SignIn(props: { refusal: string | undefined; acceptsKeys: boolea
             Sign in
           </button>
           <small>
-            An admin creates a key with <code>skein access create</code>. A link from <code>skein dashboard</code> needs no key.
+            An admin creates a key with <code>skein access create</code>. A link from <code>skein dashboard</code> or{' '}
+            <code>peer.dashboard.link()</code> needs no key.
           </small>
         </>
       ) : (

@@ -3,8 +3,8 @@ import { useMemo, useState } from 'preact/hooks'
 import { type Field, isInline, type JsonLine, jsonLine, levelWord } from '../../../../../model/tasks/log-text.js'
 import { markOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
+import { hueOfTask } from '../../summary.js'
 import { day, timeOfDay } from '../format.js'
-import { colourOf } from '../parts.js'
 import type { LogSearch } from './reader.js'
 
 /** What all rows of one search share. */
@@ -31,7 +31,7 @@ export function Line(props: { row: LogRow; look: LineLook; isTrace: boolean; isT
               {day(atMs) !== day() && `${day(atMs)} `}
               {timeOfDay(atMs) + at.slice(-5, -1)}
             </a>{' '}
-            <b style={colourOf(name)} title={`${stream} of ${task} on ${node}`}>
+            <b style={{ '--hue': String(hueOfTask(name)) }} title={`${stream} of ${task} on ${node}`}>
               {name}
             </b>{' '}
           </span>

@@ -1,0 +1,30 @@
+import type { Verb } from './link.js'
+
+/** What students read on buttons and in challenges. Links and course files use the keys. */
+export const actionLabels: Readonly<Record<Verb, string>> = {
+  crash: 'Crash',
+  restart: 'Restart',
+  pause: 'Pause server',
+  resume: 'Resume server',
+  wipe: 'Erase disk',
+  slow: 'Slow disk',
+  fast: 'Fast disk',
+  timeout: 'Time out',
+  propose: 'Write',
+  read: 'Read',
+  snapshot: 'Snapshot',
+  transfer: 'Transfer here',
+  add: 'Add server',
+  promote: 'Promote',
+  remove: 'Remove',
+  cut: 'Cut a line',
+  block: 'Cut one way',
+  mend: 'Restore a line',
+  split: 'Isolate',
+  heal: 'Heal lines',
+  drop: 'Drop',
+  delay: 'Delay',
+  double: 'Double',
+  hold: 'Hold timers',
+  release: 'Release timers',
+}
