@@ -77,6 +77,7 @@ export type {
   RouteTimeouts,
   StickyCookie,
 } from './model/traffic/route-options.js'
+export type { WarningCode, WarningListener, WarningOptions } from './model/warning.js'
 export type { ClientOptions } from './peer/client/connect.js'
 export {
   type ConnectOptions,
@@ -276,6 +277,7 @@ export type { Filter, List, Meta, Version } from './protocol/contract/objects.js
 export type { StackChange, StackRelease } from './protocol/contract/releases.js'
 export type { ServiceVersion } from './protocol/contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './protocol/contract/routes.js'
+export type { ServiceRef } from './protocol/contract/service-ref.js'
 export type { Canary, JobStatus, PastRun, Rollout, Scaling, Service } from './protocol/contract/service-state.js'
 export type {
   ReplaceOptions,

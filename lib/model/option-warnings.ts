@@ -2,8 +2,10 @@
 
 import { inspect, types } from 'node:util'
 import type { Logger } from '../base/logger.js'
+import { notifySafely } from '../base/user-code.js'
 import { ignoredReplicasText } from './spec/autoscale.js'
 import type { ServiceSpec } from './spec/service.js'
+import type { WarningCode, WarningOptions } from './warning.js'
 
 /** Warns once for each call and option, so that a call in a loop cannot flood the log. */
 export class OptionWarnings {
@@ -29,42 +31,51 @@ export class OptionWarnings {
   }
 
   /** Warns of a truthy value other than `true`. A falsy value already has the effect of `false`. */
-  flag(call: string, option: string, value: unknown, effect: string): void {
+  flag(call: string, option: string, value: unknown, effect: string, o?: WarningOptions): void {
     if (!value || value === true) return
     const got = inspect(value, { maxStringLength: 60, maxArrayLength: 3, depth: 0 })
-    this.#warn(call, option, `${call}: ${option}: expected true or false, got ${got}; ${effect}`)
+    this.#warn(call, option, `${call}: ${option}: expected true or false, got ${got}; ${effect}`, o)
   }
 
   /** Warns of a count beside `autoscale`. The spec may not have been validated yet. */
-  ignoredReplicas(call: string, spec: Partial<ServiceSpec> | undefined): void {
+  ignoredReplicas(call: string, spec: Partial<ServiceSpec> | undefined, o?: WarningOptions): void {
     if (spec?.autoscale && spec.mode?.replicas !== undefined)
-      this.#warn(call, 'mode.replicas', `${call}: ${ignoredReplicasText(String(spec.name))}`)
+      this.#warn(call, 'mode.replicas', `${call}: ${ignoredReplicasText(String(spec.name))}`, o)
   }
 
   /** Warns of a Map or Set whose entries JSON leaves out. @param value Has a JSON form. */
-  emptiedCollection(call: string, value: unknown): void {
+  emptiedCollection(call: string, value: unknown, o?: WarningOptions): void {
     const words = `${call}: JSON stores a Map or Set as {}, so its entries are lost; convert it with Object.fromEntries(map) or [...set]`
     JSON.stringify(value, (_key, each: unknown) => {
-      if ((types.isMap(each) || types.isSet(each)) && each.size > 0) this.#warn(call, 'value', words)
+      if ((types.isMap(each) || types.isSet(each)) && each.size > 0) this.#warn(call, 'value', words, o)
       return each
     })
   }
 
   /** For a call that has no `onProgress` to take the warning. Each such call warns. */
-  ofResult(words: string): void {
-    this.#logger.warn({}, words)
+  ofResult(words: string, code: WarningCode, o?: WarningOptions): void {
+    if (!delivered(o, code, words)) this.#logger.warn({}, words)
   }
 
   /** Logs a warning of a write once, because an app may call `ensure` in a loop. */
-  ofWrite(words: string): void {
+  ofWrite(words: string, o?: WarningOptions): void {
+    if (delivered(o, 'service', words)) return
     if (!this.#reported.has(words)) this.#logger.warn({}, words)
     this.#reported.add(words)
   }
 
-  #warn(call: string, option: string, words: string): void {
+  #warn(call: string, option: string, words: string, o?: WarningOptions): void {
+    if (delivered(o, 'option', words)) return
     const key = `${call} ${option}`
     if (this.#reported.has(key)) return
     this.#reported.add(key)
     this.#logger.warn({ call, option }, words)
   }
+}
+
+/** True if the call's `onWarning` got the warning, which is then not logged. */
+function delivered(o: WarningOptions | undefined, code: WarningCode, words: string): boolean {
+  if (typeof o?.onWarning !== 'function') return false
+  notifySafely('onWarning', o.onWarning, words, { code })
+  return true
 }

@@ -16,6 +16,7 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
   for (const [option, value] of Object.entries(given)) {
     if (option === 'signal' && value instanceof AbortController)
       throw invalidOption(option, `${call}: signal: expected an AbortSignal; pass the controller's signal`, undefined)
+    if (option === 'onWarning') checkWarningListener(value)
     if (value === undefined || known.includes(option) || ignored.includes(option)) continue
     const near = nearest(option, known)
     const words = `${call}: unknown option ${option}; ${near === undefined ? '' : `did you mean ${near}? `}known options: ${known.join(', ')}`
@@ -27,6 +28,11 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
 export function refuseUnknownIn(option: string, given: unknown, known: readonly string[]): void {
   if (typeof given === 'number') throw invalidOption(option, `${option}: expected an object with ${known.join(', ')}`, undefined)
   refuseUnknown(option, given, known)
+}
+
+export function checkWarningListener(listener: unknown): void {
+  if (listener !== undefined && listener !== null && typeof listener !== 'function')
+    throw invalidOption('onWarning', `onWarning: expected a function, got ${typeof listener}`, undefined)
 }
 
 export function invalidOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {

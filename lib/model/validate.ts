@@ -210,10 +210,22 @@ function keyOf(received: string): string {
 
 /** The known key one or two typing errors away, if any. */
 export function nearest(key: string, known: readonly string[]): string | undefined {
+  const reordered = known.find((candidate) => sortedWords(candidate) === sortedWords(key))
+  if (reordered !== undefined) return reordered
   const scored = known.map((candidate) => ({ candidate, far: distance(key.toLowerCase(), candidate.toLowerCase()) }))
   scored.sort((a, b) => a.far - b.far)
   const best = scored[0]
   return best !== undefined && best.far <= Math.min(2, best.candidate.length - 2) ? best.candidate : undefined
+}
+
+/** Gives `maxAttempts` and `attemptsMax` the same value. */
+function sortedWords(name: string): string {
+  return name
+    .slice(0, 80)
+    .split(/(?=[A-Z][a-z])/)
+    .map((word) => word.toLowerCase())
+    .sort()
+    .join()
 }
 
 /** Levenshtein distance. A key longer than 40 characters is not treated as a typo. */

@@ -21,7 +21,7 @@ export class AppEvents extends EventEmitter<PeerEvents> {
 
   /** Never throws: it is called from inside Raft, and the same faulty listener may run on every manager. */
   tell<E extends keyof PeerEvents>(event: E, news: PeerEvents[E][0]): void {
-    for (const listener of this.listeners(event as keyof PeerEvents))
+    for (const listener of this.rawListeners(event as keyof PeerEvents))
       notifySafely(`a listener for '${event}'`, () => Reflect.apply(listener, this, [news]))
   }
 }

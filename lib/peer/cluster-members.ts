@@ -1,14 +1,16 @@
 import type { NodeRole } from '../model/nodes/node.js'
+import { invalidOption } from '../model/options.js'
 import type { Replication } from '../protocol/contract/apps/machines.js'
 import type { Call } from '../protocol/contract/call.js'
 import type { Cluster } from '../protocol/contract/cluster.js'
 import type { AppSide } from './client/app-side.js'
+import type { PeerEvents } from './types.js'
 
 export interface ClusterMembers extends Cluster, Replication {}
 
 /** The members that are the same for a peer with a thread and without. They are getters, so a logged peer prints none of them. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: `forward` defines the members of the interface
-export class ClusterMembers {
+export abstract class ClusterMembers {
   readonly #app: () => AppSide
 
   constructor(app: () => AppSide) {
@@ -30,6 +32,19 @@ export class ClusterMembers {
 
   get onLeader() {
     return this.#app().onLeader
+  }
+
+  abstract on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
+  abstract off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
+
+  once<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this {
+    if (typeof listener !== 'function') throw invalidOption('listener', 'peer.once: listener: expected a function', undefined)
+    const first = (...args: PeerEvents[E]): unknown => {
+      this.off(event, first)
+      return listener(...args)
+    }
+    // Node's `off` finds a wrapper by its property `listener`.
+    return this.on(event, Object.assign(first, { listener }))
   }
 
   invite(role: NodeRole, o?: Call): Promise<string> {

@@ -1,3 +1,4 @@
+import { copyInput } from '../base/copy.js'
 import { requireRealTimers } from '../base/timers.js'
 import type { Client } from '../protocol/contract/cluster.js'
 import { type ClientOptions, connect as connectHere } from './client/connect.js'
@@ -21,7 +22,8 @@ export interface ConnectOptions extends ClientOptions, ThreadOptions {}
  * for (const node of (await client.nodes.list()).items) console.log(node.name, node.state)
  * await client.stop()
  */
-export async function connect(url: string, o: ConnectOptions = {}): Promise<Client> {
+export async function connect(url: string, options: ConnectOptions = {}): Promise<Client> {
+  const o = copyInput(options, ['logger'])
   requireRealTimers()
   const hangMs = hangMsOf(o)
   if (hangMs === undefined) return await connectHere(url, o)

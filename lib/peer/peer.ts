@@ -1,8 +1,10 @@
 import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/async/deferred.js'
+import { copyInput, copyResult } from '../base/copy.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
 import { requireRealTimers } from '../base/timers.js'
+import { withCopiedResults } from '../control/client/boundary.js'
 import { callsOver } from '../control/client/calls.js'
 import { LinkCaller } from '../control/client/connection/link-caller.js'
 import { ManagerChoice, managersOf } from '../control/client/connection/manager-choice.js'
@@ -24,6 +26,7 @@ import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { warnOfNodemon } from './directory/nodemon.js'
 import { whyNotAsRoot } from './directory/owner.js'
+import { publicEndpoints } from './discovery/public-endpoints.js'
 import { isModule, loadDrivers } from './driver-module.js'
 import { EventSources } from './event-sources.js'
 import { afterPredecessor } from './host/pm2-reload.js'
@@ -84,11 +87,12 @@ import { startRoutedNetworks } from './wiring/routed.js'
  */
 export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
   requireRealTimers()
-  const hangMs = hangMsOf(options)
-  return await afterPredecessor(options, async () => {
-    if (hangMs === undefined) return await createPeerOver({}, options)
+  const copy = copyInput(options, ['logger', 'drivers', 'machines'])
+  const hangMs = hangMsOf(copy)
+  return await afterPredecessor(copy, async () => {
+    if (hangMs === undefined) return await createPeerOver({}, copy)
     const { createPeerInThread } = await import('./thread/threaded-peer.js')
-    return await createPeerInThread(options, hangMs)
+    return await createPeerInThread(copy, hangMs)
   })
 }
 
@@ -148,6 +152,7 @@ class RunningPeer extends ClusterMembers implements Peer {
   readonly #web: WebServers
   readonly #parts: Parts
   #onAbort: (() => void) | undefined
+  #endpoints: Endpoints | undefined
   #hasEnded = false
   #left: Promise<void> | undefined
   /** Set by `leave`. `obstacle` is undefined once the node's record is removed. */
@@ -166,7 +171,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own, admission: new Admission(clock) })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
     const world: ApiWorld = {
-      caller: this.#caller,
+      caller: withCopiedResults(this.#caller),
       machines: this.#state.machines,
       clock,
       random,
@@ -259,7 +264,8 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   get endpoints(): Endpoints {
-    return this.#state.theGossip().endpoints
+    this.#endpoints ??= publicEndpoints(this.#state.theGossip().endpoints)
+    return this.#endpoints
   }
   get dashboard() {
     return this.#web.dashboard
@@ -425,7 +431,7 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   leave(options: LeaveOptions = {}): Promise<void> {
-    this.#left ??= this.#leave(options).finally(() => {
+    this.#left ??= this.#leave(copyInput(options)).finally(() => {
       // After a refusal the peer still runs, and the app may try again.
       if (this.#leaving === undefined) this.#left = undefined
     })
@@ -562,10 +568,10 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   status(): Status {
-    if (this.#state.usableManager !== undefined) return this.#state.usableManager.status()
+    if (this.#state.usableManager !== undefined) return copyResult(this.#state.usableManager.status())
     const managers = this.#state.managerAddresses()
     const linked = managers.filter(({ node }) => this.#state.pool?.link(node) !== undefined)
-    return workerStatus(this.#state.known(), managers.length, linked.length)
+    return copyResult(workerStatus(this.#state.known(), managers.length, linked.length))
   }
 
   metrics(): Metrics {

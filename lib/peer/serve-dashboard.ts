@@ -1,3 +1,4 @@
+import { copyInput } from '../base/copy.js'
 import { systemClock } from '../base/system.js'
 import { checkDashboardOptions, type DashboardOptions } from '../model/dashboard-options.js'
 import { allNamespaces } from '../model/tenants/namespace.js'
@@ -23,7 +24,7 @@ export interface ServedDashboard extends Dashboard, AsyncDisposable {
  * console.log(dashboard.link())
  */
 export async function serveDashboard(cluster: Cluster, o: DashboardOptions = {}): Promise<ServedDashboard> {
-  const options = checkDashboardOptions(o)
+  const options = checkDashboardOptions(copyInput(o))
   const web = await import('../features/web/dashboard/server.js')
   const namespace = namespaceOfApi(cluster)
   const { address, url, link, stop } = await web.serveDashboard({

@@ -110,7 +110,9 @@ export interface Peer extends Cluster, Replication, AsyncDisposable {
   metrics(): Metrics
   /** Adds a listener for one of this peer's events. */
   on<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
-  /** Removes a listener that `on` added. */
+  /** Adds a listener that is removed before its first call. */
+  once<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
+  /** Removes a listener that `on` or `once` added. */
   off<E extends keyof PeerEvents>(event: E, listener: (...args: PeerEvents[E]) => void): this
 }
 

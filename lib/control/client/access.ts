@@ -4,7 +4,7 @@ import type { AccessKey, AccessKeys } from '../../protocol/contract/access.js'
 import { headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { formatAccessString, makeAccessSecret } from '../../protocol/security/index.js'
-import { type Calls, warning } from './calls.js'
+import type { Calls } from './calls.js'
 import { callerIn } from './namespaces.js'
 
 /** The most calls with an unknown outcome that can be repeated. */
@@ -36,9 +36,10 @@ export function accessOver({ call, caller, warn }: Calls): AccessKeys {
     list: (o) => call('access.list', {}, o),
     self: async (o) => (await call('access.self', {}, o)).key,
     async revoke(ref, o) {
-      const { survivors = [] } = (await call('access.revoke', { ref }, o, warning)) ?? {}
+      const { survivors = [] } = (await call('access.revoke', { ref }, o)) ?? {}
       const remedy = 'revoke those that you do not trust with skein access revoke; skein access ls shows who created each'
-      if (survivors.length > 0) warn(o, `the access keys that ${ref} has created still work: ${listOf(survivors)}; ${remedy}`)
+      if (survivors.length > 0)
+        warn(o, 'access', `the access keys that ${ref} has created still work: ${listOf(survivors)}; ${remedy}`)
     },
   }
 }

@@ -2,16 +2,29 @@ import type { Clock } from '../../base/clock.js'
 import { withoutUndefined } from '../../base/filled.js'
 import type { Logger } from '../../base/logger.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
-import type { Call, WaitingCall, WarningCall } from '../../protocol/contract/call.js'
-import { headOf, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import type { WarningCode, WarningOptions } from '../../model/warning.js'
+import type { Call, WaitingCall } from '../../protocol/contract/call.js'
+import {
+  headOf,
+  invalidOption,
+  listenerOf,
+  refuseUnknown,
+  sharedOptions,
+  signalOf,
+} from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller, Params, Result, Verb } from '../../protocol/contract/control.js'
 import { fromAnyRelease, type LogRequest } from '../../protocol/contract/insight/logs.js'
+import type { Filter } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { ServiceLogOptions } from '../../protocol/contract/services.js'
-import type { Goal } from '../../protocol/contract/watch.js'
+import { warnerOf } from '../../protocol/contract/warnings.js'
+import type { Followed, FollowOptions, Goal } from '../../protocol/contract/watch.js'
 import { follow } from './follow/follow.js'
 import { withReasons } from './with-reasons.js'
+
+/** For each service in a wait. A thousand replicas usually fail for one reason. */
+const startWarningsMax = 3
 
 export type Calls = ReturnType<typeof callsOver>
 
@@ -27,7 +40,7 @@ export interface ClientWorld extends Calls {
 export function callsOver(connection: ControlCaller, clock: Clock, warnings: OptionWarnings) {
   const caller = withReasons(connection)
   const checkWait = (name: string, o: WaitingCall | undefined): void =>
-    warnings.flag(name, 'wait', o?.wait, 'the call does not wait')
+    warnings.flag(name, 'wait', o?.wait, 'the call does not wait', o)
   // Parameters are validated before they travel, so that an error names the public call. The function is async so that invalid
   // input rejects instead of throwing.
   const call = async <V extends Verb>(
@@ -41,6 +54,18 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     if (own.includes('wait')) checkWait(name, o)
     return await caller.call(verb, readParams(verb, params, name), head)
   }
+  /** Like `follow`, and warns at once of a task that does not start. */
+  async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
+    const reported = new Map<Goal, readonly string[]>()
+    for await (const followed of follow(caller, clock, goals, { ...o, timeoutMs: o?.timeoutMs ?? o?.deadlineMs })) {
+      const [text, before] = [followed.progress?.startFailure, reported.get(followed.goal) ?? []]
+      if (followed.state === 'under way' && text !== undefined && !before.includes(text) && before.length < startWarningsMax) {
+        reported.set(followed.goal, [...before, text])
+        warnings.ofResult(text, 'task-start', o)
+      }
+      yield followed
+    }
+  }
   /** Runs `act`. With `wait`, also waits for the goal during the rest of the deadline. */
   const done = async <T>(
     o: WaitingCall | undefined,
@@ -52,9 +77,10 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     const goal = o?.wait === true ? goalOf(answer) : undefined
     if (goal === undefined) return answer
     const timeoutMs = o?.deadlineMs === undefined ? undefined : Math.max(0, beganMs + o.deadlineMs - clock.now())
-    for await (const followed of follow(caller, clock, [goal], {
+    for await (const followed of followAndWarn([goal], {
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...signalOf(o),
+      ...listenerOf(o),
     })) {
       if (followed.state === 'failed') throw followed.error
     }
@@ -88,22 +114,40 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     )
     return fromAnyRelease(readParams('logs', logRequest(which, o), name), (request) => caller.stream('logs', request, o?.signal))
   }
-  const warn = (o: Pick<WarningCall, 'onWarning'> | undefined, text: string): void =>
-    o?.onWarning === undefined ? warnings.ofResult(text) : o.onWarning(text)
-  return { caller, clock, warnings, warn, checkWait, call, done, logs }
+  const warn = (o: WarningOptions | undefined, code: WarningCode, text: string): void =>
+    o?.onWarning === undefined ? warnings.ofResult(text, code) : warnerOf(o, code)(text)
+  return { caller, clock, warnings, warn, checkWait, call, done, follow: followAndWarn, logs }
 }
 
 /** Options of calls that may wait. */
 export const waiting = { own: ['wait'] } as const
-/** Options of calls that may warn. */
-export const warning = { own: ['onWarning'] } as const
-export const followOptions = ['signal', 'timeoutMs', 'monitorMs']
 /** Read-only fields of returned objects. They are ignored on input, so an existing object can serve as a template. */
 export const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 'sizeBytes']
 
-export function filterOf<T extends object>(call: string, filter: T) {
-  refuseUnknown(call, filter, ['name', 'labels'])
-  return withoutUndefined({ ...filter })
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkFollowOptions(call: string, o: FollowOptions | undefined): void {
+  refuseUnknown(call, o, ['signal', 'deadlineMs', 'timeoutMs', 'monitorMs'], sharedOptions)
+  checkLongDeadline(call, o?.deadlineMs)
+}
+
+/** The deadline of a wait has no upper limit. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkLongDeadline(call: string, deadlineMs: number | undefined): void {
+  if (deadlineMs !== undefined && !(Number.isFinite(deadlineMs) && deadlineMs > 0))
+    throw invalidOption('deadlineMs', `${call}: deadlineMs: expected milliseconds above 0, got ${deadlineMs}`, deadlineMs)
+}
+
+/** A list accepts the call options in its filter too. Those in `o` take precedence. */
+export function splitFilter<T extends Call>(given: T, o: Call | undefined) {
+  const { signal, deadlineMs, requestId, onWarning, ...filter } = { ...given }
+  const options = withoutUndefined({ signal, deadlineMs, requestId, onWarning })
+  return [withoutUndefined(filter), Object.keys(options).length === 0 ? o : { ...options, ...o }] as const
+}
+
+/** The parameters and options of a list by name and labels. */
+export function byFilter(call: string, given: Filter & Call, o: Call | undefined) {
+  refuseUnknown(call, given, ['name', 'labels', ...sharedOptions])
+  const [filter, options] = splitFilter(given, o)
+  return [{ filter }, options] as const
 }
 
 function logRequest(which: Pick<LogRequest, 'service' | 'task'>, o: ServiceLogOptions = {}): LogRequest {

@@ -1,11 +1,11 @@
+import { copyInput } from '../../base/copy.js'
 import { refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { readParams } from '../../protocol/contract/read-params.js'
-import type { WatchOptions } from '../../protocol/contract/watch.js'
+import type { Followed, FollowOptions, Goal, WatchOptions } from '../../protocol/contract/watch.js'
 import { accessOver } from './access.js'
-import { type ClientWorld, followOptions, warning } from './calls.js'
+import { type ClientWorld, checkFollowOptions } from './calls.js'
 import { historiesOver } from './events.js'
-import { follow } from './follow/follow.js'
 import { jobsOver } from './jobs.js'
 import { namespacesOver } from './namespaces.js'
 import { networksOver } from './networks.js'
@@ -30,7 +30,7 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
   const services = servicesOver(world, loadFiles)
   return {
     ...workflowsOver(world, services),
-    jobs: jobsOver({ caller, call, clock, services }),
+    jobs: jobsOver({ caller, call, clock, warnings, services }),
     tasks: tasksOver(world),
     nodes: nodesOver(world, evacuate),
     access: accessOver(world),
@@ -50,17 +50,17 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
     },
     follow(goals, o) {
       warnings.bareNumber('follow', o, 'timeoutMs')
-      refuseUnknown('follow', o, followOptions)
+      checkFollowOptions('follow', o)
       for (const goal of goals)
         refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion', 'acceptsPause', 'awaitsRun', 'awaitsProof'])
-      return follow(caller, clock, goals, o)
+      return followCopies(world, new Map(goals.map((goal) => [copyInput(goal), goal])), copyInput(o))
     },
     clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),
     invite: (role, o) => call('invite', { role }, o),
     tokens: {
       async rotate(role, o) {
-        const join = await call('tokens.rotate', { role }, o, warning)
-        if (role === 'manager') world.warn(o, oldTokenWarning)
+        const join = await call('tokens.rotate', { role }, o)
+        if (role === 'manager') world.warn(o, 'access', oldTokenWarning)
         return join
       },
     },
@@ -69,4 +69,13 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
       rotate: (o) => call('ca.rotate', {}, o),
     },
   } satisfies Partial<Cluster>
+}
+
+/** Follows the copies, and yields the caller's own goals, which programs use as keys. */
+async function* followCopies(
+  world: ClientWorld,
+  originals: ReadonlyMap<Goal, Goal>,
+  o: FollowOptions | undefined,
+): AsyncGenerator<Followed> {
+  for await (const each of world.follow([...originals.keys()], o)) yield { ...each, goal: originals.get(each.goal) ?? each.goal }
 }

@@ -1,27 +1,31 @@
 /** Runs one-off jobs: creates a job, follows its output, and removes it. */
 
 import { customAlphabet } from 'nanoid'
+import { abortable } from '../../base/async/abort.js'
+import { timerMaxMs } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
-import { pause } from '../../base/pause.js'
+import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { oneOffLabel, stemLengthMax } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { LogPosition } from '../../model/tasks/log-position.js'
 import { invalid, plainData } from '../../model/validate.js'
-import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
+import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { JobEvent, JobExit, JobRun, JobRunOptions, JobSpec, Jobs } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
-import type { Calls } from './calls.js'
+import { type Calls, checkLongDeadline } from './calls.js'
+import { startFailureOf } from './follow/start-failure.js'
 import type { PlainServices } from './services.js'
 
-interface JobsWorld extends Pick<Calls, 'caller' | 'call' | 'clock'> {
+interface JobsWorld extends Pick<Calls, 'caller' | 'call' | 'clock' | 'warnings'> {
   readonly services: PlainServices
 }
 
 /** Half of Linux's limit for one variable. */
 const payloadBytesMax = 64 * 1024
 const retryMs = 250
+const startPollMs = 1_000
 const suffix = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 8)
 
 export const streamOptions = ['input', 'terminal', 'onOutput'] as const
@@ -47,26 +51,58 @@ async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise
   const job = await world.services.create(isAttached ? attached(runSpec, o) : runSpec, call)
   let exit: JobExit | undefined
   async function* read(): AsyncGenerator<JobEvent> {
+    const reading = new AbortController()
+    // The reader of the output reports any lasting error.
+    warnUnlessStarted(world, job, o, reading.signal).catch(() => undefined)
     try {
       exit = yield* isAttached
         ? (await import('./attached-run.js')).attachedOutputOf(world, job, o)
         : outputOf(world, job, o.signal)
     } finally {
+      reading.abort()
       // A failed removal must not hide the result. The leader removes the job later.
       await world.services.remove(job.id, { wait: true, deadlineMs: 15_000 }).catch(() => {})
     }
     yield exit
   }
   const events = read()
+  let ended: Promise<JobExit> | undefined
+  const drain = async (): Promise<JobExit> => {
+    for await (const event of events) if (event.type === 'exit') break
+    if (exit === undefined) throw aborted(job, o.signal)
+    return exit
+  }
   return {
     id: job.id,
     name: job.name,
     [Symbol.asyncIterator]: () => events,
-    async wait() {
-      for await (const event of events) if (event.type === 'exit') break
-      if (exit === undefined) throw aborted(job, o.signal)
-      return exit
+    async wait(limits) {
+      refuseUnknown('job.wait', limits, sharedOptions)
+      const { signal, deadlineMs } = limits ?? {}
+      checkLongDeadline('job.wait', deadlineMs)
+      ended ??= drain()
+      ended.catch(() => undefined) // every wait may have given up by then
+      const waited = signal === undefined ? ended : abortable(ended, signal, 'job.wait')
+      if (deadlineMs === undefined || (await settlesWithin(waited, world.clock, Math.min(deadlineMs, timerMaxMs))))
+        return await waited
+      const words = `job ${job.name} has not finished after ${deadlineMs} ms, and continues`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'job', timeoutMs: deadlineMs })
     },
+  }
+}
+
+/** A job that fits no node has neither output nor an exit, so its caller would wait in silence. */
+async function warnUnlessStarted(
+  { call, clock, warnings }: JobsWorld,
+  job: Service,
+  o: JobRunOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  for (await pause(clock, startPollMs, signal); !signal.aborted; await pause(clock, startPollMs, signal)) {
+    const { items } = await call('tasks.list', { service: job.id }, { signal })
+    if (items.some(({ observed, exhausted }) => observed === 'running' || observed === 'complete' || exhausted)) return
+    const text = startFailureOf(job, items, undefined)
+    if (text !== undefined) return warnings.ofResult(text, 'task-start', o)
   }
 }
 

@@ -2,7 +2,7 @@ import { allNamespaces, namespaceForm, namespaceWords } from '../../model/tenant
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'
-import { type Calls, filterOf, shownKeys } from './calls.js'
+import { byFilter, type Calls, shownKeys } from './calls.js'
 import { removalsOver } from './purge.js'
 
 const settingKeys = ['labels', 'quota', 'defaults', 'allow', 'hosts', 'ports', 'priorityMax', 'weight', 'blockMetadata']
@@ -16,7 +16,7 @@ export function namespacesOver(calls: Calls): Namespaces {
       return await call('namespaces.create', { name, labels, settings, ...(adopt !== undefined && { adopt }) }, o)
     },
     get: (name, o) => call('namespaces.get', { name }, o),
-    list: async (filter = {}, o) => await call('namespaces.list', { filter: filterOf('namespaces.list', filter) }, o),
+    list: async (filter = {}, o) => await call('namespaces.list', ...byFilter('namespaces.list', filter, o)),
     async update(name, change, o) {
       refuseUnknown('namespaces.update', change, ['version', ...settingKeys])
       const { labels = {}, version, ...settings } = change

@@ -2,7 +2,7 @@
 
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { NetworkSpec, Networks } from '../../protocol/contract/networks.js'
-import { type Calls, filterOf, shownKeys } from './calls.js'
+import { byFilter, type Calls, shownKeys } from './calls.js'
 
 export function networksOver({ call }: Calls): Networks {
   return {
@@ -22,8 +22,8 @@ export function networksOver({ call }: Calls): Networks {
       )
     },
     get: (ref, o) => call('networks.get', { ref }, o),
-    list: async (filter = {}, o) => await call('networks.list', { filter: filterOf('networks.list', filter) }, o),
     setPool: async (range, o) => void (await call('networks.setPool', { range }, o)),
+    list: async (filter = {}, o) => await call('networks.list', ...byFilter('networks.list', filter, o)),
     remove: async (ref, o) => void (await call('networks.remove', { ref }, o)),
   }
 }

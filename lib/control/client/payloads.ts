@@ -1,13 +1,14 @@
 /** The public `secrets` and `configs`. */
 
 import { toBytes } from '../../base/bytes.js'
+import { copyInput } from '../../base/copy.js'
 import { SkeinError } from '../../base/errors.js'
 import { checkPayload, type PayloadKind } from '../../model/data/payload.js'
 import { refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { PayloadSpec } from '../../protocol/contract/data/payloads.js'
-import { type Calls, filterOf, shownKeys } from './calls.js'
+import { byFilter, type Calls, shownKeys } from './calls.js'
 
 export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'configs'> {
   return {
@@ -21,7 +22,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
         const words = 'secrets.matches refused: the manager has no quorum. Bring managers back'
         throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, (await call('status', {}, withoutRequestId(o))).quorum)
       },
-      list: async (filter = {}, o) => await call('secrets.list', { filter: filterOf('secrets.list', filter) }, o),
+      list: async (filter = {}, o) => await call('secrets.list', ...byFilter('secrets.list', filter, o)),
       async update(ref, change, o) {
         refuseUnknown('secrets.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
         return await call('secrets.update', { ref, labels: change.labels }, o)
@@ -31,7 +32,7 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
     configs: {
       create: async (spec, o) => await call('configs.create', newPayload('config', spec), o),
       get: (ref, o) => call('configs.get', { ref }, o),
-      list: async (filter = {}, o) => await call('configs.list', { filter: filterOf('configs.list', filter) }, o),
+      list: async (filter = {}, o) => await call('configs.list', ...byFilter('configs.list', filter, o)),
       async update(ref, change, o) {
         refuseUnknown('configs.update', change, ['labels'], [...shownKeys, 'name', 'data', 'note'])
         return await call('configs.update', { ref, labels: change.labels }, o)
@@ -48,5 +49,6 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
 function newPayload(kind: PayloadKind, spec: PayloadSpec): Params<'secrets.create'> {
   refuseUnknown(`${kind}s.create`, spec, ['name', 'data', 'labels', 'note'], shownKeys)
   const { name, data, labels = {}, note } = spec
-  return { name, data: checkPayload(kind, toBytes(data)), labels, ...(note !== undefined && { note }) }
+  // The spec may be an instance of a class, which the boundary does not copy.
+  return { name, data: copyInput(checkPayload(kind, toBytes(data))), labels, ...(note !== undefined && { note }) }
 }

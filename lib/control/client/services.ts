@@ -7,13 +7,15 @@ import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { WaitingCall } from '../../protocol/contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { nameOfRef, refOf } from '../../protocol/contract/service-ref.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { SendOptions, Services } from '../../protocol/contract/services.js'
-import { type Calls, filterOf, followOptions, waiting } from './calls.js'
-import { converge } from './follow/converge.js'
+import { passWarnings } from '../../protocol/contract/warnings.js'
+import { byFilter, type Calls, checkFollowOptions, waiting } from './calls.js'
+import { awaitable, progressOf } from './follow/converge.js'
 import { type ChangeKind, goalUnlessStopped, kindOfWrite } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
-import { updateService } from './update-service.js'
+import { changedSpec, checkChange, updateService } from './update-service.js'
 import { unconfirmedRoutes } from './waiting/routes.js'
 
 /** `workflowsOver` adds the rest. */
@@ -30,10 +32,10 @@ export interface SpecFiles {
 const hasUnsent = (spec: ServiceSpec): boolean => unsentPathOf(spec?.task ?? {}) !== undefined
 
 export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>): PlainServices {
-  const { caller, clock, warnings, checkWait, call, done, logs } = calls
+  const { clock, warnings, checkWait, call, done, logs } = calls
   /** A spec without files is written at once, so that calls keep their order. */
   const writing = (spec: ServiceSpec, o: WaitingCall | undefined, write: (spec: ServiceSpec) => Promise<Service>) => {
-    warnings.ignoredReplicas('services', spec)
+    warnings.ignoredReplicas('services', spec, o)
     return hasUnsent(spec) ? services.sendFiles(spec, signalOf(o)).then(write) : write(spec)
   }
   /** A plan sends nothing. Its spec keeps the caller's paths, so that `apply` sends them. */
@@ -58,7 +60,7 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     const beganMs = clock.now()
     const write = async (): Promise<Service> => {
       const answer = await act()
-      for (const text of answer.warnings ?? []) warnings.ofWrite(text)
+      for (const text of answer.warnings ?? []) warnings.ofWrite(text, o)
       return answer
     }
     const goalOf = (answer: Service) => goalUnlessStopped(kind ?? kindOfWrite(answer), answer)
@@ -68,7 +70,7 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     const service = { ...(await services.get(written.id, signalOf(o))), ...(written.warnings && { warnings: written.warnings }) }
     if (kind === 'scale' || kind === 'restart') return service
     const warning = await unconfirmedRoutes(calls, [service], { ...signalOf(o), ...left() })
-    if (warning !== undefined) warnings.ofResult(warning)
+    if (warning !== undefined) warnings.ofResult(warning, 'network', o)
     if (service.rollout?.phase !== 'pending') return service
     // A version that no task had tried may have got its first task meanwhile, and failed.
     const { desired } = await services.get(written.id, signalOf(o))
@@ -82,13 +84,13 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
       refuseUnknown('services.sendFiles', o, ['onProgress'], sharedOptions)
       return hasUnsent(spec) ? await (await loadFiles()).sendFilesOf(calls, spec, o) : spec
     },
-    get: (ref, o) => call('services.get', { ref }, o),
-    list: async (filter = {}, o) => await call('services.list', { filter: filterOf('services.list', filter) }, o),
+    get: (ref, o) => call('services.get', { ref: refOf(ref) }, o),
+    list: async (filter = {}, o) => await call('services.list', ...byFilter('services.list', filter, o)),
     async remove(ref, o) {
       headOf('services.remove', o, waiting.own)
       // Wait by id, because a new service may reuse the name. If this removal is a retry, the service may already be gone.
       const id = o?.wait === true ? await idIfAny(services.get(ref, withoutRequestId(o))) : undefined
-      const service = id ?? ref
+      const service = id ?? refOf(ref)
       await done(
         o,
         () => call('services.remove', { ref: service }, o, waiting),
@@ -101,10 +103,10 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
           call(
             'services.replace',
             {
-              ref,
+              ref: refOf(ref),
               spec: sent,
               version,
-              ...(o?.takeFrom && { takeFrom: o.takeFrom }),
+              ...(o?.takeFrom && { takeFrom: Array.isArray(o.takeFrom) ? o.takeFrom.map(nameOfRef) : (o.takeFrom as never) }),
               ...(o?.acceptMissingImage && { acceptMissingImage: true }),
             },
             o,
@@ -114,47 +116,57 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
           ),
         ),
       ),
-    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref, replicas }, o, waiting), 'scale'),
-    restart: (ref, o) => changed(o, () => call('services.restart', { ref }, o, waiting), 'restart'),
-    start: (ref, o) => changed(o, () => call('services.start', { ref }, o, waiting), 'scale'),
+    scale: (ref, replicas, o) => changed(o, () => call('services.scale', { ref: refOf(ref), replicas }, o, waiting), 'scale'),
+    restart: (ref, o) => changed(o, () => call('services.restart', { ref: refOf(ref) }, o, waiting), 'restart'),
+    start: (ref, o) => changed(o, () => call('services.start', { ref: refOf(ref) }, o, waiting), 'scale'),
     async hold(ref, o) {
       warnings.bareNumber('services.hold', o, 'forMs')
-      return await call('routes.hold', { ref, forMs: o?.forMs ?? holdMsMax }, o, { own: ['forMs'], name: 'services.hold' })
+      return await call('routes.hold', { ref: refOf(ref), forMs: o?.forMs ?? holdMsMax }, o, {
+        own: ['forMs'],
+        name: 'services.hold',
+      })
     },
-    release: (ref, o) => call('routes.hold', { ref, forMs: 0 }, o, { name: 'services.release' }),
+    release: (ref, o) => call('routes.hold', { ref: refOf(ref), forMs: 0 }, o, { name: 'services.release' }),
     update: (ref, change, o) =>
       changed(o, async () => {
         headOf('services.update', o, waiting.own)
+        checkChange(change)
         checkWait('services.update', o)
         const each = withoutRequestId(o)
         const write = ({ id, spec, version }: Service, requestId: string) =>
-          writing(change(spec), o, (sent) => call('services.replace', { ref: id, spec: sent, version }, { ...each, requestId }))
+          writing(changedSpec(change, spec), o, (sent) =>
+            call('services.replace', { ref: id, spec: sent, version }, { ...each, requestId }),
+          )
         return await updateService(() => services.get(ref, each), write, o?.requestId)
       }),
     rollback: (ref, o) =>
-      changed(o, () => {
+      changed(o, async () => {
         warnings.bareNumber('services.rollback', o, 'to')
-        const params = { ref, ...(o?.to !== undefined && { to: o.to }) }
-        return call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
+        const params = { ref: refOf(ref), ...(o?.to !== undefined && { to: o.to }) }
+        const service = await call('rollouts.rollback', params, o, { own: ['wait', 'to'], name: 'services.rollback' })
+        passWarnings(o, 'network', service.rollout)
+        return service
       }),
     async versions(ref, o) {
-      const params = { ref, ...(o?.changes && { changes: o.changes }) }
+      const params = { ref: refOf(ref), ...(o?.changes && { changes: o.changes }) }
       const { items, stale } = await call('rollouts.versions', params, o, { own: ['changes'], name: 'services.versions' })
       return stale === true ? items.map((item) => ({ ...item, stale })) : items
     },
-    pauseRollout: (ref, o) => call('rollouts.steer', { ref, action: 'pause' }, o, { name: 'services.pauseRollout' }),
+    pauseRollout: (ref, o) => call('rollouts.steer', { ref: refOf(ref), action: 'pause' }, o, { name: 'services.pauseRollout' }),
     resumeRollout: (ref, o) =>
-      changed(o, () => call('rollouts.steer', { ref, action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' })),
+      changed(o, () =>
+        call('rollouts.steer', { ref: refOf(ref), action: 'resume' }, o, { ...waiting, name: 'services.resumeRollout' }),
+      ),
     promoteRollout: (ref, o) =>
       changed(
         o,
-        () => call('rollouts.decide', { ref, action: 'promote' }, o, { ...waiting, name: 'services.promoteRollout' }),
+        () => call('rollouts.decide', { ref: refOf(ref), action: 'promote' }, o, { ...waiting, name: 'services.promoteRollout' }),
         'deploy',
       ),
     abortRollout: (ref, o) =>
       changed(
         o,
-        () => call('rollouts.decide', { ref, action: 'abort' }, o, { ...waiting, name: 'services.abortRollout' }),
+        () => call('rollouts.decide', { ref: refOf(ref), action: 'abort' }, o, { ...waiting, name: 'services.abortRollout' }),
         'deploy',
       ),
     plan: async (spec, o) =>
@@ -163,22 +175,22 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
       )[0] as ServicePlan,
     planAll: (given, o) =>
       planned(given, o, (specs) =>
-        call('rollouts.plan', { specs, missing: 'assume', ...(o?.removed && { removed: [...o.removed] }) }, o, {
+        call('rollouts.plan', { specs, missing: 'assume', ...(o?.removed && { removed: Array.from(o.removed, nameOfRef) }) }, o, {
           own: ['removed'],
           name: 'services.planAll',
         }),
       ),
-    rebalance: (ref, o) => rebalance(calls, ref, o),
-    planRebalance: (ref, o) => call('services.planRebalance', { ref }, o),
+    rebalance: (ref, o) => rebalance(calls, refOf(ref), o),
+    planRebalance: (ref, o) => call('services.planRebalance', { ref: refOf(ref) }, o),
     apply: async ({ spec, version }, o) =>
       await (version === 0 ? services.create(spec, o) : services.replace(spec?.name, spec, version, o)),
     converge(ref, o = {}, ...extra) {
       warnings.bareNumber('services.converge', o, 'timeoutMs', extra)
-      refuseUnknown('services.converge', o, followOptions, sharedOptions)
-      return converge(caller, clock, ref, o)
+      checkFollowOptions('services.converge', o)
+      return awaitable(progressOf(calls.follow([{ type: 'converged', service: refOf(ref) }], o)))
     },
-    logs: (ref, o, ...extra) => logs('services.logs', { service: ref }, o, extra),
-    endpoints: (ref, o) => call('services.endpoints', { ref }, o),
+    logs: (ref, o, ...extra) => logs('services.logs', { service: refOf(ref) }, o, extra),
+    endpoints: (ref, o) => call('services.endpoints', { ref: refOf(ref) }, o),
   }
   return services
 }

@@ -1,18 +1,20 @@
 /** The public `tasks`. */
 
-import { headOf, refuseUnknown, withoutRequestId } from '../../protocol/contract/call-options.js'
+import { headOf, refuseUnknown, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
+import { withServiceRef } from '../../protocol/contract/service-ref.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
-import type { Calls } from './calls.js'
+import { type Calls, splitFilter } from './calls.js'
 import { readTasks } from './read-tasks.js'
 import { taskAccess } from './task-access.js'
 
 export function tasksOver({ caller, call, logs }: Calls): Tasks {
   return {
     get: (ref, o) => call('tasks.get', { ref }, o),
-    async list(filter = {}, o) {
+    async list(given = {}, options) {
+      const [filter, o] = splitFilter(withServiceRef(given), options)
       headOf('tasks.list', o)
-      refuseUnknown('tasks.list', filter, ['service', 'node'])
+      refuseUnknown('tasks.list', given, ['service', 'node', ...sharedOptions])
       const { items, version, stale } = await readTasks(caller, readParams('tasks.list', filter), () =>
         headOf('tasks.list', withoutRequestId(o)),
       )

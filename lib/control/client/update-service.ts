@@ -1,7 +1,11 @@
 /** The read-modify-write loop of `services.update`. */
 import { createHash } from 'node:crypto'
 import { nanoid } from 'nanoid'
+import { copyInput } from '../../base/copy.js'
 import { isSkeinError } from '../../base/errors.js'
+import { dismissPromise } from '../../base/user-code.js'
+import { invalidOption } from '../../model/options.js'
+import type { ServiceSpec } from '../../model/spec/service.js'
 import { unknownOutcome } from '../../protocol/contract/control.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 
@@ -28,4 +32,24 @@ export async function updateService(
       if ((isRemembered ? ++skipped : ++conflicts) === conflictsMax) throw error
     }
   }
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function checkChange(change: unknown): void {
+  if (typeof change === 'function') return
+  throw invalidChange('expected a function, such as (spec) => ({ ...spec, labels }); to write a whole spec, use services.replace')
+}
+
+/** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, and whatever `change` throws */
+export function changedSpec(change: (spec: ServiceSpec) => ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const changed = change(spec)
+  if (dismissPromise(changed))
+    throw invalidChange('the function returned a promise; it must not be async, so await what it needs before the update')
+  if (typeof changed !== 'object' || changed === null)
+    throw invalidChange(`the function returned ${changed === null ? 'null' : typeof changed}; return the new spec`)
+  return copyInput(changed)
+}
+
+function invalidChange(words: string): Error {
+  return invalidOption('change', `services.update: change: ${words}`, undefined)
 }

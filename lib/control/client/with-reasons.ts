@@ -1,4 +1,6 @@
 /** Gives every task and node in a response its typed reason, and renders `why` from it, whichever release the manager runs. */
+
+import { copyResult } from '../../base/copy.js'
 import { nodeReason } from '../../model/nodes/node-status.js'
 import { describeNodeReason } from '../../model/reasons/node.js'
 import { readTaskReason } from '../../model/reasons/read-task.js'
@@ -33,14 +35,15 @@ export function withReasons(caller: ControlCaller): ControlCaller {
 }
 
 function completeTask(task: Task): Task {
-  const reason = task.reason === undefined ? taskReason(task) : readTaskReason(task.reason, task.why)
+  // Equal reasons are shared and frozen, but a result belongs to its caller.
+  const reason = copyResult(task.reason === undefined ? taskReason(task) : readTaskReason(task.reason, task.why))
   // On Node 20, a spread with a further key would give every task a hidden class of its own.
   return Object.assign({}, task, { why: describeTaskReason(reason), reason })
 }
 
 /** For the writes that return a node. */
 export function completeNode(node: Node): Node {
-  const reason = nodeReason(node)
+  const reason = copyResult(nodeReason(node))
   return { ...node, why: describeNodeReason(reason), reason }
 }
 

@@ -2,14 +2,17 @@
 
 import { abortable } from '../../base/async/abort.js'
 import { type Clock, timerMaxMs } from '../../base/clock.js'
+import { copyInput } from '../../base/copy.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
+import { dismissPromise } from '../../base/user-code.js'
 import { type Call, deadlineMsMax } from '../../protocol/contract/call.js'
-import { invalidOption, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
+import { invalidOption, listenerOf, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { LongCall, Remark, WaitEvent } from '../../protocol/contract/waiting.js'
-import type { Calls, ClientWorld } from './calls.js'
+import { passWarnings } from '../../protocol/contract/warnings.js'
+import { type Calls, type ClientWorld, checkLongDeadline } from './calls.js'
 
 export class Workflow<in Event = never> {
   readonly cluster: Cluster
@@ -31,8 +34,7 @@ export class Workflow<in Event = never> {
   constructor(world: ClientWorld, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
     refuseUnknown(name, o, [...own, 'onProgress', ...sharedOptions])
     const { deadlineMs, onProgress } = o ?? {}
-    if (deadlineMs !== undefined && !(Number.isFinite(deadlineMs) && deadlineMs > 0))
-      throw invalidOption('deadlineMs', `${name}: deadlineMs: expected milliseconds above 0, got ${deadlineMs}`, deadlineMs)
+    checkLongDeadline(name, deadlineMs)
     if (onProgress !== undefined && typeof onProgress !== 'function')
       throw invalidOption('onProgress', `${name}: onProgress: expected a function`, undefined)
     this.cluster = world.cluster
@@ -58,7 +60,11 @@ export class Workflow<in Event = never> {
   /** The options for one step. */
   get call(): Call {
     const { remainingMs } = this
-    return { ...signalOf(this.#options), ...(remainingMs !== undefined && { deadlineMs: Math.min(remainingMs, deadlineMsMax) }) }
+    return {
+      ...signalOf(this.#options),
+      ...listenerOf(this.#options),
+      ...(remainingMs !== undefined && { deadlineMs: Math.min(remainingMs, deadlineMsMax) }),
+    }
   }
 
   /** @throws {SkeinError} ERR_SKEIN_ABORTED */
@@ -102,11 +108,11 @@ export class Workflow<in Event = never> {
     if (isWarning(event)) {
       if (this.#warnings.has(event.text)) return
       this.#warnings.set(event.text, event)
+      passWarnings(this.#options, event.about, { warning: [event.text, ...(event.details ?? [])].join('\n') })
     }
     const report = (error: unknown): void => this.#logger.warn({}, `${this.name}: onProgress threw: ${messageOf(error)}`)
     try {
-      const returned: unknown = this.#options.onProgress?.(event)
-      if (returned !== undefined) Promise.resolve(returned).catch(report)
+      dismissPromise(this.#options.onProgress?.(copyInput(event)), report)
     } catch (error) {
       report(error)
     }

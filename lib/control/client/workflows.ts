@@ -5,6 +5,7 @@ import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { JobRun } from '../../protocol/contract/jobs.js'
+import { refOf } from '../../protocol/contract/service-ref.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { ServiceRunOptions } from '../../protocol/contract/services.js'
 import type { ClientWorld } from './calls.js'
@@ -30,7 +31,7 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
   return {
     services: {
       ...services,
-      stop: (ref, o) => stopService(world, ref, o),
+      stop: (ref, o) => stopService(world, refOf(ref), o),
       wait: (changed, o) => waitForServices(world, changed, o),
       async addresses(service, o) {
         headOf('services.addresses', o)

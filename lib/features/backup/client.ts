@@ -36,7 +36,7 @@ export function backupClient(
   return {
     async *backup(o) {
       yield* backup(caller, o)
-      for (const text of [...ofScope, ...(await omissionsOfFile(world, o))]) world.warn(o, text)
+      for (const text of [...ofScope, ...(await omissionsOfFile(world, o))]) world.warn(o, 'backup', text)
     },
     backups: {
       async run(target, o) {

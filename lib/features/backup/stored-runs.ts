@@ -1,7 +1,11 @@
 /** The public functions that read a target without a cluster. The code behind them is loaded on first use. */
+
+import { copyInput } from '../../base/copy.js'
 import { systemClock } from '../../base/system.js'
 import { refuseUnknown } from '../../model/options.js'
+import type { WarningOptions } from '../../model/warning.js'
 import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protocol/contract/data/off-site.js'
+import { runWithOptions } from '../../protocol/contract/warnings.js'
 
 /**
  * Lists the backups of all clusters on a target, newest first. It needs no passphrase.
@@ -13,8 +17,9 @@ import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protoc
  */
 export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal'>): Promise<readonly StoredRun[]> {
   refuseUnknown('listBackups', source, ['url', 's3', 'signal'], ['passphrase'])
+  const target = copyInput(source)
   const { listRuns, openTarget, shownRun } = await import('./off-site/calls.js')
-  return (await listRuns(openTarget(source, systemClock), source.signal)).map(shownRun)
+  return (await listRuns(openTarget(target, systemClock), target.signal)).map(shownRun)
 }
 
 /**
@@ -26,8 +31,10 @@ export async function listBackups(source: BackupTarget & Pick<RunSource, 'signal
  *
  * const { leftOut } = await verifyBackup({ url: 's3://backups/shop', passphrase: 'a long passphrase' })
  */
-export async function verifyBackup(source: RunSource): Promise<BackupRun> {
-  refuseUnknown('verifyBackup', source, ['url', 's3', 'passphrase', 'run', 'signal'])
-  const { openTarget, verifyRun } = await import('./off-site/calls.js')
-  return await verifyRun(openTarget(source, systemClock), source)
+export async function verifyBackup(source: RunSource & WarningOptions): Promise<BackupRun> {
+  refuseUnknown('verifyBackup', source, ['url', 's3', 'passphrase', 'run', 'signal', 'onWarning'])
+  return await runWithOptions(source, 'backup', async (o) => {
+    const { openTarget, verifyRun } = await import('./off-site/calls.js')
+    return await verifyRun(openTarget(o, systemClock), o)
+  })
 }

@@ -1,6 +1,7 @@
 /** The public `Cache` object. */
 
 import { abortable } from '../../base/async/abort.js'
+import { copyInput } from '../../base/copy.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
 import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
@@ -71,6 +72,15 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
     return unlessAborted(Promise.all(results), patience)
   }
   const read = (bytes: Uint8Array | null) => unpackData(bytes ?? undefined) as Value | undefined
+  async function* keys(given: string, o: CacheCall | undefined): AsyncGenerator<string> {
+    const prefix = scope + checkedKey('cache.keys', given)
+    let cursor: KeyCursor | undefined
+    do {
+      const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, patienceOf('cache.keys', o))
+      for (const key of page?.keys ?? []) yield key.slice(scope.length)
+      cursor = page?.next
+    } while (cursor !== undefined)
+  }
 
   return {
     name,
@@ -89,6 +99,7 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
       const [key, patience] = [scope + checkedKey(call, given), patienceOf(call, o, writeOptions)]
       const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
+      const deadlineMs = o?.deadlineMs
       const ticket = await send({ op: 'reserve', key }, patience)
       if (ticket !== null && typeof ticket !== 'string') return read(ticket) as Value
       const loadAndFill = async (): Promise<() => unknown> => {
@@ -96,7 +107,7 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
         const value = packed(call, data)
         if (value === undefined) return () => data
         // Other callers may share this load, so the signal does not apply. They all want the value even if it cannot be stored.
-        const forFill = { ...patienceOf(call, o, writeOptions), signal: undefined }
+        const forFill = patienceOf(call, { deadlineMs })
         if (ticket !== null) await batcher.send({ op: 'fill', key, value, ticket, ...lifetime }, forFill).catch(() => undefined)
         return () => read(value)
       }
@@ -112,15 +123,7 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
       const [prefix, patience] = [scope + checkedKey('cache.clear', given), patienceOf('cache.clear', o)]
       for (let hasMore = true; hasMore; ) hasMore = (await send({ op: 'clear', prefix }, patience)) === true
     },
-    async *keys(given = '', o = undefined) {
-      const prefix = scope + checkedKey('cache.keys', given)
-      let cursor: KeyCursor | undefined
-      do {
-        const page = await send({ op: 'keys', prefix, ...(cursor && { cursor }) }, patienceOf('cache.keys', o))
-        for (const key of page?.keys ?? []) yield key.slice(scope.length)
-        cursor = page?.next
-      } while (cursor !== undefined)
-    },
+    keys: (given = '', o = undefined) => keys(given, copyInput(o)),
   }
 }
 

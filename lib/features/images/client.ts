@@ -12,6 +12,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/data/images.js'
 import { passwordCharsMax } from '../../protocol/contract/data/images.js'
+import { passWarnings, warnerOf } from '../../protocol/contract/warnings.js'
 import { send, stepMs as transferStepMs } from '../blobs/client.js'
 
 type Caller = Calls['call']
@@ -34,7 +35,10 @@ export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries
         // The schema accepts an empty password, and its error has another code.
         if (typeof password !== 'string' || password === '' || password.length > passwordCharsMax)
           throw invalid('password', `expected a text of 1 to ${passwordCharsMax} characters`, undefined)
-        return await call('registries.login', { registry, username, password }, o)
+        const login = await call('registries.login', { registry, username, password }, o)
+        if (login.unchecked !== undefined)
+          passWarnings(o, 'image', { warning: `the password was not checked: ${login.unchecked}` })
+        return login
       },
       logout: async (registry, o) => void (await call('registries.logout', { registry }, o)),
       list: (o) => call('registries.list', {}, o),
@@ -43,15 +47,13 @@ export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries
 }
 
 async function pinImage(call: Caller, spec: ServiceSpec, o: Parameters<Images['pin']>[1]): Promise<ServiceSpec> {
-  const plain = () => call('images.pin', { spec }, o, { own: ['onWarning'] })
+  const plain = () => call('images.pin', { spec }, o)
   if (o?.onWarning === undefined) return await plain()
-  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o, { own: ['onWarning'] }).catch(
-    (error: unknown) => {
-      if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
-      throw error
-    },
-  )
-  for (const warning of warnings) o.onWarning(warning)
+  const { warnings = [], ...pinned } = await call('images.pin', { spec, explain: true }, o).catch((error: unknown) => {
+    if (isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION')) return plain()
+    throw error
+  })
+  warnings.forEach(warnerOf(o, 'image'))
   return pinned
 }
 

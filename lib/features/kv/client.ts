@@ -6,6 +6,7 @@ import * as v from 'valibot'
 import { assert } from '../../base/assert.js'
 import { toBytes } from '../../base/bytes.js'
 import { type Clock, clockKey } from '../../base/clock.js'
+import { copyInput } from '../../base/copy.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -27,6 +28,7 @@ import { EphemeralKeys } from './ephemeral-keys.js'
 import { keyList } from './kv-list.js'
 import { jsonOf, parsed, textOf } from './kv-text.js'
 import { watchKeys } from './kv-watch.js'
+import { withPrintableValue } from './printable.js'
 
 /** Resolves with the lease that ends with this peer or client. */
 type ProcessLease = (head: CallHead) => Promise<Pick<HeldLease, 'id' | 'signal' | 'writeKeys'>>
@@ -58,6 +60,7 @@ export function kvOver(
     const firstEphemeral = writes.find(isEphemeral)
     if (firstEphemeral === undefined) return await caller.call('kv.transaction', params, head)
     assert(processLease !== undefined, 'peers and clients have a lease for their keys')
+    const [firstKey, areEphemeral] = [firstEphemeral.key, writes.map(isEphemeral)]
     const endMs = clock.now() + head.deadlineMs
     const opened = processLease(head)
     if (!(await settlesWithin(opened, clock, head.deadlineMs))) {
@@ -65,8 +68,8 @@ export function kvOver(
       throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
     }
     const lease = await opened
-    ephemeralKeys.willWrite(firstEphemeral.key, lease.signal)
-    const leased = params.writes.map((write, at) => (isEphemeral(writes[at] as KeyWrite) ? { ...write, lease: lease.id } : write))
+    ephemeralKeys.willWrite(firstKey, lease.signal)
+    const leased = params.writes.map((write, at) => (areEphemeral[at] ? { ...write, lease: lease.id } : write))
     const rest = { ...head, deadlineMs: Math.max(1, endMs - clock.now()) }
     return await lease.writeKeys(() => caller.call('kv.transaction', { ...params, writes: leased }, rest))
   }
@@ -86,17 +89,17 @@ export function kvOver(
   }
   return {
     [clockKey]: clock,
-    get: (key, o) => get('kv.get', key, o),
+    get: (key, o) => get('kv.get', key, o).then((entry) => entry && withPrintableValue(entry)),
     getText: async (key, o) => textOf((await get('kv.getText', key, o))?.value),
     getJson: async (key, o) => parsed(key, textOf((await get('kv.getJson', key, o))?.value)),
     async read(key, o) {
       const reading = await call('kv.read', { key }, headOf('kv.read', o))
-      return { ...reading, value: reading.value } // the wire omits an undefined value
+      return withPrintableValue({ ...reading, value: reading.value }) // the wire omits an undefined value
     },
     put: (key, value, o) => put('kv.put', key, value, o),
     async putJson(key, value, o) {
       const text = jsonOf(value)
-      if (text.includes('{}')) warnings.emptiedCollection('kv.putJson', value)
+      if (text.includes('{}')) warnings.emptiedCollection('kv.putJson', value, o)
       return await put('kv.putJson', key, text, o)
     },
     async touch(key, o) {
@@ -111,7 +114,7 @@ export function kvOver(
     },
     list(prefix, o, ...extra) {
       warnings.bareNumber('kv.list', o, 'limit', extra)
-      return keyList(prefix, o, (params, head) => call('kv.list', params, head))
+      return keyList(prefix, copyInput(o), (params, head) => call('kv.list', params, head))
     },
     watch(prefix, o) {
       warnings.bareNumber('kv.watch', o, 'since')

@@ -4,6 +4,7 @@ import type { KeyEntry, KeyList, KeyListOptions } from '../../protocol/contract/
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import type { Params, Result } from '../../protocol/contract/control.js'
+import { withPrintableValue } from './printable.js'
 
 type Page = Result<'kv.list'>
 
@@ -37,7 +38,7 @@ export function keyList(
   }
   async function* entries(): AsyncGenerator<KeyEntry> {
     for (let page = await firstPage(); ; page = await read(page.items.at(-1))) {
-      yield* page.items
+      yield* page.items.map(withPrintableValue)
       left -= page.items.length
       if (!page.more || left === 0) return
     }

@@ -7,6 +7,7 @@ import { inNamespace } from '../../model/tenants/namespace.js'
 import type { KeyChange } from '../../protocol/contract/apps/kv.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Change, KeyObject } from '../../protocol/contract/watch.js'
+import { withPrintableValue } from './printable.js'
 
 type Watch = Params<'watch'>
 
@@ -66,5 +67,5 @@ function keyChangeOf(change: Change): KeyChange {
   // Release 0.1.0 sends no values, so the reader has to list them.
   return value === undefined
     ? { type: 'resync', version }
-    : { type: 'set', key, value, version, keyVersion, ...inNamespace(namespace) }
+    : withPrintableValue({ type: 'set', key, value, version, keyVersion, ...inNamespace(namespace) })
 }

@@ -1,6 +1,9 @@
 /** The public `Queue` object. */
 import { customAlphabet } from 'nanoid'
+import { timerMaxMs } from '../../base/clock.js'
+import { copyInput } from '../../base/copy.js'
 import { setImmediate } from '../../base/timers.js'
+import { checkLongDeadline } from '../../control/client/calls.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsMax, jobsPerCommand, type NewJob } from '../../model/apps/queue.js'
 import type { QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
@@ -9,6 +12,7 @@ import type { Subscription } from '../../protocol/contract/apps/topics.js'
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { headOf, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
+import { passWarnings } from '../../protocol/contract/warnings.js'
 import { termsOf, unexpected } from '../coordination/duty-options.js'
 import { type Holder, holderOf } from '../coordination/holder.js'
 import { subscribeToEvents } from './activity/event-stream.js'
@@ -35,6 +39,7 @@ import { Worker, type WorkerTerms } from './worker.js'
 
 /** 82 bits. A collision with any of a million kept jobs would drop the new job, so the 62 bits of other ids are too few. */
 const newId = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 16)
+const encodedPerTurn = 10 * jobsPerCommand
 const addOptions = [...jobOptions, 'checks', 'writes', ...sharedOptions]
 const manyOptions = ['checks', 'writes', ...sharedOptions]
 const itemOptions = ['data', ...jobOptions]
@@ -53,8 +58,9 @@ const itemOptions = ['data', ...jobOptions]
 export function createQueue<Data = unknown, Result = unknown>(
   cluster: Pick<Cluster, 'duties' | 'queues'>,
   name: string,
-  defaults: JobDefaults = {},
+  jobDefaults: JobDefaults = {},
 ): Queue<Data, Result> {
+  const defaults = copyInput(jobDefaults)
   const holder = holderOf(cluster)
   if (holder === undefined) throw unexpected('createQueue', 'cluster', 'expected a peer or a client', typeof cluster)
   const label = `queue ${nameOf('createQueue', 'name', name)}`
@@ -64,17 +70,20 @@ export function createQueue<Data = unknown, Result = unknown>(
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
 
   const result = async (id: string, o?: ResultOptions): Promise<Result> => {
-    refuseUnknown(`${label}: result`, o, ['signal', 'timeoutMs'])
-    const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, 0)
+    refuseUnknown(`${label}: result`, o, ['signal', 'deadlineMs', 'timeoutMs'], sharedOptions)
+    checkLongDeadline(`${label}: result`, o?.deadlineMs)
+    const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, Math.min(o?.deadlineMs ?? 0, timerMaxMs))
     return (await results.of(nameOf(`${label}: result`, 'id', id), o?.signal, timeoutMs)) as Result
   }
   const warned = new Set<string>()
-  /** Once for each state, because an app may rely on this for thousands of ids. */
-  const warnOfEnded = (id: string, state: string): void => {
-    if (warned.has(state)) return
-    warned.add(state)
+  /** Logs once for each state, because an app may rely on this for thousands of ids. */
+  const warnOfEnded = (id: string, state: string, onWarning: QueueCall['onWarning']): void => {
     const words = `${label}: job ${id} was not added and will not run, because a ${state} job has its id; pass { replace: true } to add it anyway`
-    holder.world.logger.warn({ queue: name, id }, words)
+    if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: words })
+    else if (!warned.has(state)) {
+      warned.add(state)
+      holder.world.logger.warn({ queue: name, id }, words)
+    }
   }
   /** @param replaces One for each job. */
   const send = async (
@@ -90,10 +99,11 @@ export function createQueue<Data = unknown, Result = unknown>(
     if (jobs.length > jobsPerCommand) throw tooLarge(label, 'jobs', jobs.length, jobsPerCommand, remedy)
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, remedy)
     const isAlone = keys !== undefined || o?.requestId !== undefined
+    const onWarning = o?.onWarning
     const news = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
     return jobs.map(([id], at): AddedJob<Result> => {
       const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, o) }]
-      if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state)
+      if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state, onWarning)
       return typeof state === 'string' ? { ...added, existingState: state } : added
     })
   }
@@ -111,9 +121,11 @@ export function createQueue<Data = unknown, Result = unknown>(
       if (items.length > jobsMax) throw tooLarge(manyLabel, 'jobs', items.length, jobsMax, 'a cluster holds no more')
       const jobs: NewJob[] = []
       const replaces: boolean[] = []
-      for (const [at, item] of items.entries()) {
+      // The app may change a long list while it is being encoded.
+      const taken = items.length > encodedPerTurn ? copyInput(items) : items
+      for (const [at, item] of taken.entries()) {
         // Encoding a long list at once would keep this process from renewing its leases.
-        if (at > 0 && at % (10 * jobsPerCommand) === 0) await setImmediate()
+        if (at > 0 && at % encodedPerTurn === 0) await setImmediate()
         const own = `${manyLabel}: jobs.${at}`
         if (typeof item !== 'object' || item === null || !('data' in item))
           throw unexpected(own, 'data', 'expected { data }', item)
@@ -128,12 +140,21 @@ export function createQueue<Data = unknown, Result = unknown>(
       const added: AddedJob<Result>[] = []
       while (added.length < jobs.length) {
         const part = jobs.slice(added.length, added.length + fitting(weights, added.length))
-        added.push(...(await send(part, replaces.slice(added.length, added.length + part.length), undefined, head, undefined)))
+        added.push(
+          ...(await send(part, replaces.slice(added.length, added.length + part.length), undefined, head, {
+            onWarning: o?.onWarning,
+          })),
+        )
       }
       return added
     },
   }
   const { namespace, caller } = holder.world
+  /** Waits for a pending add of the same job. */
+  const changeJob = async <O>(call: string, id: string, o: O, change: (o: O) => Promise<number>): Promise<boolean> => {
+    const copy = copyInput(o)
+    return (await adder.inTurn(nameOf(`${label}: ${call}`, 'id', id), () => change(copy))) > 0
+  }
 
   return {
     name,
@@ -154,13 +175,9 @@ export function createQueue<Data = unknown, Result = unknown>(
     status: (o) => queues.get(name, o),
     get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
     list: (o) => queues.jobs(name, o),
-    cancel: async (id, o) => (await adder.inTurn(nameOf(`${label}: cancel`, 'id', id), () => queues.cancel(name, [id], o))) > 0,
-    promote: async (id, o) =>
-      (await adder.inTurn(nameOf(`${label}: promote`, 'id', id), () => queues.promote(name, [id], o))) > 0,
-    remove: async (id, o) =>
-      (await adder.inTurn(nameOf(`${label}: remove`, 'id', id), () =>
-        queues.purge(name, { deadlineMs: 10_000, ...o, ids: [id] }),
-      )) > 0,
+    cancel: (id, o) => changeJob('cancel', id, o, (copy) => queues.cancel(name, [id], copy)),
+    promote: (id, o) => changeJob('promote', id, o, (copy) => queues.promote(name, [id], copy)),
+    remove: (id, o) => changeJob('remove', id, o, (copy) => queues.purge(name, { deadlineMs: 10_000, ...copy, ids: [id] })),
     retry: (o) => queues.retry(name, o),
     purge: (o) => queues.purge(name, o),
     pause: (o) => queues.pause(name, o),
@@ -177,7 +194,7 @@ export function createQueue<Data = unknown, Result = unknown>(
       refuseUnknown(`${label}: events`, o, ['signal', 'onGap'])
       if (o?.onGap !== undefined && typeof o.onGap !== 'function')
         throw unexpected(`${label}: events`, 'onGap', 'expected a function', o.onGap)
-      return subscribeToEvents(holder, name, o ?? {}) as Subscription<QueueEvent>
+      return subscribeToEvents(holder, name, copyInput(o ?? {})) as Subscription<QueueEvent>
     },
   }
 }

@@ -1,6 +1,7 @@
 /** The public types of `skein/queue`. */
 
 import type { QueueJobState } from '../../model/apps/queue.js'
+import type { WarningOptions } from '../../model/warning.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from '../../protocol/contract/apps/job-schedules.js'
 import type { KeyCheck } from '../../protocol/contract/apps/kv.js'
 import type {
@@ -16,7 +17,7 @@ import type { SubscribeOptions, Subscription } from '../../protocol/contract/app
 import type { Call } from '../../protocol/contract/call.js'
 
 /** The abort signal, timeout and request id of a call that adds jobs. */
-export interface QueueCall {
+export interface QueueCall extends WarningOptions {
   /** Ends the call with ERR_SKEIN_ABORTED. A job that was sent may still be added. */
   readonly signal?: AbortSignal | undefined
   /** Milliseconds from now that the call may take. Default 10,000. */
@@ -73,6 +74,8 @@ export interface ResultOptions {
   /** Ends the wait with ERR_SKEIN_ABORTED. The job goes on. */
   readonly signal?: AbortSignal | undefined
   /** Ends the wait with ERR_SKEIN_TIMEOUT. Default: no limit. */
+  readonly deadlineMs?: number | undefined
+  /** The same as `deadlineMs`. It takes precedence if both are set. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -221,7 +224,7 @@ export interface Queue<Data = unknown, Result = unknown> {
   /**
    * Waits until the job has finished, and resolves with what its handler returned.
    * @throws ERR_SKEIN_JOB_FAILED if the job is dead, ERR_SKEIN_JOB_CANCELLED, ERR_SKEIN_NOT_FOUND if it does not exist or is no
-   *   longer retained, ERR_SKEIN_PRECONDITION if it completed but its result was not stored, ERR_SKEIN_TIMEOUT after `timeoutMs`,
+   *   longer retained, ERR_SKEIN_PRECONDITION if it completed but its result was not stored, ERR_SKEIN_TIMEOUT after `deadlineMs`,
    *   ERR_SKEIN_ABORTED, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
    * @example
    * import { createQueue } from 'skein/queue'

@@ -1,6 +1,7 @@
-import { type ClientWorld, warning } from '../../control/client/calls.js'
+import type { ClientWorld } from '../../control/client/calls.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
+import { refOf } from '../../protocol/contract/service-ref.js'
 
 export function rebuildClient(world: ClientWorld): Pick<Cluster, 'rebuild'> {
   const { call } = world
@@ -11,8 +12,8 @@ export function rebuildClient(world: ClientWorld): Pick<Cluster, 'rebuild'> {
       restoreVolume: async (name, source, o) => (await import('./restore-volume.js')).restoreVolume(world, name, source, o),
       async start(service, o) {
         const status = await call('rebuild.status', {}, { ...signalOf(o), deadlineMs: o?.deadlineMs }, { name: 'rebuild.start' })
-        if (status?.warning !== undefined) world.warn(o, status.warning)
-        await call('rebuild.start', { service: service ?? '' }, o, warning)
+        if (status?.warning !== undefined) world.warn(o, 'backup', status.warning)
+        await call('rebuild.start', { service: refOf(service ?? '') }, o)
       },
       endRehearsal: async (o) => void (await call('rebuild.start', {}, o, { name: 'rebuild.endRehearsal' })),
     },

@@ -7,6 +7,7 @@ import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
+import { warnerOf } from '../../protocol/contract/warnings.js'
 import { labelOf, type Manifest, type RunVolume, type SavedFiles } from '../backup/off-site/manifest.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
 import { openNewestWith } from './newest-with-volume.js'
@@ -37,12 +38,13 @@ export async function restoreVolume(
   const { volumes, misplaced = [] } = run.manifest
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
-  for (const text of [...passedOverWords(run), ...holder.omissions]) o.onWarning?.(text)
+  const warn = warnerOf(o, 'backup')
+  for (const text of [...passedOverWords(run), ...holder.omissions]) warn(text)
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
-  if (lacking.length > 0) o.onWarning?.(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
+  if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
     await restoreAwaited(world, run, each, { ...o, signal })
-  const archive = archiveOf(run, holder, signal, o.onWarning)
+  const archive = archiveOf(run, holder, signal, warn)
   // The tasks made these links themselves.
   return await cluster.volumes.import(importedAs(volume), archive, { ...o, signal, outsideLinks: true })
 }
@@ -56,14 +58,14 @@ async function restoreAwaited(world: ClientWorld, run: OpenRun, files: SavedFile
     const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
     const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
     if (!isAbsent && !isOlder && !isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))
-      onWarning?.(`the project path ${files.path} is not restored: ${messageOf(error)}`)
+      warnerOf({ onWarning }, 'backup')(`the project path ${files.path} is not restored: ${messageOf(error)}`)
   }
 }
 
 /** No transfer is recorded for project files, so the result only describes what was done. */
 async function restorePath(world: ClientWorld, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
   const [{ path, archive }, startedAt] = [files, new Date(world.clock.wallMs())]
-  for (const text of passedOverWords(run)) o.onWarning?.(text)
+  passedOverWords(run).forEach(warnerOf(o, 'backup'))
   const { node, isWritten } = await restoreFiles(world, run, files, { to: o.to, isNamed: true, signal: o.signal })
   if (!isWritten) {
     const words = `${node} already has ${path}; project files are restored only where missing, so remove or rename it there first`

@@ -2,7 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import { type ClientWorld, checkLongDeadline } from '../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption } from '../../model/options.js'
@@ -13,6 +13,7 @@ import type {
   StackPlacement,
   VolumePlacement,
 } from '../../protocol/contract/data/rebuild.js'
+import { warnerOf } from '../../protocol/contract/warnings.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
 import { archiveOf, importedAs, openSource } from './open-source.js'
 import { restoreFiles } from './restore-files.js'
@@ -37,11 +38,20 @@ interface Step {
 }
 
 export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
-  const { wait = false, nodes = 1, onProgress, ...source } = o
+  const { wait = false, nodes = 1, onProgress, onWarning, deadlineMs, ...source } = o
   const { signal } = source
   refuseNonFlags('rebuild.restoreVolumes', { wait })
+  checkLongDeadline('rebuild.restoreVolumes', deadlineMs)
   if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
-  const flow = new Workflow<RebuildEvent>(world, 'rebuild.restoreVolumes', { signal, onProgress: onProgress as never })
+  const flow = new Workflow<RebuildEvent>(world, 'rebuild.restoreVolumes', { signal, onWarning, onProgress: onProgress as never })
+  const endMs = flow.clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
+  const rest = async (ms: number): Promise<void> => {
+    const leftMs = Math.max(0, endMs - flow.clock.now())
+    await pause(flow.clock, Math.min(ms, leftMs), signal)
+    if (ms < leftMs || signal?.aborted) return
+    const words = `${flow.name}: not all data is back after ${deadlineMs} ms; call it again to continue`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'rebuild', timeoutMs: deadlineMs ?? 0 })
+  }
   const status = await flow.cluster.rebuild.status(flow.call)
   if (status === null) {
     const words =
@@ -53,7 +63,7 @@ export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOption
   const archives = (run?.manifest.volumes ?? []).flatMap(({ binding, nodeName, sizeBytes, archive, isUnchanged = false }) =>
     archive === undefined ? [] : { binding, nodeName, sizeBytes, isUnchanged },
   )
-  await awaitNodes(flow, run === undefined ? 0 : nodes)
+  await awaitNodes(flow, run === undefined ? 0 : nodes, rest)
   const [restored, failures] = [[] as VolumePlacement[], new Map<string, Failure>()]
   for (let [shown, idle, followsStacks] = ['', 0, false]; ; idle++) {
     const plan = await flow.calls.call('rebuild.plan', { archives }, { deadlineMs: planWithinMs, signal })
@@ -71,7 +81,7 @@ export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOption
     const awaited = [...steps.map(({ volume }) => volume), ...plan.volumes.filter(({ isLeftOver }) => wait || !isLeftOver)]
     if (run === undefined || awaited.length === 0) return restored
     if (due.length === 0 && !wait) throw incomplete(awaited, failures)
-    if (due.length === 0) await pause(flow.clock, Math.min(pauseMs.most, pauseMs.first * 2 ** idle), signal)
+    if (due.length === 0) await rest(Math.min(pauseMs.most, pauseMs.first * 2 ** idle))
     else idle = 0
     const work = async (): Promise<void> => {
       for (let step = due.shift(); step !== undefined && !signal?.aborted; step = due.shift()) {
@@ -94,8 +104,8 @@ export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOption
 }
 
 /** A node that has only just joined or restarted has not reported its engine yet. Its data must not go to another node. */
-async function awaitNodes(flow: Workflow, least: number): Promise<void> {
-  for (; least > 0; await pause(flow.clock, pauseMs.first, flow.call.signal)) {
+async function awaitNodes(flow: Workflow, least: number, rest: (ms: number) => Promise<void>): Promise<void> {
+  for (; least > 0; await rest(pauseMs.first)) {
     const { items } = await flow.cluster.nodes.list(flow.call)
     if (items.filter(({ state }) => state === 'ready').length >= least && items.every(({ state }) => state !== 'unknown')) return
   }
@@ -123,14 +133,22 @@ function stepsOf({ files, ...stack }: StackPlacement): readonly Step[] {
 
 async function importVolume(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<boolean> {
   const { name, to, isShared } = volume
-  const { signal } = flow.call
+  const { signal, onWarning } = flow.call
   const { volumes } = flow.cluster.namespace(namespaceOf(volume))
   const entry = run.manifest.volumes.find((each) => each.namespace === volume.namespace && importedAs(each) === name)
   if (entry === undefined) throw lacking(name)
   const onBytes = (doneBytes: number) => flow.emit({ type: 'bytes', volume, doneBytes, totalBytes: entry.sizeBytes })
-  if (isShared) await volumes.remove(name, { force: true, signal })
+  if (isShared) await volumes.remove(name, { force: true, signal, onWarning })
   // Without `force`, data that has returned meanwhile is refused.
-  else await volumes.import(name, archiveOf(run, entry, signal), { to, signal, onBytes, wait: false, outsideLinks: true })
+  else
+    await volumes.import(name, archiveOf(run, entry, signal, warnerOf(flow.call, 'backup')), {
+      to,
+      signal,
+      onBytes,
+      onWarning,
+      wait: false,
+      outsideLinks: true,
+    })
   return true
 }
 

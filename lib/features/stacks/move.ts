@@ -7,6 +7,7 @@ import { refuseNonFlags } from '../../control/client/workflow.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/data/stack-moves.js'
+import { warnerOf } from '../../protocol/contract/warnings.js'
 import { awaitTransfer } from '../volumes/transfers.js'
 
 /** The project files are copied before the call returns. */
@@ -15,7 +16,7 @@ const pollMs = 200
 
 export async function moveStack(world: ClientWorld, stack: string, node: string, o: StackMoveOptions = {}): Promise<StackMove> {
   const { call, clock, cluster } = world
-  const { requestId } = headOf('stacks.move', o, ['force', 'wait', 'onProgress', 'onWarning'])
+  const { requestId } = headOf('stacks.move', o, ['force', 'wait', 'onProgress'])
   const { force = false, wait = true, deadlineMs } = o
   refuseNonFlags('stacks.move', { force, wait })
   const endMs = clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
@@ -25,7 +26,7 @@ export async function moveStack(world: ClientWorld, stack: string, node: string,
   })
   const begun = await call('stacks.move', { stack, node, force }, { requestId, deadlineMs: beginWithinMs, ...rest() })
   const { services, transfer: id, ...move } = begun
-  for (const text of move.warnings) o.onWarning?.(text)
+  move.warnings.forEach(warnerOf(o, 'volume'))
   const first = id === undefined ? undefined : await call('volumes.transfer', { id }, signalOf(o))
   if (!wait) return { ...move, ...(first && { transfer: first }) }
   const transfer = first && (await awaitTransfer(world, first, { ...rest(), onProgress: o.onProgress }))
@@ -35,7 +36,7 @@ export async function moveStack(world: ClientWorld, stack: string, node: string,
     await pause(clock, pollMs, o.signal)
   }
   const goals = services.map(({ id, name }) => ({ name, goal: { type: 'converged', service: id, acceptsPause: true } as const }))
-  await cluster.waitFor(goals, rest())
+  await cluster.waitFor(goals, { ...rest(), onWarning: o.onWarning })
   return { ...move, ...(transfer && { transfer }) }
 }
 

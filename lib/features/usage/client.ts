@@ -1,15 +1,15 @@
 /** The public `usage`. */
 
-import { withoutUndefined } from '../../base/filled.js'
-import type { Calls } from '../../control/client/calls.js'
+import { type Calls, splitFilter } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Usage } from '../../protocol/contract/insight/usage.js'
+import { withServiceRef } from '../../protocol/contract/service-ref.js'
 
 export function usageClient({ call }: Calls): Pick<Cluster, 'usage'> {
   const usage: Usage = {
     get: (o) => call('usage.get', {}, o),
-    tasks: (filter = {}, o) => call('usage.tasks', withoutUndefined({ ...filter }), o),
-    history: (of = {}, o) => call('usage.history', withoutUndefined({ ...of }), o),
+    tasks: (filter = {}, o) => call('usage.tasks', ...splitFilter(withServiceRef(filter), o)),
+    history: (of = {}, o) => call('usage.history', ...splitFilter(withServiceRef(of), o)),
   }
   return { usage }
 }

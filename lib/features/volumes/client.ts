@@ -2,6 +2,7 @@
 
 import type { Calls } from '../../control/client/calls.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
+import { refOf } from '../../protocol/contract/service-ref.js'
 import { transfersOver } from './transfers.js'
 
 export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
@@ -11,15 +12,20 @@ export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {
       ...transfersOver(calls),
       list: (o) => call('volumes.list', { ...(o?.loose && { loose: true }) }, o, { own: ['loose'] }),
       async plan(operation, o) {
-        const params = { operation, ...(o?.services && { services: [...o.services] }), ...(o?.node && { node: o.node }) }
+        const params = {
+          operation,
+          ...(o?.services && { services: Array.from(o.services, refOf) }),
+          ...(o?.node && { node: o.node }),
+        }
         return (await call('volumes.plan', params, o, { own: ['services', 'node'] })).items
       },
       get: (name, o) => call('volumes.get', { name }, o),
       bind: (name, node, o) => call('volumes.bind', { name, node, empty: o?.empty ?? false }, o, { own: ['empty'] }),
       reserve: async (specs, o) => void (await call('volumes.reserve', { specs }, o)),
       async remove(name, o) {
-        const spread = await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force', 'onWarning'] })
-        if (spread) calls.warn(o, `volume ${name} was not bound to a node, so its data was deleted on ${spread.nodes.join(', ')}`)
+        const spread = await call('volumes.remove', { name, force: o?.force ?? false }, o, { own: ['force'] })
+        if (spread)
+          calls.warn(o, 'volume', `volume ${name} was not bound to a node, so its data was deleted on ${spread.nodes.join(', ')}`)
       },
     },
   }

@@ -10,6 +10,7 @@ import { describeTransferReason } from '../../model/reasons/transfer.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protocol/contract/data/transfers.js'
+import { passWarnings } from '../../protocol/contract/warnings.js'
 
 /** The engines are asked before a transfer begins, which may start containers. */
 export const beginWithinMs = 120_000
@@ -25,6 +26,7 @@ export function transfersOver(calls: Calls): VolumeTransfers {
   ) => {
     const { requestId } = headOf(name, o, ['wait', 'onProgress', ...own])
     const transfer = (await act({ requestId, deadlineMs: o?.deadlineMs ?? beginWithinMs, ...signalOf(o) })) as VolumeTransfer
+    passWarnings(o, 'volume', transfer)
     return o?.wait === true ? await awaitTransfer(calls, transfer, o) : transfer
   }
   const archives = async () =>

@@ -15,6 +15,7 @@ import {
   type VolumeTransfer,
   type VolumeTransfers,
 } from '../../protocol/contract/data/transfers.js'
+import { warnerOf } from '../../protocol/contract/warnings.js'
 import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'
@@ -36,13 +37,14 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
         ? null
         : await call('volumes.copy', { name, forExport: true }, { deadlineMs: stepMs, ...signalOf(o) })
     const { id: copy = o.copy, omissions = [] } = own === null ? {} : await wait(own, o)
-    for (const text of omissions) o.onWarning?.(text)
+    const warn = warnerOf(o, 'volume')
+    omissions.forEach(warn)
     try {
       for await (const change of changesIn(
         caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
       )) {
         if (change.type === 'progress') o.onBytes?.(change.doneBytes, change.totalBytes)
-        else if (change.type === 'warning') o.onWarning?.(change.text)
+        else if (change.type === 'warning') warn(change.text)
         else yield change
       }
     } catch (cause) {
@@ -96,7 +98,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       const changes = changesOfTar(await unzipped(archive, o.onBytes), remote, {
         allowsOutsideLinks: o.outsideLinks ?? false,
         destination: remote.destination ?? { isSent: isCopyPath(name) },
-        onWarning: o.onWarning,
+        onWarning: warnerOf(o, 'volume'),
       })
       let offset = 0
       // The next piece is read while this one travels.

@@ -2,6 +2,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Server } from 'node:http'
 import { resolve } from 'node:path'
+import { copyInput } from '../../base/copy.js'
 import type { Logger } from '../../base/logger.js'
 import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
 import { systemClock } from '../../base/system.js'
@@ -50,7 +51,8 @@ export interface DockerApi extends AsyncDisposable {
  * console.log(`DOCKER_HOST=${api.host}`)
  * await api.stop()
  */
-export async function serveDockerApi(cluster: Cluster, o: DockerApiOptions): Promise<DockerApi> {
+export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions): Promise<DockerApi> {
+  const o = copyInput(given, ['logger'])
   if (typeof cluster?.clusterStatus !== 'function')
     throw invalidOption('cluster', 'serveDockerApi: expected a peer or a client as the first argument', undefined)
   refuseUnknown('serveDockerApi', o, ['path', 'listen', 'tls', 'node', 'logger'])

@@ -6,6 +6,7 @@ import { makeId } from '../../base/ids.js'
 import { systemRandom } from '../../base/system.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
+import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
 import { isMember, type Situation } from './draft.js'
 import { addRules, checkVisitors, deleteRules, otherFirewalls, undialled } from './firewall.js'
@@ -57,6 +58,10 @@ type Prepared = Awaited<ReturnType<typeof prepare>>
  * @throws ERR_SKEIN_SERVER, ERR_SKEIN_UNREACHABLE, ERR_SKEIN_INVALID_OPTION
  */
 export async function addServers(given: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
+  return await runWithOptions(given, 'server', addToCluster)
+}
+
+async function addToCluster(given: AddOptions): Promise<ServerChange & { readonly context: ServerContext | undefined }> {
   // The context of a lost cluster leads nowhere, even if its servers have kept their addresses.
   const o = given.restore === undefined ? given : { ...given, context: undefined }
   const { targets, advertise = {} } = o

@@ -5,6 +5,7 @@ import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { systemClock } from '../../base/system.js'
 import { refuseOnWindows } from '../../base/windows.js'
+import type { WarningOptions } from '../../model/warning.js'
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
@@ -35,7 +36,7 @@ export interface ServerPlan {
 }
 
 /** The options of every call that changes servers. */
-export interface ChangeOptions extends SshOptions {
+export interface ChangeOptions extends SshOptions, WarningOptions {
   /** Sees the plan before anything changes, and returns whether to go on. Default: go on. */
   readonly confirm?: ((plan: ServerPlan) => boolean | Promise<boolean>) | undefined
   /** Called with a line for each step that is done. */

@@ -1,6 +1,7 @@
 /** `server install`: one machine's part of `server add`, for cloud-init and Ansible. */
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
+import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { parseJoinString } from '../../protocol/security/join-token.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
 import { refuse, type ServerChange } from './fleet.js'
@@ -28,6 +29,10 @@ export interface InstallServerOptions extends InstallOptions {
  * @throws ERR_SKEIN_SERVER, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_BAD_JOIN_STRING
  */
 export async function installServer(o: InstallServerOptions): Promise<ServerChange> {
+  return await runWithOptions(o, 'server', installOnThisHost)
+}
+
+async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange> {
   const { found = false, join } = o
   if (join !== undefined) parseJoinString(join)
   const shell = localShell(o)

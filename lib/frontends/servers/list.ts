@@ -1,4 +1,6 @@
 /** `server ls`: the servers of a context, beside the nodes of its cluster. */
+
+import { copyInput } from '../../base/copy.js'
 import { messageOf } from '../../base/errors.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { connectTo, openServers, type ServerContext } from './fleet.js'
@@ -30,7 +32,8 @@ export interface ListedServer {
 }
 
 /** Asks each server and the cluster. It also answers while servers or the cluster are down. */
-export async function listServers(o: SshOptions & { readonly context: ServerContext }): Promise<readonly ListedServer[]> {
+export async function listServers(given: SshOptions & { readonly context: ServerContext }): Promise<readonly ListedServer[]> {
+  const o = copyInput(given)
   await using opened = await openServers(o.context.targets, o)
   const answering = opened.servers.map(({ facts }) => facts.target)
   let [nodes, trouble] = [[] as readonly Node[], '']

@@ -4,6 +4,7 @@ import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
+import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { deleteRules } from './firewall.js'
 import {
   type ChangeOptions,
@@ -45,6 +46,10 @@ export interface RemoveOptions extends ChangeOptions {
  * @throws ERR_SKEIN_SERVER (reasons `data`, `stranded`, `quorum` and others), ERR_SKEIN_PRECONDITION, ERR_SKEIN_UNREACHABLE
  */
 export async function removeServers(o: RemoveOptions): Promise<ServerChange> {
+  return await runWithOptions(o, 'server', removeFromCluster)
+}
+
+async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const { context, purge = false, force = false } = o
   if (o.targets.length === 0) throw invalidOption('targets', 'targets: expected at least one server', o.targets)
   const stored = context?.targets ?? []

@@ -14,6 +14,7 @@ import { parseAddress } from '../../overlay/transport/index.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
+import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { prepare } from './carry-out.js'
 import { undialled } from './firewall.js'
 import { type ChangeOptions, claim, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
@@ -74,6 +75,10 @@ const versionBytes = 300 * 2 ** 20
  * @throws ERR_SKEIN_SERVER (reasons `gate`, `switched-back`, `downgrade` and others), ERR_SKEIN_UNREACHABLE
  */
 export async function upgradeServers(o: UpgradeOptions): Promise<ServerChange> {
+  return await runWithOptions(o, 'server', upgradeCluster)
+}
+
+async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
   if (!o.context?.targets.length)
     throw invalidOption('context', 'context: it names no servers; adopt them with skein server add user@host', undefined)
   if (!o.backup) throw invalidOption('backup', 'backup: expected the path of a file', o.backup)

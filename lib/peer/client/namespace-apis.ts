@@ -1,6 +1,7 @@
 /** The public objects, one for each namespace. Each namespace has leases of its own, which end when the peer or client stops. */
 
 import type { Logger } from '../../base/logger.js'
+import { withCopiedInputs } from '../../control/client/boundary.js'
 import { callsOver } from '../../control/client/calls.js'
 import { coreMembers } from '../../control/client/index.js'
 import { callerIn } from '../../control/client/namespaces.js'
@@ -43,7 +44,7 @@ export function apiOver(world: ApiWorld, inNamespace: Cluster['namespace']): Mad
     },
   }
   const api: Made['api'] = { ...coreMembers(client, coreNeeds), ...featureMembers(client), namespace: inNamespace }
-  return { api, coordinator }
+  return { api: withCopiedInputs(api), coordinator }
 }
 
 const names = new WeakMap<Cluster, string>()

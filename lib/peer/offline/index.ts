@@ -4,6 +4,8 @@
  * May import: all lower layers, peer. Must never know: the command line.
  * @module
  */
+
+import { copyInput } from '../../base/copy.js'
 import type { RestoredCluster, RestoreRunOptions } from './restore.js'
 
 export { type RestoredCluster, type RestoreOptions, type RestoreRunOptions, restoreBackup } from './restore.js'
@@ -23,5 +25,6 @@ export { type RestoredCluster, type RestoreOptions, type RestoreRunOptions, rest
  * await peer.rebuild.restoreVolumes(source)
  */
 export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCluster | undefined> {
-  return await (await import('./restore-run.js')).restoreRun(options)
+  const copy = copyInput(options)
+  return await (await import('./restore-run.js')).restoreRun(copy)
 }

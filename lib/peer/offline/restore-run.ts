@@ -7,6 +7,7 @@ import { writeWhole } from '../../base/storage/index.js'
 import { systemClock } from '../../base/system.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
 import { factsOf, openSource, warningsOf } from '../../features/rebuild/open-source.js'
+import { warnerOf } from '../../protocol/contract/warnings.js'
 import { forOwner } from '../directory/owner.js'
 import { openStateDir, readIdentity, stateDirAt } from '../directory/state-dir.js'
 import { founderNames, refuseRunning, refuseUsed } from './founder-dir.js'
@@ -24,7 +25,8 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
   const founder = checkedFounder(dir, name)
   if (await isFounded(dir, { ...source, isRehearsal, skipCompletedJobs })) return undefined
   const run = await openSource('restoreRun', source, systemClock)
-  for (const text of warningsOf(run)) onWarning?.(text)
+  const warn = warnerOf({ onWarning }, 'backup')
+  for (const text of warningsOf(run)) warn(text)
   const restored = await foundFromRun(run.state(source.signal), {
     ...founder,
     url: source.url,
@@ -32,7 +34,7 @@ export async function restoreRun(options: RestoreRunOptions): Promise<RestoredCl
     facts: factsOf(run, isRehearsal),
     skipCompletedJobs,
   })
-  for (const text of restored.warnings ?? []) onWarning?.(text)
+  for (const text of restored.warnings ?? []) warn(text)
   return restored
 }
 

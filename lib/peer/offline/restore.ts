@@ -6,15 +6,17 @@ import { systemClock, systemRandom } from '../../base/system.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
 import type { CopyPart, RunFacts } from '../../features/backup/index.js'
 import { checkNodeName } from '../../model/nodes/check-node.js'
+import type { WarningListener, WarningOptions } from '../../model/warning.js'
 import { refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
+import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 import type { Tables } from '../../protocol/store/index.js'
 import { thisHost } from '../host/system-world.js'
 import { checkedAs, madeUpName } from '../options.js'
 
 /** The first manager that `restoreBackup` prepares, and the passphrase. */
-export interface RestoreOptions {
+export interface RestoreOptions extends WarningOptions {
   /** The first manager's directory. It must be missing or empty. */
   readonly dir: string
   /** The passphrase that the backup was made with. */
@@ -33,7 +35,7 @@ export interface RestoreRunOptions extends RunSource, Omit<RestoreOptions, 'pass
   /** Keeps services, schedules, ACME and the webhook paused until `rebuild.endRehearsal`. Default false. */
   readonly rehearse?: boolean | undefined
   /** Called with what the backup lacks, with each newer backup that was passed over, and with the result's `warnings`. */
-  readonly onWarning?: ((text: string) => void) | undefined
+  readonly onWarning?: WarningListener | undefined
 }
 
 /** The directory that `restoreBackup` has prepared, and what the backup brought into it. */
@@ -83,8 +85,14 @@ const chunkBytes = 128 * 1024
  * const peer = await createPeer({ dir })
  */
 export async function restoreBackup(file: string, options: RestoreOptions): Promise<RestoredCluster> {
-  refuseUnknown('restoreBackup', options, ['dir', 'passphrase', 'name', 'skipCompletedJobs'] satisfies (keyof RestoreOptions)[])
-  return await restoreChunks(chunksOf(file), file, options)
+  refuseUnknown('restoreBackup', options, [
+    'dir',
+    'passphrase',
+    'name',
+    'skipCompletedJobs',
+    'onWarning',
+  ] satisfies (keyof RestoreOptions)[])
+  return await runWithOptions(options, 'backup', (o) => restoreChunks(chunksOf(file), file, o))
 }
 
 /** `restoreBackup` for a backup that arrives as a stream. @param file For messages. @internal */

@@ -16,8 +16,8 @@ export function remoteEndpoints(thread: Thread, caller: RemoteCaller, clients: S
     list: (filter) => (thread.ended.aborted ? [] : thread.ask('endpoints', filter)),
     watch: ({ signal, ...filter } = {}) =>
       caller.read(signal, (id, over) => caller.unlessStopped(thread.channel.call('watchEndpoints', { id, filter }, over))),
-    pick: (service) => clients.pick(service),
-    address: (service, port) => clients.address(service, port),
+    pick: (service: string) => clients.pick(service),
+    address: (service: string, port) => clients.address(service, port),
     agent: () => clients.agent(),
     dispatcher: () => clients.dispatcher(),
   }

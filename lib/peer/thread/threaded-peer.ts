@@ -9,6 +9,7 @@ import type { Endpoints } from '../../protocol/contract/networks.js'
 import { AppEvents, warnIfUnknown } from '../app-events.js'
 import { AppSide } from '../client/app-side.js'
 import { ClusterMembers } from '../cluster-members.js'
+import { publicEndpoints } from '../discovery/public-endpoints.js'
 import { driverModuleWords, isModule } from '../driver-module.js'
 import { sampleStalls } from '../event-sources.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from '../options.js'
@@ -79,7 +80,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     this.#thread = thread
     this.#options = options
     this.#last = readings
-    this.#endpoints = remoteEndpoints(thread, caller, clients)
+    this.#endpoints = publicEndpoints(remoteEndpoints(thread, caller, clients))
     const [self, mayLead] = [() => ({ node: this.id }), () => this.#facts.mayLead]
     this.#app = new AppSide({ ...caller.makeWorld(), self, mayLead, refusesMachines: true })
     ClusterMembers.forward(this.#app)

@@ -13,7 +13,7 @@ type FencedCall = Call & { readonly [fenceKey]?: CallHead['deploy'] }
 
 const defaultDeadlineMs = 10_000
 /** Every call accepts these options even if it does not use them, because programs share one object between calls. */
-export const sharedOptions = ['signal', 'deadlineMs', 'requestId'] as const satisfies readonly (keyof Call)[]
+export const sharedOptions = ['signal', 'deadlineMs', 'requestId', 'onWarning'] as const satisfies readonly (keyof Call)[]
 
 /**
  * Validates a call's options and fills in the defaults.
@@ -50,6 +50,10 @@ export function signalOf(o: Call | undefined): Pick<CallHead, 'signal'> {
   return o?.signal === undefined ? {} : { signal: o.signal }
 }
 
+export function listenerOf(o: Call | undefined): Pick<Call, 'onWarning'> {
+  return o?.onWarning === undefined ? {} : { onWarning: o.onWarning }
+}
+
 /** The options for a step that has its own deadline. */
 export function stepOf(o: FencedCall | undefined, deadlineMs: number): Call {
   return { ...withoutRequestId(o), deadlineMs }
@@ -57,7 +61,10 @@ export function stepOf(o: FencedCall | undefined, deadlineMs: number): Call {
 
 /** Options for one step of a compound call. Each step needs its own request id. */
 export function withoutRequestId(o: FencedCall | undefined): Call {
-  return withFence({ ...signalOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) }, o?.[fenceKey])
+  return withFence(
+    { ...signalOf(o), ...listenerOf(o), ...(o?.deadlineMs !== undefined && { deadlineMs: o.deadlineMs }) },
+    o?.[fenceKey],
+  )
 }
 
 /** Returns a function that gives the rest of a call's deadline. */

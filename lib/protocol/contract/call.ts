@@ -1,6 +1,7 @@
 /** The options and limits of every call. */
 
 import type { DeployFence, StackWrite } from '../../model/stacks/release.js'
+import type { WarningOptions } from '../../model/warning.js'
 import type { Principal } from './principal.js'
 
 /** Longest time one call may be given, in milliseconds. */
@@ -19,7 +20,7 @@ export const requestIdCharsMax = 128
  * - ERR_SKEIN_ABORTED if `signal` aborts, and ERR_SKEIN_STOPPED if the peer or client has stopped.
  * - ERR_SKEIN_NOT_FOUND if the namespace does not exist, and ERR_SKEIN_BAD_ACCESS_KEY if the key is revoked or expired.
  */
-export interface Call {
+export interface Call extends WarningOptions {
   /** Cancels the call with ERR_SKEIN_ABORTED. A write that was already sent may still be applied. */
   readonly signal?: AbortSignal | undefined
   /** The call's timeout in milliseconds, at most an hour. Default 10,000. */
@@ -42,8 +43,9 @@ export interface Call {
  */
 export interface WaitingCall extends Call {
   /**
-   * Returns when the change is done, not when it is recorded. Default false.
-   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED if a task cannot start,
+   * Returns when the change is done, not when it is recorded. Default false. If a task crashes or cannot start, the
+   * logger or `onWarning` gets the cause at once, and the wait continues while the task is retried.
+   * @throws ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED if its image, mount or port is unavailable,
    *   ERR_SKEIN_NOT_CONVERGED past the deadline, ERR_SKEIN_VERSION_CONFLICT with `detail.isApplied` if a newer change follows
    *   before this one is done
    */
@@ -85,8 +87,5 @@ export const busyPauseMs = 50
  */
 export type CallLane = 'upkeep' | 'grants' | 'claims' | 'status' | 'other'
 
-/** Options of a call whose result has no place for warnings. */
-export interface WarningCall extends Call {
-  /** Called with each warning. Default: the logger gets them. */
-  readonly onWarning?: ((text: string) => void) | undefined
-}
+/** The same as `Call`, since every call accepts `onWarning`. */
+export interface WarningCall extends Call {}

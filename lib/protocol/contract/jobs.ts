@@ -67,8 +67,11 @@ export interface JobRun extends AsyncIterable<JobEvent> {
   readonly id: string
   /** The name of the job's service: the spec's name (default `job`), followed by `-run-` and a random suffix. */
   readonly name: string
-  /** Discards the unread output and resolves with the exit. */
-  wait(): Promise<JobExit>
+  /**
+   * Discards the unread output and resolves with the exit. By default there is no deadline.
+   * @throws ERR_SKEIN_TIMEOUT after `deadlineMs`, ERR_SKEIN_ABORTED for `signal`. The job continues, and you can wait again.
+   */
+  wait(o?: Call): Promise<JobExit>
 }
 
 /** `cluster.jobs`: runs a task once, and streams its output. */

@@ -126,7 +126,7 @@ export interface Namespaces {
   /** Looks up by name. @throws ERR_SKEIN_NOT_FOUND */
   get(name: string, o?: Call): Promise<NamespaceDetail>
   /** Lists the namespaces that the caller may use, including `default`. */
-  list(filter?: Filter, o?: Call): Promise<List<Namespace>>
+  list(filter?: Filter & Call, o?: Call): Promise<List<Namespace>>
   /**
    * Changes what `change` names, and keeps the rest.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN, ERR_SKEIN_OVER_QUOTA (a quota below present use), ERR_SKEIN_PORT_IN_USE,

@@ -11,6 +11,7 @@ import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
 import { byFilter, byRef, count, labels, ref } from './schemas.js'
+import type { ServiceRef } from './service-ref.js'
 
 /** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
 export interface Network extends Meta {
@@ -86,7 +87,7 @@ export interface Networks {
   /** Looks up by name, id or unique id prefix of at least six characters. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   get(ref: string, o?: Call): Promise<Network>
   /** Lists the networks, including `default`. */
-  list(filter?: Filter, o?: Call): Promise<List<Network>>
+  list(filter?: Filter & Call, o?: Call): Promise<List<Network>>
   /**
    * Removes a network that no service uses.
    * @throws ERR_SKEIN_PRECONDITION while services use it, naming them, and for `default`
@@ -143,8 +144,8 @@ export interface EndpointChange {
 
 /** Narrows endpoints to those of one service or one network. */
 export interface EndpointFilter {
-  /** Name or id of a service. */
-  readonly service?: string | undefined
+  /** A service, or its name or id. */
+  readonly service?: ServiceRef | undefined
   /** Name of a network. */
   readonly network?: string | undefined
 }
@@ -155,20 +156,20 @@ export interface EndpointFilter {
  */
 export interface Endpoints {
   /** The current endpoints, ordered by service and slot. */
-  list(filter?: EndpointFilter): readonly Endpoint[]
+  list(filter?: EndpointFilter & Call): readonly Endpoint[]
   /**
    * Yields the current endpoints, then the changes since the previous read, however slow the reader is. Ends when the signal
    * aborts or the peer stops.
    */
   watch(filter?: EndpointFilter & { readonly signal?: AbortSignal | undefined }): AsyncIterable<readonly EndpointChange[]>
   /** One eligible endpoint, a different one in turn. Undefined if there is none. @param service `shop_web`, `web.shop` or an id. */
-  pick(service: string): Endpoint | undefined
+  pick(service: ServiceRef): Endpoint | undefined
   /**
    * A loopback address that passes each TCP connection to a healthy task on any node, until the peer stops.
    * @param port A port's name, or the number on which the tasks listen. Default: the unnamed port, or else the first.
    * @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_STOPPED
    */
-  address(service: string, port?: string | number): Promise<{ readonly host: string; readonly port: number }>
+  address(service: ServiceRef, port?: string | number): Promise<{ readonly host: string; readonly port: number }>
   /** For `http.get('http://web/', { agent })`. Balances each request, and leaves a task before it stops. See docs/guides/names.md. */
   agent(): Agent
   /** As `agent`, for `fetch('http://web/', { dispatcher })`. */

@@ -7,6 +7,7 @@ import type { DrainedService, FieldChange, ServicePlan } from '../../model/tasks
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import { byRef, count, ref, shortText, spec } from './schemas.js'
+import type { ServiceRef } from './service-ref.js'
 import type { Service } from './service-state.js'
 
 /** The current version of a service, or an earlier version that a rollback can restore. */
@@ -48,26 +49,26 @@ export interface ServiceRollouts {
    * @throws ERR_SKEIN_PRECONDITION without an earlier version, or without `to` straight after an automatic rollback;
    * ERR_SKEIN_INVALID_OPTION if `to` is not kept
    */
-  rollback(ref: string, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
+  rollback(ref: ServiceRef, o?: WaitingCall & { readonly to?: number | undefined }): Promise<Service>
   /** The current version and the kept versions, newest first. `changes` adds their differences, without secret values. */
-  versions(ref: string, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
+  versions(ref: ServiceRef, o?: Call & { readonly changes?: boolean | undefined }): Promise<readonly ServiceVersion[]>
   /**
    * Pauses a rolling update, so that no further task is replaced until `resumeRollout`.
    * @throws ERR_SKEIN_PRECONDITION if the rollout has ended
    */
-  pauseRollout(ref: string, o?: Call): Promise<Service>
+  pauseRollout(ref: ServiceRef, o?: Call): Promise<Service>
   /** Continues a paused rollout, and tries its failed slots again. @throws ERR_SKEIN_PRECONDITION if the rollout has ended */
-  resumeRollout(ref: string, o?: WaitingCall): Promise<Service>
+  resumeRollout(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Lets a canary's version replace the other tasks. Promoting twice changes nothing.
    * @throws ERR_SKEIN_PRECONDITION if the last rollout had no canary, or was rolled back
    */
-  promoteRollout(ref: string, o?: WaitingCall): Promise<Service>
+  promoteRollout(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Fails an unfinished update, with or without a canary, and restores the last good version.
    * @throws ERR_SKEIN_PRECONDITION if no update is unfinished, or if no version was good
    */
-  abortRollout(ref: string, o?: WaitingCall): Promise<Service>
+  abortRollout(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /** Previews what creating or updating the service named `spec.name` would do. Changes nothing. */
   plan(spec: ServiceSpec, o?: Call): Promise<ServicePlan>
   /**
@@ -76,7 +77,7 @@ export interface ServiceRollouts {
    */
   planAll(
     specs: readonly ServiceSpec[],
-    o?: Call & { readonly removed?: readonly string[] | undefined },
+    o?: Call & { readonly removed?: readonly ServiceRef[] | undefined },
   ): Promise<readonly ServicePlan[]>
   /**
    * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
@@ -86,9 +87,9 @@ export interface ServiceRollouts {
    * @example
    * const { count } = await cluster.services.rebalance('web', { wait: true })
    */
-  rebalance(ref: string, o?: WaitingCall): Promise<RebalancePlan>
+  rebalance(ref: ServiceRef, o?: WaitingCall): Promise<RebalancePlan>
   /** Previews what `rebalance` would do. Changes nothing. */
-  planRebalance(ref: string, o?: Call): Promise<RebalancePlan>
+  planRebalance(ref: ServiceRef, o?: Call): Promise<RebalancePlan>
   /**
    * Creates or updates a service as `plan` has previewed it.
    * @throws ERR_SKEIN_VERSION_CONFLICT, ERR_SKEIN_ALREADY_EXISTS if the service was written since

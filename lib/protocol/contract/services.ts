@@ -12,6 +12,7 @@ import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
 import type { Hold } from './routes.js'
 import { byFilter, byRef, count, ref, restrictedTo, spec } from './schemas.js'
+import type { ServiceRef } from './service-ref.js'
 import type { Service } from './service-state.js'
 import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'
@@ -19,11 +20,11 @@ import type { FollowOptions, Progress } from './watch.js'
 /** The options of `services.replace`. */
 export interface ReplaceOptions extends WaitingCall {
   /**
-   * The names of services from which to take over the routes and published ports that the new spec uses. The handover is atomic,
+   * The services from which to take over the routes and published ports that the new spec uses. The handover is atomic,
    * so no request finds a route missing, and open TCP connections stay with the old service. The call rejects with
    * ERR_SKEIN_PRECONDITION if it would also replace tasks, or if the service's last rollout is unfinished. Needs feature level 5.
    */
-  readonly takeFrom?: readonly string[] | undefined
+  readonly takeFrom?: readonly ServiceRef[] | undefined
   /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */
   readonly acceptMissingImage?: boolean | undefined
 }
@@ -104,7 +105,7 @@ export interface Services extends ServiceRollouts {
    * const { running, desired } = await cluster.services.get('web')
    * console.log(`${running} of ${desired} replicas are running`)
    */
-  get(ref: string, o?: Call): Promise<Service>
+  get(ref: ServiceRef, o?: Call): Promise<Service>
   /**
    * Lists the services that match the filter, sorted by name.
    * @throws ERR_SKEIN_INVALID_OPTION if the filter has a key other than `name` and `labels`, and the common errors listed under
@@ -113,7 +114,7 @@ export interface Services extends ServiceRollouts {
    * const { items } = await cluster.services.list({ labels: { team: 'shop' } })
    * for (const { name, running, desired } of items) console.log(name, `${running}/${desired}`)
    */
-  list(filter?: Filter, o?: Call): Promise<List<Service>>
+  list(filter?: Filter & Call, o?: Call): Promise<List<Service>>
   /**
    * Removes the service and stops its tasks. With `wait: true`, resolves once they have ended. Named volumes stay.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_NOT_CONVERGED (with `wait`, a task did not exit in time), and the
@@ -121,10 +122,11 @@ export interface Services extends ServiceRollouts {
    * @example
    * await cluster.services.remove('web', { wait: true })
    */
-  remove(ref: string, o?: WaitingCall): Promise<void>
+  remove(ref: ServiceRef, o?: WaitingCall): Promise<void>
   /**
    * Reads the service's spec, calls `change` with it, and writes the result. If the service was changed concurrently, `change` is
-   * called again with the newer spec, so it should have no side effects.
+   * called again with the newer spec, so it should have no side effects. It gets its own copy, which it may edit and return. It
+   * must not be async.
    * @throws ERR_SKEIN_NOT_FOUND (the service, or a secret, config or network in the spec), ERR_SKEIN_AMBIGUOUS,
    *   ERR_SKEIN_VERSION_CONFLICT (after ten concurrent changes), ERR_SKEIN_PRECONDITION (the service is stopped, or its new image
    *   cannot be resolved), ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_NOT_ALLOWED (the namespace may not use a setting),
@@ -135,9 +137,9 @@ export interface Services extends ServiceRollouts {
    * @example
    * await cluster.services.update('web', (spec) => ({ ...spec, task: { ...spec.task, image: 'nginx:1.29' } }), { wait: true })
    */
-  update(ref: string, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
+  update(ref: ServiceRef, change: (spec: ServiceSpec) => ServiceSpec, o?: WaitingCall): Promise<Service>
   /** Writes the spec only if the service still has this version. @throws ERR_SKEIN_VERSION_CONFLICT with `detail.current` */
-  replace(ref: string, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
+  replace(ref: ServiceRef, spec: ServiceSpec, version: Version, o?: ReplaceOptions): Promise<Service>
   /**
    * Sets the replica count. Like `update` and `replace`, it resets exhausted restart attempts even if nothing changes.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_INVALID_SPEC (a global service), ERR_SKEIN_PRECONDITION (the
@@ -146,9 +148,9 @@ export interface Services extends ServiceRollouts {
    * @example
    * await cluster.services.scale('web', 5, { wait: true })
    */
-  scale(ref: string, replicas: number, o?: WaitingCall): Promise<Service>
+  scale(ref: ServiceRef, replicas: number, o?: WaitingCall): Promise<Service>
   /** Replaces every task as in a rolling update. Also restarts finished and exhausted slots, and starts a stopped service. */
-  restart(ref: string, o?: WaitingCall): Promise<Service>
+  restart(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Stops the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
    * resolves once the tasks have exited. Needs feature level 8.
@@ -156,37 +158,37 @@ export interface Services extends ServiceRollouts {
    * @example
    * await cluster.services.stop('web', { wait: true })
    */
-  stop(ref: string, o?: WaitingCall): Promise<Service>
+  stop(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /** Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs. It needs feature level 8. */
-  start(ref: string, o?: WaitingCall): Promise<Service>
+  start(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Pauses the service's traffic: every node's proxy queues new requests and connections for `forMs`. The default and maximum is
    * 30,000.
    */
-  hold(ref: string, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
+  hold(ref: ServiceRef, o?: Call & { readonly forMs?: number | undefined }): Promise<Hold>
   /** Resumes traffic that `hold` has paused. */
-  release(ref: string, o?: Call): Promise<Hold>
+  release(ref: ServiceRef, o?: Call): Promise<Hold>
   /**
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
-   * `Cluster.follow` does the same for several services at once.
+   * `Cluster.follow` does the same for several services at once. Awaiting the result waits for the same end.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED (a task cannot start,
-   *   as with a missing image), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_NOT_CONVERGED after `timeoutMs`,
+   *   as with a missing image), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_NOT_CONVERGED after `deadlineMs`,
    *   ERR_SKEIN_ABORTED
    * @throws ERR_SKEIN_ROLLED_BACK, ERR_SKEIN_UPDATE_PAUSED with the reason, the failed task and its last lines
    * @example
    * for await (const { phase, running, desired } of cluster.services.converge('web')) console.log(phase, `${running}/${desired}`)
    */
-  converge(ref: string, o?: FollowOptions): AsyncIterable<Progress>
+  converge(ref: ServiceRef, o?: FollowOptions): AsyncIterable<Progress>
   /**
    * Waits for several changed services at once, so that one failure does not hide another. A service that loses tasks while the
    * others are waited for is checked again.
-   * @param changed The services as their writes have returned them.
+   * @param changed One service or several, by name or as their writes have returned them. A name waits for the current spec.
    * @example
    * await cluster.services.wait([await cluster.services.restart('web'), await cluster.services.restart('api')])
    * @throws the gravest failure, once all services have ended: ERR_SKEIN_UPDATE_PAUSED or ERR_SKEIN_TASKS_EXHAUSTED, then
    * ERR_SKEIN_ROLLED_BACK, and ERR_SKEIN_NOT_CONVERGED last
    */
-  wait(changed: readonly Service[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
+  wait(changed: string | Service | readonly (string | Service)[], o?: ServiceWaitOptions): Promise<readonly ServiceOutcome[]>
   /**
    * Runs a command once, as `jobs.run` does, in a fresh task with the service's image, variables, secrets and networks. The task
    * receives none of the service's traffic. Iterate over the result, or await it for the created job.
@@ -205,12 +207,12 @@ export interface Services extends ServiceRollouts {
    * @example
    * for await (const line of cluster.services.logs('web', { tail: 20, follow: true, signal })) console.log(line.task, line.text)
    */
-  logs(ref: string, o?: ServiceLogOptions): AsyncIterable<LogLine>
+  logs(ref: ServiceRef, o?: ServiceLogOptions): AsyncIterable<LogLine>
   /**
    * The addresses of the service's running tasks, as known to the leader.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS, ERR_SKEIN_FORBIDDEN (a worker's key)
    */
-  endpoints(ref: string, o?: Call): Promise<List<Endpoint>>
+  endpoints(ref: ServiceRef, o?: Call): Promise<List<Endpoint>>
 }
 
 /** @internal */

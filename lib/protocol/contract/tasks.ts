@@ -11,6 +11,7 @@ import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { List, Meta } from './objects.js'
 import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
 import { byRef, ref } from './schemas.js'
+import type { ServiceRef } from './service-ref.js'
 
 /** One attempt to run a replica of a service. A restart makes a new task. */
 export interface Task extends Meta {
@@ -110,7 +111,10 @@ export interface Tasks {
    * const { items } = await cluster.tasks.list({ service: 'web' })
    * for (const { name, nodeName, observed } of items) console.log(name, nodeName, observed)
    */
-  list(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<List<Task>>
+  list(
+    filter?: Call & { readonly service?: ServiceRef | undefined; readonly node?: string | undefined },
+    o?: Call,
+  ): Promise<List<Task>>
   /** Explains a task's state. For a pending task, it says why no node suits it. */
   why(ref: string, o?: Call): Promise<Why>
   /**

@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { TaskState } from '../../model/tasks/task.js'
+import type { WarningOptions } from '../../model/warning.js'
 import type { Cursor } from './define.js'
 import { returns, verb } from './define.js'
 import type { Network } from './networks.js'
@@ -94,6 +95,8 @@ export interface Progress {
   readonly phase: 'rolling' | 'rolling-back' | 'verifying' | 'converged'
   /** What the rollout waits for, or why it rolls back. */
   readonly reason?: string
+  /** Names a task that has crashed or cannot start, and the cause. The wait continues while the task is retried. */
+  readonly startFailure?: string
   /** The state of each slot, with its node and the reason for the state. */
   readonly slots: readonly {
     /** The slot's number. */
@@ -154,14 +157,16 @@ export type Goal =
   | { readonly type: 'drained'; readonly node: string }
 
 /** How long to follow a goal, and how long tasks must run before it counts as reached. */
-export interface FollowOptions {
+export interface FollowOptions extends WarningOptions {
   /** Ends the wait with ERR_SKEIN_ABORTED. The change goes on. */
   readonly signal?: AbortSignal | undefined
   /** The timeout for each goal. Default: none during a rollout; otherwise a minute without progress. */
+  readonly deadlineMs?: number | undefined
+  /** The same as `deadlineMs`. It takes precedence if both are set. */
   readonly timeoutMs?: number | undefined
   /**
    * How long tasks must have run before a service counts as converged, in milliseconds. Default: the service's
-   * `update.monitorMs`; without one, 5,000 or a third of `timeoutMs`, whichever is less. The shorter time
+   * `update.monitorMs`; without one, 5,000 or a third of the timeout, whichever is less. The shorter time
    * applies to a rollout only if the rollout has not ended just before the timeout.
    */
   readonly monitorMs?: number | undefined

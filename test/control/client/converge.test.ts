@@ -1,15 +1,22 @@
 import t from 'tap'
-import { converge } from '../../../lib/control/client/follow/converge.js'
+import type { Clock } from '../../../lib/base/clock.js'
+import { progressOf } from '../../../lib/control/client/follow/converge.js'
+import { follow } from '../../../lib/control/client/follow/follow.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
+import type { FollowOptions } from '../../../lib/protocol/contract/watch.js'
+
+function converge(caller: ControlCaller, clock: Clock, service: string, o?: FollowOptions) {
+  return progressOf(follow(caller, clock, [{ type: 'converged', service }], o))
+}
 
 t.test('converge closes its watch, even with a change in flight', async (t) => {
   let ended = 0
   const caller = {
     call: async (verb: string) =>
       verb === 'services.get'
-        ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 }
+        ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 }
         : { items: [{ name: 'web.1', slot: 1, why: '', exhausted: true, specVersion: 1 }] },
     async *stream(verb: string) {
       if (verb === 'logs') return
@@ -29,7 +36,9 @@ t.test('a replica on a down node does not count as running', async (t) => {
   for (const away of [false, true]) {
     const caller = {
       call: async (verb: string) =>
-        verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items: [{ ...task, away }] },
+        verb === 'services.get'
+          ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 }
+          : { items: [{ ...task, away }] },
       async *stream() {},
     } as unknown as ControlCaller
     const steps = converge(caller, new ManualClock(), 'web', {})
@@ -67,7 +76,9 @@ t.test('a stale answer does not count as convergence', async (t) => {
   for (const stale of [false, true]) {
     const caller = {
       call: async (verb: string) =>
-        verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items: [task], stale },
+        verb === 'services.get'
+          ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 }
+          : { items: [task], stale },
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
@@ -114,7 +125,7 @@ t.test('a crash-looping service reports its last failure and where to find the l
   const end = t.rejects(steps.next(), {
     code: 'ERR_SKEIN_NOT_CONVERGED',
     message:
-      'web: 0 of 2 run what was asked for after 1000 ms, and 1 the version before; slot 1 is ready: prepared; s.1.2 ended before: exited with code 3 (skein task logs s.1.2)',
+      'web: 0 of 2 tasks are running and up to date after 1000 ms, with 1 still on the previous version; web.1 failed: exited with code 3 (skein task logs s.1.2)',
   })
   await new Promise((resolve) => setImmediate(resolve))
   clock.advance(1_000)
@@ -136,7 +147,7 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
     const items = [{ ...task, updatedAt: new Date(0), ...more }]
     const caller = {
       call: async (verb: string) =>
-        verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items },
+        verb === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 } : { items },
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
@@ -147,8 +158,9 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
     clock.advance(1_000)
     return await end
   }
-  const before = 'web: 0 of 1 run what was asked for after 1000 ms; slot 1 is'
-  t.equal(await lastLine({ observed: 'rejected', why: 'no such command' }), `${before} rejected: no such command`)
+  const before = 'web: 0 of 1 tasks are running and up to date after 1000 ms; web.1'
+  t.equal(await lastLine({ observed: 'rejected', why: 'no such command' }), `${before} cannot start: no such command`)
+  t.equal(await lastLine({ observed: 'starting', why: 'starting' }), `${before} is still starting`)
   t.equal(await lastLine({ observed: 'failed', why: 'exit code 1' }), `${before} failed: exit code 1 (skein task logs s.1.1)`)
 })
 
@@ -160,7 +172,7 @@ t.test('a task that came back with its node counts, though its replacement has e
   ]
   const caller = {
     call: async (verb: string) =>
-      verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 1, specVersion: 1 } : { items },
+      verb === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 } : { items },
     async *stream() {},
   } as unknown as ControlCaller
   const steps = converge(caller, new ManualClock(), 'web', { monitorMs: 0 })

@@ -110,7 +110,7 @@ t.test('without a timeout, follow waits until a minute passes without progress',
   await tables.pass(1_000)
   await tables.pass(0)
   t.same(said, ['web failed ERR_SKEIN_NOT_CONVERGED', 'end'])
-  t.match(all.at(-1), { error: { message: /^web: 2 of 3 run what was asked for after 160000 ms/ } })
+  t.match(all.at(-1), { error: { message: /^web: 2 of 3 tasks are running and up to date after 160000 ms/ } })
 })
 
 t.test('an aborted caller is answered at once, and leaves no watch and no timer', async (t) => {

@@ -274,7 +274,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
         heard('services.create', spec)
         return put(fakeService(spec.name, { spec, desired: spec.mode?.replicas ?? 1, running: 0 }))
       },
-      async get(ref) {
+      async get(ref: string) {
         heard('services.get', ref)
         return find('service', state.services, ref)
       },
@@ -283,36 +283,36 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
         const wanted = Object.entries(filter?.labels ?? {})
         return listOf(state.services.filter(({ spec }) => wanted.every(([key, value]) => spec.labels?.[key] === value)))
       },
-      async remove(ref) {
+      async remove(ref: string) {
         heard('services.remove', ref)
         const { id } = find('service', state.services, ref)
         state.services = state.services.filter((service) => service.id !== id)
       },
-      async update(ref, change) {
+      async update(ref: string, change) {
         const service = find('service', state.services, ref)
         return put({ ...service, spec: change(service.spec) })
       },
-      async replace(ref, spec, version) {
+      async replace(ref: string, spec, version) {
         heard('services.replace', ref, spec, version)
         return put({ ...find('service', state.services, ref), spec, desired: spec.mode?.replicas ?? 1 })
       },
-      async scale(ref, replicas) {
+      async scale(ref: string, replicas) {
         heard('services.scale', ref, replicas)
         return put({ ...find('service', state.services, ref), desired: replicas })
       },
-      async restart(ref) {
+      async restart(ref: string) {
         heard('services.restart', ref)
         return find('service', state.services, ref)
       },
-      converge(ref, o) {
+      converge(ref: string, o) {
         heard('services.converge', ref, o)
         return state.converge(find('service', state.services, ref).name, o?.signal)
       },
-      logs(ref, o) {
+      logs(ref: string, o) {
         heard('services.logs', ref, o)
         return lines()
       },
-      async endpoints(ref) {
+      async endpoints(ref: string) {
         heard('services.endpoints', ref)
         const { id } = find('service', state.services, ref)
         return listOf(state.endpoints.filter(({ service }) => service === id))

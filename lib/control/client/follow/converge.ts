@@ -1,20 +1,31 @@
-import type { Clock } from '../../../base/clock.js'
-import type { ControlCaller } from '../../../protocol/contract/control.js'
-import type { FollowOptions, Progress } from '../../../protocol/contract/watch.js'
-import { follow } from './follow.js'
+/** The result of `services.converge`. */
+import type { Followed, Progress } from '../../../protocol/contract/watch.js'
 
-/**
- * Follows one service until every slot runs the current spec and has stayed so for `monitorMs`. Always ends.
- * @throws {SkeinError} ERR_SKEIN_TASKS_EXHAUSTED (`detail.task`), ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED
- */
-export async function* converge(
-  caller: ControlCaller,
-  clock: Clock,
-  service: string,
-  o: FollowOptions = {},
-): AsyncGenerator<Progress> {
-  for await (const followed of follow(caller, clock, [{ type: 'converged', service }], o)) {
+/** Yields the progress of one goal. @throws the error with which the goal fails */
+export async function* progressOf(updates: AsyncIterable<Followed>): AsyncGenerator<Progress> {
+  for await (const followed of updates) {
     if (followed.state === 'failed') throw followed.error
     yield followed.progress
   }
+}
+
+/**
+ * Makes `await` wait for the end, where it would otherwise report success at once. The awaited value yields the last progress,
+ * so a program that awaits first and iterates afterwards still works.
+ */
+export function awaitable(steps: AsyncGenerator<Progress>): AsyncIterable<Progress> {
+  let ended: Promise<AsyncIterable<Progress>> | undefined
+  const then: Promise<AsyncIterable<Progress>>['then'] = (resolve, reject) => {
+    ended ??= lastOf(steps)
+    return ended.then(resolve, reject)
+  }
+  return Object.assign(steps, { then })
+}
+
+async function lastOf(steps: AsyncIterable<Progress>): Promise<AsyncIterable<Progress>> {
+  let last: Progress | undefined
+  for await (const step of steps) last = step
+  return (async function* () {
+    if (last !== undefined) yield last
+  })()
 }

@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { waitsForData } from '../../../model/data/volume.js'
+import { isFailing } from '../../../model/spec/health.js'
 import { instantReports, type Reports } from '../../../model/tasks/reports.js'
 import { isUnderWay } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
@@ -31,6 +32,7 @@ import {
 import { isAtWork } from './progress-modes.js'
 import { lastOutput } from './rollout-end.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
+import { startFailureOf } from './start-failure.js'
 import { judgeStop } from './stop-wait.js'
 
 /** A goal fails after this long without progress, unless the caller set a timeout. */
@@ -283,7 +285,8 @@ class GoalTracker {
     const periodMs = ownMs ?? this.#proofMs ?? Math.min(policyMs ?? trialMs, trialMs)
     // A rollout has its own reason.
     const reason = checked.progress.reason === undefined ? whyUnobserved(checked, reports, periodMs) : undefined
-    const progress = { ...checked.progress, ...(reason && { reason }) }
+    const startFailure = startFailureOf(service, items, atMs)
+    const progress = { ...checked.progress, ...(reason && { reason }), ...(startFailure && { startFailure }) }
     const explained = reason === undefined ? service : { why: reason, ...service }
     return {
       checked: { ...checked, progress },
@@ -294,7 +297,11 @@ class GoalTracker {
       failure,
       describe: async (afterMs) => {
         const words = notConvergedText(explained, items, progress, this.#timeoutMs ?? afterMs, stale)
-        return notConverged(`${words}${await lastOutput(this.#caller, lastFailure(service, items))}`, service.name, progress)
+        return notConverged(
+          `${words}${await lastOutput(this.#caller, lastFailure(service, items) ?? items.find(isUnproven))}`,
+          service.name,
+          progress,
+        )
       },
     }
   }
@@ -347,6 +354,11 @@ class GoalTracker {
       notConverged(`${name}: after ${this.#timeoutMs ?? afterMs} ms ${restsText(progress.ending ?? [])}`, name, progress)
     return { checked, isStale, leaderMs: undefined, failure: undefined, describe }
   }
+}
+
+/** The task's program runs, but has not passed its checks. Its output may say why. */
+function isUnproven(task: Task): boolean {
+  return task.current && (task.observed === 'starting' || isFailing(task))
 }
 
 function notConverged(words: string, service: string, { running, desired }: Progress): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {

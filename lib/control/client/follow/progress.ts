@@ -125,24 +125,28 @@ export function exhaustedError(service: Service, failed: Task, tail = ''): Skein
 export function notConvergedText(
   service: Service,
   tasks: readonly Task[],
-  { running, desired, slots, ending = [] }: Progress,
+  { running, desired, ending = [] }: Progress,
   timeoutMs: number,
   isStale: boolean,
 ): string {
-  const waiting = slots.find(waitsForData) ?? slots.find(({ state }) => state !== 'running') ?? slots.find(isFailing)
+  const newest = newestBySlot(tasks.filter(({ suspended }) => !suspended))
+  const waiting =
+    newest.find(waitsForData) ??
+    newest.find(({ observed, finished }) => observed !== 'running' && !finished) ??
+    newest.find(isFailing)
   const older = tasks.filter((task) => shouldRun(task) && !task.current && task.observed === 'running' && !task.away)
   const kept = older.find((task) => hasReason(task, 'update-blocked'))
   const failed = lastFailure(service, tasks)
   const isOnTrial = !isStale && service.job === undefined && desired > 0 && running === desired && ending.length === 0
   return (
-    `${service.name}: ${running} of ${desired} run what was asked for after ${Math.round(timeoutMs)} ms` +
-    (older.length === 0 ? '' : `, and ${older.length} the version before`) +
+    `${service.name}: ${running} of ${desired} tasks are running and up to date after ${Math.round(timeoutMs)} ms` +
+    (older.length === 0 ? '' : `, with ${older.length} still on the previous version`) +
     (isStale && running === desired ? ', as one manager remembers it: no majority confirms that' : '') +
     (isOnTrial ? ', but the trial period is not over' : '') +
     (service.why === undefined ? '' : `; ${service.why}`) +
     (kept === undefined ? '' : `; ${kept.name} is ${kept.why}`) +
-    (waiting === undefined ? '' : `; slot ${waiting.slot} is ${waiting.state}: ${waiting.why}`) +
-    (failed === undefined ? '' : failureText(failed, waiting?.why)) +
+    (waiting === undefined || isRetrying(waiting, failed) ? '' : `; ${waitingText(waiting)}`) +
+    (failed === undefined ? '' : `; ${failureText(failed)}${logsHint(failed)}`) +
     (ending.length === 0 ? '' : `; ${restsText(ending)}`)
   )
 }
@@ -206,9 +210,21 @@ export function lastFailure({ specVersion }: Service, tasks: readonly Task[]): T
   return failed.sort((a, b) => a.updatedAt.getTime() - b.updatedAt.getTime()).at(-1)
 }
 
-/** @param said a reason that the message already contains, which is not repeated */
-function failureText({ id, observed, why }: Task, said: string | undefined): string {
-  const words = why === said ? '' : `; ${id} ended before: ${why}`
-  // A rejected task never started, so it has no logs.
-  return observed === 'rejected' ? words : `${words} (skein task logs ${id})`
+export function failureText({ name, nodeName, observed, why }: Task): string {
+  return `${name} ${observed === 'rejected' ? 'cannot start' : 'failed'}${nodeName === undefined ? '' : ` on ${nodeName}`}: ${why}`
+}
+
+/** A rejected task never started, so it has no logs. */
+function logsHint({ id, observed }: Task): string {
+  return observed === 'rejected' ? '' : ` (skein task logs ${id})`
+}
+
+/** True if the task only waits for its next attempt, so that the failure explains more than its state does. */
+function isRetrying(task: Task, failed: Task | undefined): boolean {
+  return failed !== undefined && (task.why === failed.why || task.observed === 'ready')
+}
+
+function waitingText({ name, observed, why }: Task): string {
+  if (why.startsWith(observed)) return `${name} is still ${why}`
+  return rank(observed) < rank('running') ? `${name} has not started: ${why}` : `${name} is ${observed}: ${why}`
 }

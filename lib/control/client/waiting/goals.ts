@@ -1,7 +1,7 @@
 /** Waits for several goals at once, so that one failure does not hide another. */
 
 import { type ErrorCode, isOneOf } from '../../../base/errors.js'
-import { invalidOption, signalOf } from '../../../protocol/contract/call-options.js'
+import { invalidOption, listenerOf, signalOf } from '../../../protocol/contract/call-options.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from '../../../protocol/contract/waiting.js'
 import type { Goal, Progress } from '../../../protocol/contract/watch.js'
 import type { ClientWorld } from '../calls.js'
@@ -55,7 +55,11 @@ export async function followAll(
   const nameOf = new Map(goals.map(({ name, goal }) => [keyOf(goal), name]))
   const ended = new Map<string, GoalOutcome>()
   const outcomes = () => goals.flatMap(({ goal }) => ended.get(keyOf(goal)) ?? [])
-  const limits = { ...signalOf(flow.call), ...(remainingMs !== undefined && { timeoutMs: remainingMs }) }
+  const limits = {
+    ...signalOf(flow.call),
+    ...listenerOf(flow.call),
+    ...(remainingMs !== undefined && { timeoutMs: remainingMs }),
+  }
   flow.emit({ type: 'waiting', goals })
   try {
     for await (const followed of follow(

@@ -16,25 +16,32 @@ import { noteUnreachableNames } from './unreachable-names.js'
 
 export async function waitForServices(
   world: ClientWorld,
-  changed: readonly Service[],
+  given: string | Service | readonly (string | Service)[],
   o: ServiceWaitOptions | undefined,
 ): Promise<readonly ServiceOutcome[]> {
   const flow = new Workflow<ServiceWaitEvent>(world, 'services.wait', o, ['after'])
   const after = o?.after
   if (after !== undefined && !['deploy', 'scale', 'restart', 'stop', 'nothing'].includes(after))
     throw invalidOption('after', 'services.wait: after: expected deploy, scale, restart, stop or nothing', after)
-  if (!Array.isArray(changed) || changed.some((service) => typeof service?.specVersion !== 'number'))
-    throw invalidOption('services', 'services.wait: expected a list of services, as a write or `get` returns them', undefined)
+  const listed = [given].flat()
+  if (listed.some((service) => typeof service !== 'string' && typeof service?.specVersion !== 'number'))
+    throw invalidOption('services', 'services.wait: expected names, or services as a write or `get` returns them', undefined)
+  const changed: Service[] = []
+  for (const each of listed) changed.push(typeof each === 'string' ? await flow.cluster.services.get(each, flow.call) : each)
   if (after === 'stop') return await awaitStops(flow, changed)
+  // The current version of a named service may be the result of a rollback, which must not count as a success.
+  const named = new Set(changed.filter((service) => !listed.includes(service)).map(({ id }) => id))
+  const goalOf = (service: Service) =>
+    after === 'nothing' || (named.has(service.id) && (after ?? 'deploy') === 'deploy')
+      ? goalOfRollout(service)
+      : goalUnlessStopped(after ?? kindOfWrite(service), service)
   const outcomes = new ServiceOutcomes(flow)
   for (const service of changed) outcomes.add(service)
   try {
-    if (after === 'nothing') await outcomes.wait(goalOfRollout)
+    if (after === 'nothing') await outcomes.wait(goalOf)
     else {
       // A failed remark must neither replace the error that it may explain, nor fail a finished change.
-      await outcomes
-        .wait((service) => goalUnlessStopped(after ?? kindOfWrite(service), service))
-        .finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
+      await outcomes.wait(goalOf).finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
       if (after !== 'scale' && after !== 'restart') await awaitRoutes(flow, outcomes.services)
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)
       await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)

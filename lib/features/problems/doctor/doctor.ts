@@ -1,7 +1,7 @@
 /** The public `doctor`: gathers the facts that its neighbours judge. */
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
-import { type ClientWorld, callsOver, filterOf } from '../../../control/client/calls.js'
+import { byFilter, type ClientWorld, callsOver } from '../../../control/client/calls.js'
 import { callerIn } from '../../../control/client/namespaces.js'
 import { tasksOver } from '../../../control/client/tasks.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
@@ -44,7 +44,7 @@ export async function diagnose(
 function everywhereOver({ caller, clock, warnings }: ClientWorld): Everywhere {
   const calls = callsOver(callerIn(allNamespaces, caller), clock, warnings)
   return {
-    services: { list: (filter = {}, o) => calls.call('services.list', { filter: filterOf('services.list', filter) }, o) },
+    services: { list: (filter = {}, o) => calls.call('services.list', ...byFilter('services.list', filter, o)) },
     tasks: tasksOver(calls),
     problems: (o) => calls.call('problems.list', {}, o),
     transfers: (o) => calls.call('volumes.transfers', {}, o),

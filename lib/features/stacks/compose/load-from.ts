@@ -1,5 +1,6 @@
 /** Reads the files of a stack in one dialect. It has no way to a file or a variable except the `Supply` that it is handed. */
 
+import { keepIdentity } from '../../../base/copy.js'
 import { codeOf, SkeinError } from '../../../base/errors.js'
 import { basename, homeIn, prefixOf, resolve } from '../../../base/paths.js'
 import { decodeText } from '../../../base/text/decode-text.js'
@@ -90,6 +91,7 @@ export function stackOf(parsed: ParsedFiles, outline: StackOutline, payloads: Pa
   const withheld = [...files.map((file) => resolve(cwd, file)), ...ofSecrets]
   const written = writtenIn(parsed.source as SourceMap, parsed.name, parsed.services)
   const stack = { ...outline, ...payloads, ...(written && { written }), ...(paths && { paths, withheld }) }
+  keepIdentity(stack.warnings)
   origins.set(stack.warnings, originFrom(parsed))
   return stack
 }

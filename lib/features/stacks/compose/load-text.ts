@@ -1,6 +1,7 @@
 /** Loads a stack from memory. Nothing that this file imports can reach the disk or the variables of this process. */
 import { isAbsolute } from 'node:path'
 import { types } from 'node:util'
+import { copyInput } from '../../../base/copy.js'
 import { nodePath, resolve } from '../../../base/paths.js'
 import { invalidOption, refuseUnknown } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -41,7 +42,7 @@ const noDirectory = '/(stack)'
  */
 export async function loadStackText(text: string | readonly string[], options: LoadStackTextOptions): Promise<Stack> {
   refuseUnknown('loadStackText', options, ['stack', 'env', 'files', 'dir', 'nodes', 'services', 'enable', 'reading'])
-  return await loadProject(supplyOfText(text, options), { reading: options?.reading })
+  return await loadProject(supplyOfText(text, copyInput(options)), { reading: options?.reading })
 }
 
 /** @internal */

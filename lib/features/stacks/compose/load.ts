@@ -1,6 +1,7 @@
 /** Loads a stack from this host. Only here does the loader meet the disk, standard input and the working directory. */
 
 import { readStreamAtMost } from '../../../base/async/read-stream.js'
+import { copyInput } from '../../../base/copy.js'
 import { refuseUnknown } from '../../../model/options.js'
 import type { Stack, StackOutline } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
@@ -49,7 +50,7 @@ export interface LoadStackOptions {
  */
 export async function loadStack(file: string | readonly string[], options: LoadStackOptions): Promise<Stack> {
   refuseUnknown('loadStack', options, ['stack', 'env', 'cwd', 'read', 'nodes', 'services', 'enable', 'reading'])
-  return await loadProject(supplyOf([file].flat(), options), { reading: options.reading })
+  return await loadProject(supplyOf([file].flat(), copyInput(options)), { reading: options.reading })
 }
 
 /** Like `loadStack`, but does not read the files of secrets and configs. `text` is the merged stack file. */

@@ -144,7 +144,7 @@ export class ReleaseFollower {
     decided.catch(() => undefined)
     const seen = new Map<Goal, Progress>()
     try {
-      for await (const { goal, progress } of cluster.follow(goals, { signal: stop.signal })) {
+      for await (const { goal, progress } of cluster.follow(goals, { signal: stop.signal, onWarning: call.onWarning })) {
         if (progress === undefined) continue
         seen.set(goal, progress)
         yield { goal, state: 'under way', progress }

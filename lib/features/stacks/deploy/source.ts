@@ -5,6 +5,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { memoryOf, type StackMode } from '../../../model/stacks/stack-mode.js'
 import { invalidOption, refuseUnknown } from '../../../protocol/contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../../protocol/contract/stacks.js'
+import { passWarnings } from '../../../protocol/contract/warnings.js'
 import { deployedIn } from '../compose/deployed.js'
 import { supplyOf } from '../compose/load.js'
 import type { Supply } from '../compose/load-from.js'
@@ -26,6 +27,10 @@ export async function loadSource(
   { enable, mode }: { readonly enable?: readonly string[] | undefined; readonly mode?: StackMode | undefined } = {},
 ): Promise<Stack> {
   const call = flow.name
+  const warned = (stack: Stack): Stack => {
+    passWarnings(flow.call, 'stack-file', stack)
+    return stack
+  }
   const nodes = async () => (await flow.cluster.nodes.list(flow.call)).items
   const services = async () => (await flow.cluster.services.list({}, flow.call)).items
   const deployed = deployedIn(flow.cluster, flow.call, async (stack) => (await readMemory(flow, stack)).removed)
@@ -37,7 +42,7 @@ export async function loadSource(
   if (loaded !== undefined) {
     refuseUnknown(call, source, ['loaded'])
     if (typeof loaded?.name === 'string' && loadedLists.every((key) => Array.isArray(loaded[key])))
-      return noted(flow, loaded, await settled(loaded, mode, deployed))
+      return warned(noted(flow, loaded, await settled(loaded, mode, deployed)))
     throw invalidOption('loaded', `${call}: loaded: expected what loadStack or loadStackText of skein/compose returns`, undefined)
   }
   refuseUnknown(call, source, [
@@ -48,7 +53,7 @@ export async function loadSource(
     ...(text === undefined ? ['file', 'cwd'] : ['text', 'files', 'dir']),
   ])
   const options = { env: withProfiles(call, checkVariables(call, env), profiles), nodes, services, enable }
-  const load = (supply: Supply) => loadProject(supply, { mode, reading }, deployed)
+  const load = (supply: Supply) => loadProject(supply, { mode, reading }, deployed).then(warned)
   if (text !== undefined)
     return await load(supplyOfText(text, { ...options, stack: name as string, files: given.files, dir: given.dir }))
   const { cwd = '.' } = given

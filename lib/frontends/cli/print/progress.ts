@@ -2,6 +2,7 @@
 
 import { isSkeinError } from '../../../base/errors.js'
 import { visibleMessage } from '../../../base/text/visible.js'
+import type { WarningListener } from '../../../model/warning.js'
 import type { GoalOutcome, LongCall, NamedGoal, Remark, WaitEvent } from '../../../protocol/contract/waiting.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { codeOf } from '../failure.js'
@@ -22,7 +23,11 @@ export function shownCall(session: Session): LongCall<WaitEvent> & { readonly on
     } else if (event.type === 'unmet') sayUnmet(session, event.outcomes, event.errors)
     else sayRemark(session, event)
   }
-  return { signal, ...(remainingMs !== undefined && { deadlineMs: remainingMs }), onProgress }
+  // The progress and the result show all other warnings.
+  const onWarning: WarningListener = (text, { code }) => {
+    if (code === 'service' || code === 'option') output.warn(text)
+  }
+  return { signal, ...(remainingMs !== undefined && { deadlineMs: remainingMs }), onProgress, onWarning }
 }
 
 const imageWarnings = new WeakMap<Session, Set<string>>()

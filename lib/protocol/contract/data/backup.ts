@@ -1,6 +1,7 @@
 /** Backups of the cluster's state. */
 
 import * as v from 'valibot'
+import type { WarningListener } from '../../../model/warning.js'
 import { passphraseSaltBytes, sealKeyBytes } from '../../security/index.js'
 import { returns, verb } from '../define.js'
 import { bytes } from '../schemas.js'
@@ -12,7 +13,7 @@ export interface BackupOptions {
   /** Also holds the images of the built-in registry. The files of services are always held. Default false. */
   readonly images?: boolean | undefined
   /** Called at the end with the volumes and stored images that the file lacks. Default: the logger gets these warnings. */
-  readonly onWarning?: ((text: string) => void) | undefined
+  readonly onWarning?: WarningListener | undefined
   /** Stops the backup with ERR_SKEIN_ABORTED. */
   readonly signal?: AbortSignal | undefined
 }

@@ -50,7 +50,7 @@ export interface Images {
    * an image's own VOLUME whose data would not follow the task.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (the service exists, and the new tag cannot be resolved)
    */
-  pin(spec: ServiceSpec, o?: Call & { readonly onWarning?: ((words: string) => void) | undefined }): Promise<ServiceSpec>
+  pin(spec: ServiceSpec, o?: Call): Promise<ServiceSpec>
   /**
    * Builds with the engine of the node that is asked, and pushes to the registry that `image` names, or else to the built-in one.
    * @throws ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION (no engine, or the build or the push failed), ERR_SKEIN_ABORTED

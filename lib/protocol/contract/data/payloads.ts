@@ -50,7 +50,7 @@ export interface Secrets {
   /** Whether the secret has exactly this value. @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a worker's key) */
   matches(ref: string, data: Uint8Array | string, o?: Call): Promise<boolean>
   /** Lists the secrets, without their values. */
-  list(filter?: Filter, o?: Call): Promise<List<Secret>>
+  list(filter?: Filter & Call, o?: Call): Promise<List<Secret>>
   /** Sets labels; null removes a label. The value is immutable, so a new value needs a new secret. */
   update(ref: string, change: { readonly labels: Readonly<Record<string, string | null>> }, o?: Call): Promise<Secret>
   /**
@@ -91,7 +91,7 @@ export interface Configs {
    */
   get(ref: string, o?: Call): Promise<ConfigWithData>
   /** Lists configs without their data. @throws ERR_SKEIN_FORBIDDEN */
-  list(filter?: Filter, o?: Call): Promise<List<Config>>
+  list(filter?: Filter & Call, o?: Call): Promise<List<Config>>
   /**
    * Sets labels; null removes a label. The data is immutable, so new data needs a new config.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN

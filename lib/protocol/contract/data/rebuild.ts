@@ -1,9 +1,11 @@
 /** Bringing data back from an off-site run, and rehearsals. */
 
 import * as v from 'valibot'
+import type { WarningOptions } from '../../../model/warning.js'
 import type { Call, WarningCall } from '../call.js'
 import { returns, verb } from '../define.js'
 import { nothing, shortText } from '../schemas.js'
+import type { ServiceRef } from '../service-ref.js'
 import type { RunSource } from './off-site.js'
 import type { ImportCall, VolumeTransfer } from './transfers.js'
 
@@ -63,7 +65,9 @@ export type RebuildEvent =
   | { readonly type: 'failed'; readonly volume: VolumePlacement; readonly error: Error }
 
 /** The target of `rebuild.restoreVolumes`, and how it waits. The cluster knows the backup. */
-export interface RestoreVolumesOptions extends Omit<RunSource, 'run'> {
+export interface RestoreVolumesOptions extends Omit<RunSource, 'run'>, WarningOptions {
+  /** Ends the wait for nodes and retries with ERR_SKEIN_TIMEOUT. Imports under way finish first. Default: no limit. */
+  readonly deadlineMs?: number | undefined
   /** Waits for fitting nodes and repeats failed imports, until all data is back. Default false. */
   readonly wait?: boolean | undefined
   /** Places nothing until this many nodes are ready. Default 1. */
@@ -95,7 +99,7 @@ export interface Rebuilds {
    * Lets one service run during a rehearsal. It warns first if queue jobs are waiting.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (no rehearsal)
    */
-  start(service: string, o?: WarningCall): Promise<void>
+  start(service: ServiceRef, o?: WarningCall): Promise<void>
   /** Ends the rehearsal, so that all services, schedules, ACME and the webhook run. @throws ERR_SKEIN_PRECONDITION (no rehearsal) */
   endRehearsal(o?: Call): Promise<void>
 }

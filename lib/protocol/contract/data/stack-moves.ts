@@ -1,6 +1,7 @@
 /** Moving a stack in Compose mode, and restoring its project files. See docs/guides/from-swarm-or-compose.md. */
 
 import * as v from 'valibot'
+import type { WarningListener } from '../../../model/warning.js'
 import { returns, verb } from '../define.js'
 import { shortText } from '../schemas.js'
 import { feedBytesMax, type TransferCall, type VolumeTransfer } from './transfers.js'
@@ -12,7 +13,7 @@ export interface StackMoveOptions extends Omit<TransferCall, 'wait'> {
   /** With false, returns once the move has begun. Default true: waits until the services run on the new node. */
   readonly wait?: boolean | undefined
   /** Called with each of the result's `warnings`, before any task stops. */
-  readonly onWarning?: ((text: string) => void) | undefined
+  readonly onWarning?: WarningListener | undefined
 }
 
 /** The result of `stacks.move`. */

@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { RestoreLeg, TransferKind, TransferPhase } from '../../../model/data/transfer.js'
 import type { TransferReason } from '../../../model/reasons/transfer.js'
+import type { WarningListener } from '../../../model/warning.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
@@ -115,7 +116,7 @@ export interface ImportCall extends Omit<RestoreCall, 'wait'> {
   /** Called with the bytes of the archive that have been read. */
   readonly onBytes?: ((doneBytes: number) => void) | undefined
   /** Called with what the archive holds and the import leaves out, such as ACLs. */
-  readonly onWarning?: ((text: string) => void) | undefined
+  readonly onWarning?: WarningListener | undefined
 }
 
 /** Chooses the data that `volumes.export` archives, and follows its progress. */
@@ -127,7 +128,7 @@ export interface ExportCall extends Pick<TransferCall, 'signal' | 'onProgress'> 
   /** Called with the bytes that have been read, and the size of the data. */
   readonly onBytes?: ((doneBytes: number, totalBytes: number) => void) | undefined
   /** Called with what the tasks see and the archive leaves out, such as ACLs. */
-  readonly onWarning?: ((text: string) => void) | undefined
+  readonly onWarning?: WarningListener | undefined
 }
 
 /** The calls of `cluster.volumes` that move, copy and restore data. */

@@ -10,6 +10,7 @@ import type { Call, WarningCall } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { shortText, spec } from '../schemas.js'
+import type { ServiceRef } from '../service-ref.js'
 import type { VolumeTransfers } from './transfers.js'
 
 /** Named data of containers, with the node that holds it and the services that mount it. */
@@ -64,7 +65,7 @@ export interface VolumeCopy {
 /** Narrows `volumes.plan`. */
 export interface DataPlanCall extends Call {
   /** The names or ids of the services. Default: all of the namespace. */
-  readonly services?: readonly string[] | undefined
+  readonly services?: readonly ServiceRef[] | undefined
   /** Only the data on this node counts. */
   readonly node?: string | undefined
 }

@@ -5,6 +5,7 @@ import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { ref } from '../schemas.js'
+import type { ServiceRef } from '../service-ref.js'
 
 /** CPU, memory and request metrics. A metric that cannot be measured is absent, never 0. */
 export interface UsageFigures {
@@ -130,14 +131,21 @@ export interface Usage {
    */
   get(o?: Call): Promise<ClusterUsage>
   /** What each starting or running task uses now. The call asks the nodes, and waits up to 2 s for them. */
-  tasks(filter?: { readonly service?: string | undefined; readonly node?: string | undefined }, o?: Call): Promise<TaskUsageList>
+  tasks(
+    filter?: Call & { readonly service?: ServiceRef | undefined; readonly node?: string | undefined },
+    o?: Call,
+  ): Promise<TaskUsageList>
   /**
    * The last hour of one service, stack or node, or without any of them of the whole namespace. Where services are summed,
    * `latencyP95Ms` is the highest among them.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_FORBIDDEN (a node, with a key of one namespace)
    */
   history(
-    of?: { readonly service?: string | undefined; readonly stack?: string | undefined; readonly node?: string | undefined },
+    of?: Call & {
+      readonly service?: ServiceRef | undefined
+      readonly stack?: string | undefined
+      readonly node?: string | undefined
+    },
     o?: Call,
   ): Promise<UsageHistory>
 }

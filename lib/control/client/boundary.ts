@@ -1,0 +1,107 @@
+/**
+ * The boundary between the app and the public API. A call takes its input at once, and its result belongs to the caller.
+ * Calls that skein makes for itself bypass it.
+ */
+import { copyInput, copyResult } from '../../base/copy.js'
+import { isSkeinError } from '../../base/errors.js'
+import type { WarningCode, WarningOptions } from '../../model/warning.js'
+import type { Replication } from '../../protocol/contract/apps/machines.js'
+import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { AnyVerb, ControlCaller } from '../../protocol/contract/control.js'
+import { passWarnings, withoutRepeats } from '../../protocol/contract/warnings.js'
+
+type Api = Cluster & Replication
+type Method = (...args: unknown[]) => unknown
+
+/** Keys and topics encode their input at once. A state machine is not data, and `follow` yields the caller's own goals. */
+const unwrapped: readonly string[] = ['kv', 'broadcast', 'replicate', 'follow'] satisfies (keyof Api)[]
+
+/** The code of the warnings in each member's results. */
+const warningCodes: Readonly<Record<string, WarningCode>> = {
+  access: 'access',
+  backups: 'backup',
+  images: 'image',
+  namespaces: 'namespace',
+  networks: 'network',
+  rebuild: 'backup',
+  registries: 'image',
+  services: 'service',
+  stacks: 'removal',
+  volumes: 'volume',
+} satisfies { [Name in keyof Api]?: WarningCode }
+
+/** Hot paths. Their results are numbers, or are decoded before the app sees them. */
+const uncopied: ReadonlySet<AnyVerb> = new Set<AnyVerb>([
+  'cache.batch',
+  'kv.delete',
+  'kv.increment',
+  'kv.put',
+  'kv.puts',
+  'kv.transaction',
+  'lease',
+  'leases.renew',
+  'machines.propose',
+  'queues.add',
+  'queues.exchange',
+  'queues.follow',
+  'queues.results',
+  'topics.poll',
+  'topics.send',
+])
+
+/** Returns the API for the app. Each method copies its arguments, and passes the warnings in its result to `onWarning`. */
+export function withCopiedInputs(api: Api): Api {
+  return mapMembers(api, (member, name) => {
+    if (unwrapped.includes(name)) return member
+    const wrap = (method: unknown) => wrapMethod(method as Method, warningCodes[name])
+    return typeof member === 'function' ? wrap(member) : mapMembers(member as object, wrap)
+  })
+}
+
+/** Keeps hidden members, through which `skein/queue` and `skein/cache` find their peer. */
+function mapMembers<T extends object>(object: T, map: (member: unknown, name: string) => unknown): T {
+  const mapped = Object.entries(object).map(([name, member]) => [name, map(member, name)])
+  return Object.assign(Object.defineProperties({}, Object.getOwnPropertyDescriptors(object)), Object.fromEntries(mapped))
+}
+
+function wrapMethod(method: Method, code: WarningCode | undefined): Method {
+  return (...given) => {
+    // `specs.map(services.create)` passes the index and the whole array too.
+    const isMapped = typeof given[1] === 'number' && Array.isArray(given[2])
+    const args = given.map((each, at) => (isMapped && at === 2 ? each : copyInput(each)))
+    const o = args.findLast((each) => each !== undefined) as WarningOptions | null | undefined
+    if (typeof o?.onWarning !== 'function') return method(...args)
+    if (!given.includes(o)) Object.assign(o, { onWarning: withoutRepeats(o.onWarning) })
+    const result = method(...args)
+    // The promise of a job's run is also iterable, which a derived promise would not be.
+    if (code === undefined || !(result instanceof Promise) || Symbol.asyncIterator in result) return result
+    return result.then((value) => {
+      passWarnings(o, code, value)
+      return value
+    })
+  }
+}
+
+/** A manager responds to its own process with the frozen rows of its store. This gives the app what a client would get. */
+export function withCopiedResults(caller: ControlCaller): ControlCaller {
+  return {
+    ...(caller.stopping && { stopping: caller.stopping }),
+    call(verb, params, head) {
+      const result = caller.call(verb, params, head)
+      return uncopied.has(verb) ? result : result.then(copyResult, rethrowWithCopiedDetail)
+    },
+    stream(verb, params, signal, head) {
+      const items = caller.stream(verb, params, signal, head)
+      return uncopied.has(verb) ? items : copyEach(items)
+    },
+  }
+}
+
+/** The store remembers the detail of a refusal for retries. */
+function rethrowWithCopiedDetail(error: unknown): never {
+  throw isSkeinError(error) ? Object.assign(error, { detail: copyResult(error.detail) }) : error
+}
+
+async function* copyEach<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+  for await (const item of items) yield copyResult(item)
+}

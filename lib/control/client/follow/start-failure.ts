@@ -1,0 +1,34 @@
+/** Explains why a service's tasks do not start, while a wait continues. Pure. */
+
+import { taskReason } from '../../../model/tasks/task-status.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Task } from '../../../protocol/contract/tasks.js'
+import { failureText, lastFailure, trialMs } from './progress.js'
+
+/**
+ * Undefined while the tasks are merely on their way.
+ * @param leaderMs The leader's wall clock. In a crash loop a slot may be running at every poll, so a recent failure counts too.
+ */
+export function startFailureOf(service: Service, tasks: readonly Task[], leaderMs: number | undefined): string | undefined {
+  const wanted = tasks.filter(({ specVersion, desired }) => specVersion === service.specVersion && desired !== 'remove')
+  const started = new Set(
+    wanted.filter(({ observed }) => observed === 'running' || observed === 'complete').map(({ slot }) => slot),
+  )
+  const isRecent = ({ observed, updatedAt }: Task): boolean =>
+    observed === 'failed' && leaderMs !== undefined && leaderMs - updatedAt.getTime() < trialMs
+  const failed = lastFailure(
+    service,
+    wanted.filter((task) => !started.has(task.slot) || isRecent(task)),
+  )
+  if (failed !== undefined) return failureText(failed)
+  // A task that is stopping may free what its replacement needs.
+  if (tasks.some(({ desired, observed, away }) => desired !== 'running' && observed === 'running' && !away)) return undefined
+  const unplaced = wanted.find(isUnschedulable)
+  return unplaced && `${unplaced.name} cannot start: ${unplaced.why}`
+}
+
+function isUnschedulable(task: Task): boolean {
+  if (task.observed !== 'pending') return false
+  const reason = taskReason(task)
+  return reason.code === 'unschedulable' && !reason.obstacles.includes('node-unknown')
+}

@@ -1,0 +1,19 @@
+/** `peer.endpoints` as the app sees it. The peer routes requests by the same records, so the app gets copies. */
+import { copyInput } from '../../base/copy.js'
+import type { Endpoints } from '../../protocol/contract/networks.js'
+import { refOf, withServiceRef } from '../../protocol/contract/service-ref.js'
+
+export function publicEndpoints(own: Endpoints): Endpoints {
+  return {
+    list: (filter = {}) => copyInput(own.list(withServiceRef(filter))),
+    watch: (filter = {}) => copyEach(own.watch(withServiceRef(filter))),
+    pick: (service) => copyInput(own.pick(refOf(service))),
+    address: (service, port) => own.address(refOf(service), port).then(copyInput),
+    agent: () => own.agent(),
+    dispatcher: () => own.dispatcher(),
+  }
+}
+
+async function* copyEach<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+  for await (const item of items) yield copyInput(item)
+}

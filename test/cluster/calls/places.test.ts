@@ -1,0 +1,121 @@
+/** Every public call from a leader, a follower, a worker, a client and a thread. A thread needs real sockets and real time. */
+import { once } from 'node:events'
+import { inspect } from 'node:util'
+import t, { type Test } from 'tap'
+import { silentLogger as logger } from '../../../lib/base/logger.js'
+import { connect, createPeer, inlineDriver, isSkeinError, type PeerOptions } from '../../../lib/index.js'
+import { eventually, freshDir } from '../support.js'
+import { methodsOf } from './methods.js'
+import { given, lastRows, peerRows, type Row, rows, task } from './rows.js'
+import { formOf, lend, overwrite, overwritten } from './values.js'
+
+type Outcome = { readonly code: string | undefined; readonly form: readonly string[]; readonly text: string }
+
+t.setTimeout(600_000)
+const dir = freshDir(t)
+const start = async (options: PeerOptions) => {
+  const peer = await createPeer({ logger, drivers: [], ...options })
+  t.teardown(() => peer.stop())
+  return peer
+}
+const driver = inlineDriver({
+  functions: { web: async ({ signal }) => void (await once(signal, 'abort')), done: async () => undefined },
+})
+const first = await start({ name: 'leader' })
+const join = await first.invite('manager')
+const follower = await start({ name: 'follower', join, drivers: [driver] })
+const thread = await start({ name: 'thread', join, thread: true })
+const worker = await start({ name: 'worker', join: await first.invite('worker') })
+const client = await connect(await follower.invite('manager'), { logger })
+t.teardown(() => client.stop())
+const web = await first.services.create({ name: 'web', task: task(), update: { monitorMs: 0 } }, { wait: true })
+// The worker may not create the service that its rows name.
+await first.services.create({ name: 'worker', mode: { replicas: 0 }, task: task() })
+
+const places = new Map(
+  Object.entries({ client, leader: first, follower, thread, worker }).map(([name, api]) => [name, methodsOf(api)]),
+)
+let leader = first
+
+async function dataOf(result: unknown): Promise<unknown> {
+  if (typeof result !== 'object' || result === null) return result
+  const isGenerator = Reflect.get(result, Symbol.toStringTag) === 'AsyncGenerator'
+  const dispose = Reflect.get(result, Symbol.asyncDispose) ?? Reflect.get(result, Symbol.dispose)
+  if (dispose !== undefined && !isGenerator) return void (await dispose.call(result))
+  if (!(Symbol.asyncIterator in result)) return result
+  const items = []
+  for await (const item of result as AsyncIterable<unknown>) items.push(item)
+  return items
+}
+
+/** Makes one call, reuses its input at once, and then overwrites its result. */
+async function play(method: string, row: Row, name: string, mistakes: Set<string>): Promise<Outcome> {
+  const context = { name, dir, leader, web }
+  const { args, reuse } = lend(await row.input(context), (key) => mistakes.add(`${name}: read ${key} after the call`))
+  let [value, code]: [unknown, string | undefined] = [undefined, undefined]
+  try {
+    const result = places.get(name)?.get(method)?.(...args)
+    reuse()
+    value = await (row.use ?? dataOf)((await result) as never)
+  } catch (error) {
+    if (!isSkeinError(error)) throw error
+    value = { message: error.message, detail: error.detail }
+    code = error.code
+  }
+  const outcome = { code, form: formOf(value), text: inspect(value, { depth: null, sorted: true, maxArrayLength: null }) }
+  if (outcome.text.includes(overwritten)) mistakes.add(`${name}: got what an earlier caller wrote into its result`)
+  overwrite(value)
+  if (code === undefined && row.readBack && (await row.readBack(context)) !== given) mistakes.add(`${name}: stored another value`)
+  return outcome
+}
+
+/** Returns how the places differ from the row, and from the first place. */
+async function differences(method: string, row: Row, mistakes: Set<string>): Promise<readonly string[]> {
+  const found = []
+  let usual: Outcome | undefined
+  for (const name of places.keys()) {
+    if (name === 'client' && method in peerRows) continue
+    const outcome = await play(method, row, name, mistakes)
+    usual ??= outcome
+    if (name === 'worker' && (row.isHiddenFromWorker || outcome.code === 'ERR_SKEIN_FORBIDDEN')) continue
+    if (outcome.code !== row.fails) found.push(`${name}: ${outcome.code} ${outcome.text}`)
+    else if (outcome.form.join() !== usual.form.join())
+      found.push(`${name}: ${outcome.form.join()} instead of ${usual.form.join()}`)
+    else if (row.isRead && outcome.text !== usual.text) found.push(`${name}: ${outcome.text} instead of ${usual.text}`)
+  }
+  return found
+}
+
+async function playAll(t: Test, table: readonly [string, Row][]): Promise<void> {
+  for (const [method, row] of table) {
+    const mistakes = new Set<string>()
+    let found = await differences(method, row, mistakes)
+    // The second round shows what the first one's edits have done. The cluster may write between two reads, so they agree in time.
+    if (row.isRead)
+      await eventually(`all places agree on ${method}`, async () => {
+        found = await differences(method, row, mistakes)
+        return found.length === 0
+      }).catch((error: Error) => mistakes.add(error.message))
+    t.strictSame([...mistakes, ...found], [], method)
+  }
+}
+
+t.test('every public method has a row', async (t) => {
+  const all = Object.keys({ ...rows, ...lastRows }).sort()
+  for (const [name, methods] of places)
+    t.strictSame(
+      [...methods.keys()].sort(),
+      all.filter((method) => name !== 'client' || !(method in peerRows)),
+      name,
+    )
+})
+
+t.test('every call takes its input at once, and gives each place its own equal result', (t) => playAll(t, Object.entries(rows)))
+
+t.test('no edit shows after a change of leader', async (t) => {
+  places.delete('leader')
+  await first.stop()
+  await eventually('another manager leads', async () => follower.leading || thread.leading)
+  leader = follower.leading ? follower : thread
+  await playAll(t, [...Object.entries(rows).filter(([, row]) => row.isRead), ...Object.entries(lastRows)])
+})

@@ -1,0 +1,177 @@
+import { once } from 'node:events'
+import { isDeepStrictEqual } from 'node:util'
+import t from 'tap'
+import { silentLogger } from '../../lib/base/logger.js'
+import { createQueue } from '../../lib/features/queues/queue.js'
+import { inlineDriver, type WarningListener } from '../../lib/index.js'
+import { methodsOf } from '../cluster/calls/methods.js'
+import { lastRows, rows } from '../cluster/calls/rows.js'
+import { overwrite } from '../cluster/calls/values.js'
+import { eventually, pass, startPeer, type Teardown } from './support.js'
+
+const specOf = (name: string, command = name) => ({ name, task: { driver: 'inline', command: [command] } })
+
+async function start(t: Teardown) {
+  const [logged, warned, app] = [[] as string[], [] as string[], { isBroken: true }]
+  const driver = inlineDriver({
+    functions: {
+      web: async ({ signal }) => void (await once(signal, 'abort')),
+      slow: () => pass(3_000),
+      async crash({ signal, log }) {
+        log('no DATABASE_URL')
+        return app.isBroken ? 3 : void (await once(signal, 'abort'))
+      },
+    },
+  })
+  const logger = { ...silentLogger, warn: (_: object, text: string) => void logged.push(text) }
+  const onWarning: WarningListener = (text, { code }) => warned.push(`${code}: ${text}`)
+  return { peer: await startPeer(t, { name: 'a', drivers: [driver], logger }), logged, warned, onWarning, app }
+}
+
+t.test('every public method has a row in the table of calls', async (t) => {
+  t.strictSame([...methodsOf((await start(t)).peer).keys()].sort(), Object.keys({ ...rows, ...lastRows }).sort())
+})
+
+t.test('the leader takes input at the call, and hands out copies', async (t) => {
+  const { services, kv } = (await start(t)).peer
+  const spec = { ...specOf('web'), labels: { customer: 'ada' } }
+  const created = services.create(spec)
+  spec.labels.customer = 'bob'
+  overwrite(await created)
+  const updated = await services.update('web', (edited) => Object.assign(edited, { mode: { replicas: 2 } }))
+  t.match(updated.spec, { labels: { customer: 'ada' }, mode: { replicas: 2 } })
+  await kv.put('greeting', 'grüß')
+  const { value } = await kv.read('greeting')
+  t.equal(String(value), 'grüß')
+  t.ok(isDeepStrictEqual(value, new TextEncoder().encode('grüß')))
+})
+
+t.test('a wait says at once why a task does not start, and so does its error', async (t) => {
+  const { peer, logged } = await start(t)
+  for (const [spec, cause, message] of [
+    [specOf('typo'), /^typo\.1 cannot start on a: /, /; typo\.1 cannot start on a: /],
+    [
+      { name: 'box', task: { driver: 'other', command: ['box'] } },
+      /^box\.1 cannot start: no suitable/,
+      /; box\.1 has not started: no suitable/,
+    ],
+    [
+      specOf('crash'),
+      /^crash\.1 failed on a: exited with code 3$/,
+      /ms; crash\.1 failed on a: exited with code 3 .*\n.*\n {2}no DATABASE_URL$/,
+    ],
+  ] as const) {
+    const failure = peer.services.create(spec, { wait: true, deadlineMs: 4_000 }).catch((error: unknown) => error)
+    await pass(1_500)
+    t.match(logged, [cause])
+    t.match(
+      (
+        await peer.services
+          .converge(spec.name, { onWarning() {} })
+          [Symbol.asyncIterator]()
+          .next()
+      ).value,
+      { startFailure: cause },
+    )
+    t.match(await failure, { code: 'ERR_SKEIN_NOT_CONVERGED', message })
+    t.equal(logged.splice(0).length, 1)
+  }
+})
+
+t.test('a wait still succeeds after a crash, and a healthy service gives no warning', async (t) => {
+  const { peer, logged, warned, onWarning, app } = await start(t)
+  await peer.services.create(specOf('web'), { wait: true, onWarning })
+  await peer.services.restart('web', { wait: true, onWarning })
+  await peer.services.create(specOf('crash'))
+  const outcomes = peer.services.wait('crash', { onWarning })
+  await eventually('the crash is reported', async () => warned.length > 0)
+  app.isBroken = false
+  t.match(await outcomes, [{ state: 'converged' }])
+  t.strictSame([warned, logged], [['task-start: crash.1 failed on a: exited with code 3'], []])
+})
+
+t.test('awaiting converge waits, and a wait by name reports a rollback', async (t) => {
+  const { services } = (await start(t)).peer
+  await t.rejects(Promise.resolve(services.converge('web')), { code: 'ERR_SKEIN_NOT_FOUND' })
+  await services.create(specOf('web'))
+  const phases = []
+  for await (const { phase } of await Promise.resolve(services.converge('web'))) phases.push(phase)
+  t.strictSame(phases, ['converged'])
+  await t.rejects(
+    services.update('web', () => specOf('web', 'crash'), { wait: true }),
+    { code: 'ERR_SKEIN_ROLLED_BACK' },
+  )
+  await t.rejects(services.wait(['web']), { code: 'ERR_SKEIN_ROLLED_BACK' })
+})
+
+t.test('every wait takes deadlineMs', async (t) => {
+  const { peer, warned, onWarning } = await start(t)
+  const o = { deadlineMs: 1_500 }
+  await peer.services.create(specOf('typo'))
+  await t.rejects(Promise.resolve(peer.services.converge('typo', o)), { message: /after 1500 ms/ })
+  const [goal, updates] = [{ type: 'converged', service: 'typo' } as const, [] as { goal: unknown }[]]
+  for await (const each of peer.follow([goal], o)) updates.push(each)
+  t.match(updates.at(-1), { error: { message: /after 1500 ms/ } })
+  t.equal(updates.at(-1)?.goal, goal)
+  await t.rejects((await createQueue(peer, 'mail').add(1)).result(o), { code: 'ERR_SKEIN_TIMEOUT' })
+  const run = await peer.jobs.run(specOf('slow'))
+  await t.rejects(run.wait(o), { code: 'ERR_SKEIN_TIMEOUT' })
+  t.match(await run.wait(), { exitCode: 0 })
+  const unplaced = await peer.jobs.run({ task: { driver: 'other', command: ['box'] } }, { onWarning })
+  await t.rejects(unplaced.wait(o), { code: 'ERR_SKEIN_TIMEOUT' })
+  t.match(warned, [/^task-start: .* cannot start: no suitable node/])
+})
+
+t.test('each form of warning reaches onWarning once, with its code', async (t) => {
+  const { peer, logged, warned, onWarning } = await start(t)
+  const [o, queue] = [{ onWarning }, createQueue(peer, 'mail')]
+  await peer.access.create({ name: 'ci', role: 'deployer' }, o)
+  await peer.tokens.rotate('manager', o)
+  await peer.kv.putJson('key', new Set([1]), o)
+  for (const release of ['1', '2', '1']) await peer.services.ensure({ ...specOf('web'), labels: { release } }, o)
+  await queue.cancel((await queue.add(1, { id: 'one' })).id)
+  await queue.add(1, { id: 'one', ...o })
+  await peer.stacks.deploy({ name: 'shop', text: 'services:\n  app:\n    x-skein-driver: inline\n    command: web && web' }, o)
+  t.strictSame(
+    warned.map((line) => line.split(':')[0]),
+    ['access', 'access', 'option', 'service', 'queue', 'stack-file'],
+  )
+  t.strictSame(logged, [])
+  await t.rejects(peer.services.create(specOf('api'), { onWarning: true as never }), {
+    message: /^onWarning: expected a function/,
+  })
+})
+
+t.test('common mistakes are explained', async (t) => {
+  const { peer } = await start(t)
+  const web = await peer.services.create(specOf('web'))
+  for (const [change, message] of [
+    [web.spec, /change: expected a function/],
+    [() => Promise.reject(new Error('late')), /must not be async/],
+    [() => undefined, /returned undefined; return the new spec/],
+  ] as const)
+    await t.rejects(peer.services.update(web, change as never), { code: 'ERR_SKEIN_INVALID_OPTION', message })
+  await t.rejects(createQueue(peer, 'mail').add(1, { maxAttempts: 3 } as never), { message: /did you mean attemptsMax\?/ })
+  await t.rejects(peer.services.list({ signal: AbortSignal.abort() }), { code: 'ERR_SKEIN_ABORTED' })
+})
+
+t.test('a long list of jobs may be emptied right after addMany', async (t) => {
+  const jobs = Array.from({ length: 10_002 }, (_, data) => ({ data }))
+  const added = createQueue((await start(t)).peer, 'mail').addMany(jobs)
+  jobs.length = 0
+  t.equal((await added).length, 10_002)
+})
+
+t.test('a listener added with once is called once, unless it was removed', async (t) => {
+  const { peer } = await start(t)
+  const calls = { on: 0, once: 0, removed: 0 }
+  const removed = () => calls.removed++
+  peer
+    .on('member', () => calls.on++)
+    .once('member', () => calls.once++)
+    .once('member', removed)
+    .off('member', removed)
+  for (const name of ['b', 'c']) await startPeer(t, { name, join: await peer.invite('worker') })
+  await eventually('both peers are reported', async () => calls.on >= 2)
+  t.has(calls, { once: 1, removed: 0 })
+})
