@@ -42,6 +42,7 @@ export type { PathStepReason } from './model/reasons/path-step.js'
 export type { RebalanceReason } from './model/reasons/service.js'
 export type { PlacementObstacle, TaskReason } from './model/reasons/task.js'
 export type { TransferReason } from './model/reasons/transfer.js'
+export type { ServiceRef } from './model/service-ref.js'
 export type { Autoscale, AutoscaleMetric, AutoscaleQueue, ScalingObstacle } from './model/spec/autoscale.js'
 export type { ContainerSettings } from './model/spec/container.js'
 export type { HealthCheck, ReadyCheck } from './model/spec/health.js'
@@ -277,7 +278,6 @@ export type { Filter, List, Meta, Version } from './protocol/contract/objects.js
 export type { StackChange, StackRelease } from './protocol/contract/releases.js'
 export type { ServiceVersion } from './protocol/contract/rollouts.js'
 export type { Certificate, Certificates, Hold, PathStep, RouteCertificate, UrlWhy } from './protocol/contract/routes.js'
-export type { ServiceRef } from './protocol/contract/service-ref.js'
 export type { Canary, JobStatus, PastRun, Rollout, Scaling, Service } from './protocol/contract/service-state.js'
 export type {
   ReplaceOptions,

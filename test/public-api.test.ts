@@ -24,7 +24,7 @@ t.test('in the real declarations, the check finds each break and allows each add
   }
   edit('index', /export \{ writeBackup \}/, 'export { writeBackup as saveBackup }')
   edit('index', /\bRetention,/, '')
-  edit('protocol/contract/services', /(scale\(ref: )string/, "$1'web'")
+  edit('protocol/contract/services', /(scale\(ref: )ServiceRef/, "$1'web'")
   edit('protocol/contract/watch', /readonly since\?.*/, '')
   edit('protocol/contract/watch', /readonly desired:/, 'readonly desired?:')
   edit('runtime/drivers/driver', /interface RuntimeDriver .*/, '$& added(): void;')

@@ -14,7 +14,7 @@ export function keepIdentity(list: readonly unknown[]): void {
 }
 
 /**
- * Copies an argument as it is now: plain objects, arrays, bytes and dates. Signals, streams, instances of classes and nested
+ * Copies an argument as it is now: plain objects, arrays, bytes and dates. Signals, streams and other
  * objects with methods are passed on as they are. Never throws, and invalid input stays invalid in the same way.
  * @param shared Top-level keys whose values are never copied.
  */
@@ -38,7 +38,7 @@ function copyValue(value: unknown, ancestors: object[], shared?: readonly string
 
 function copyObject(value: object, ancestors: object[], shared: readonly string[] | undefined): object {
   if (Array.isArray(value)) return keptByIdentity.has(value) ? value : value.map((item) => copyValue(item, ancestors))
-  if (!isPlain(value) && !isEnvironment(value)) {
+  if (!isPlain(value) && !hasOnlyFields(value)) {
     if (types.isUint8Array(value)) return copyBytes(value)
     return types.isDate(value) ? new Date(value) : value
   }
@@ -81,7 +81,11 @@ function isPlain(value: object): boolean {
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-/** On Windows the names ignore case, which a copy would not. */
-function isEnvironment(value: object): boolean {
-  return value === process.env && process.platform !== 'win32'
+/**
+ * True for an instance of a class without methods, such as Node's environment. On Windows that object ignores the case of names,
+ * which a copy would not.
+ */
+function hasOnlyFields(value: object): boolean {
+  const prototype: object = Object.getPrototypeOf(value)
+  return process.platform !== 'win32' && isPlain(prototype) && Reflect.ownKeys(prototype).every((key) => key === 'constructor')
 }

@@ -8,6 +8,7 @@ t.test('an input shares no data with its copy, also across realms', async (t) =>
   input.list[0].bytes.fill(0)
   input.at.setTime(0)
   t.strictSame([copy.list[0].bytes[0], copy.at.getTime()], [1, 5])
+  t.ok(copyInput(process.env) !== process.env && copyInput(process.env).PATH === process.env.PATH)
 })
 
 t.test('what is not data keeps its identity', async (t) => {

@@ -40,10 +40,10 @@ t.test('the leader takes input at the call, and hands out copies', async (t) => 
   overwrite(await created)
   const updated = await services.update('web', (edited) => Object.assign(edited, { mode: { replicas: 2 } }))
   t.match(updated.spec, { labels: { customer: 'ada' }, mode: { replicas: 2 } })
-  await kv.put('greeting', 'grüß')
+  await kv.put('greeting', '5 €')
   const { value } = await kv.read('greeting')
-  t.equal(String(value), 'grüß')
-  t.ok(isDeepStrictEqual(value, new TextEncoder().encode('grüß')))
+  t.equal(String(value), '5 €')
+  t.ok(isDeepStrictEqual(value, new TextEncoder().encode('5 €')))
 })
 
 t.test('a wait says at once why a task does not start, and so does its error', async (t) => {

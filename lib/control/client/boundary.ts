@@ -4,11 +4,11 @@
  */
 import { copyInput, copyResult } from '../../base/copy.js'
 import { isSkeinError } from '../../base/errors.js'
+import { passWarnings, withoutRepeats } from '../../model/call-warnings.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { AnyVerb, ControlCaller } from '../../protocol/contract/control.js'
-import { passWarnings, withoutRepeats } from '../../protocol/contract/warnings.js'
 
 type Api = Cluster & Replication
 type Method = (...args: unknown[]) => unknown

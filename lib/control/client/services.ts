@@ -1,16 +1,16 @@
 /** The public `services`. */
 
 import { isSkeinError } from '../../base/errors.js'
+import { passWarnings } from '../../model/call-warnings.js'
 import { unsentPathOf } from '../../model/data/files.js'
+import { nameOfRef, refOf } from '../../model/service-ref.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { ServicePlan } from '../../model/tasks/service-plan.js'
 import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { WaitingCall } from '../../protocol/contract/call.js'
 import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from '../../protocol/contract/call-options.js'
-import { nameOfRef, refOf } from '../../protocol/contract/service-ref.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { SendOptions, Services } from '../../protocol/contract/services.js'
-import { passWarnings } from '../../protocol/contract/warnings.js'
 import { byFilter, type Calls, checkFollowOptions, waiting } from './calls.js'
 import { awaitable, progressOf } from './follow/converge.js'
 import { type ChangeKind, goalUnlessStopped, kindOfWrite } from './follow/goals.js'

@@ -1,8 +1,8 @@
 /** The public `tasks`. */
 
+import { withServiceRef } from '../../model/service-ref.js'
 import { headOf, refuseUnknown, sharedOptions, withoutRequestId } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
-import { withServiceRef } from '../../protocol/contract/service-ref.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
 import { type Calls, splitFilter } from './calls.js'
 import { readTasks } from './read-tasks.js'

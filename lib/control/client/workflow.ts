@@ -7,11 +7,11 @@ import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
 import { dismissPromise } from '../../base/user-code.js'
+import { passWarnings } from '../../model/call-warnings.js'
 import { type Call, deadlineMsMax } from '../../protocol/contract/call.js'
 import { invalidOption, listenerOf, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { LongCall, Remark, WaitEvent } from '../../protocol/contract/waiting.js'
-import { passWarnings } from '../../protocol/contract/warnings.js'
 import { type Calls, type ClientWorld, checkLongDeadline } from './calls.js'
 
 export class Workflow<in Event = never> {

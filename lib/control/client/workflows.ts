@@ -1,11 +1,11 @@
 /** The core's calls that are made of other public calls. */
 
+import { refOf } from '../../model/service-ref.js'
 import { oneOffSpec } from '../../model/spec/one-off.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { JobRun } from '../../protocol/contract/jobs.js'
-import { refOf } from '../../protocol/contract/service-ref.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { ServiceRunOptions } from '../../protocol/contract/services.js'
 import type { ClientWorld } from './calls.js'

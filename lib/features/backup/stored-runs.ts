@@ -2,10 +2,10 @@
 
 import { copyInput } from '../../base/copy.js'
 import { systemClock } from '../../base/system.js'
+import { runWithOptions } from '../../model/call-warnings.js'
 import { refuseUnknown } from '../../model/options.js'
 import type { WarningOptions } from '../../model/warning.js'
 import type { BackupRun, BackupTarget, RunSource, StoredRun } from '../../protocol/contract/data/off-site.js'
-import { runWithOptions } from '../../protocol/contract/warnings.js'
 
 /**
  * Lists the backups of all clusters on a target, newest first. It needs no passphrase.

@@ -2,6 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { Calls } from '../../control/client/calls.js'
+import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { blobsLevel } from '../../model/data/blob.js'
 import { dockerHub } from '../../model/data/image.js'
 import type { SavedBuild } from '../../model/data/image-build.js'
@@ -12,7 +13,6 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Params } from '../../protocol/contract/control.js'
 import type { BuildOptions, BuildSpec, BuiltImage, Images } from '../../protocol/contract/data/images.js'
 import { passwordCharsMax } from '../../protocol/contract/data/images.js'
-import { passWarnings, warnerOf } from '../../protocol/contract/warnings.js'
 import { send, stepMs as transferStepMs } from '../blobs/client.js'
 
 type Caller = Calls['call']

@@ -1,7 +1,7 @@
 import type { ClientWorld } from '../../control/client/calls.js'
+import { refOf } from '../../model/service-ref.js'
 import { signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { refOf } from '../../protocol/contract/service-ref.js'
 
 export function rebuildClient(world: ClientWorld): Pick<Cluster, 'rebuild'> {
   const { call } = world

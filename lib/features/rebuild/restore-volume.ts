@@ -2,12 +2,12 @@
 
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientWorld } from '../../control/client/calls.js'
+import { warnerOf } from '../../model/call-warnings.js'
 import { isCalled, namedSourceOf, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/transfers.js'
-import { warnerOf } from '../../protocol/contract/warnings.js'
 import { labelOf, type Manifest, type RunVolume, type SavedFiles } from '../backup/off-site/manifest.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
 import { openNewestWith } from './newest-with-volume.js'

@@ -4,6 +4,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { type ClientWorld, checkLongDeadline } from '../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
+import { warnerOf } from '../../model/call-warnings.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { invalidOption } from '../../model/options.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
@@ -13,7 +14,6 @@ import type {
   StackPlacement,
   VolumePlacement,
 } from '../../protocol/contract/data/rebuild.js'
-import { warnerOf } from '../../protocol/contract/warnings.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
 import { archiveOf, importedAs, openSource } from './open-source.js'
 import { restoreFiles } from './restore-files.js'

@@ -4,10 +4,10 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
+import { warnerOf } from '../../model/call-warnings.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { BegunStackMove, StackMove, StackMoveOptions } from '../../protocol/contract/data/stack-moves.js'
-import { warnerOf } from '../../protocol/contract/warnings.js'
 import { awaitTransfer } from '../volumes/transfers.js'
 
 /** The project files are copied before the call returns. */

@@ -1,9 +1,9 @@
 /** The public `usage`. */
 
 import { type Calls, splitFilter } from '../../control/client/calls.js'
+import { withServiceRef } from '../../model/service-ref.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Usage } from '../../protocol/contract/insight/usage.js'
-import { withServiceRef } from '../../protocol/contract/service-ref.js'
 
 export function usageClient({ call }: Calls): Pick<Cluster, 'usage'> {
   const usage: Usage = {

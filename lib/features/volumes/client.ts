@@ -1,8 +1,8 @@
 /** The public `volumes`. */
 
 import type { Calls } from '../../control/client/calls.js'
+import { refOf } from '../../model/service-ref.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import { refOf } from '../../protocol/contract/service-ref.js'
 import { transfersOver } from './transfers.js'
 
 export function volumesClient(calls: Calls): Pick<Cluster, 'volumes'> {

@@ -3,6 +3,7 @@ import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import type { Calls } from '../../control/client/calls.js'
+import { passWarnings } from '../../model/call-warnings.js'
 import { undoWords } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
@@ -10,7 +11,6 @@ import { describeTransferReason } from '../../model/reasons/transfer.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, signalOf } from '../../protocol/contract/call-options.js'
 import type { TransferCall, VolumeTransfer, VolumeTransfers } from '../../protocol/contract/data/transfers.js'
-import { passWarnings } from '../../protocol/contract/warnings.js'
 
 /** The engines are asked before a transfer begins, which may start containers. */
 export const beginWithinMs = 120_000

@@ -5,6 +5,7 @@ import { createGunzip } from 'node:zlib'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { rename } from '../../base/storage/busy-files.js'
 import type { Calls } from '../../control/client/calls.js'
+import { warnerOf } from '../../model/call-warnings.js'
 import { isCopyPath } from '../../model/data/files.js'
 import { refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import {
@@ -15,7 +16,6 @@ import {
   type VolumeTransfer,
   type VolumeTransfers,
 } from '../../protocol/contract/data/transfers.js'
-import { warnerOf } from '../../protocol/contract/warnings.js'
 import { type Change, changesIn, framesOf, Refusal } from '../../runtime/files/mirror/changes.js'
 import { RemoteIndex } from '../../runtime/files/mirror/remote-index.js'
 import { exportPieceBytes, pieceDigestBytes, pieceDigestOf } from '../../runtime/files/mirror-to-tar.js'

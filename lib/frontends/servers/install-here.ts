@@ -1,7 +1,8 @@
 /** `server install`: one machine's part of `server add`, for cloud-init and Ansible. */
+
+import { runWithOptions } from '../../model/call-warnings.js'
 import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { parseJoinString } from '../../protocol/security/join-token.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
 import { refuse, type ServerChange } from './fleet.js'

@@ -1,10 +1,10 @@
 /** `server rm`: takes servers out of their cluster, and uninstalls skein. */
 import { parseHostPort } from '../../base/host-port.js'
+import { runWithOptions } from '../../model/call-warnings.js'
 import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
-import { runWithOptions } from '../../protocol/contract/warnings.js'
 import { deleteRules } from './firewall.js'
 import {
   type ChangeOptions,

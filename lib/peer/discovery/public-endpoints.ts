@@ -1,7 +1,7 @@
 /** `peer.endpoints` as the app sees it. The peer routes requests by the same records, so the app gets copies. */
 import { copyInput } from '../../base/copy.js'
+import { refOf, withServiceRef } from '../../model/service-ref.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
-import { refOf, withServiceRef } from '../../protocol/contract/service-ref.js'
 
 export function publicEndpoints(own: Endpoints): Endpoints {
   return {

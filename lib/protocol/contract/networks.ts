@@ -5,13 +5,13 @@ import * as v from 'valibot'
 import { nodesMax } from '../../model/nodes/node.js'
 import { routedLevel } from '../../model/routed/network.js'
 import { reportTextMax } from '../../model/routed/plan.js'
+import type { ServiceRef } from '../../model/service-ref.js'
 import { type EngineNetwork, networksOfClusterMax } from '../../model/traffic/network.js'
 import type { ResolvedPort } from '../../model/traffic/port.js'
 import type { Call } from './call.js'
 import { returns, verb } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
 import { byFilter, byRef, count, labels, ref } from './schemas.js'
-import type { ServiceRef } from './service-ref.js'
 
 /** A name that services share so that their tasks find each other. Every cluster has `default`, for services that name none. */
 export interface Network extends Meta {

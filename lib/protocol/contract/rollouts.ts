@@ -1,13 +1,13 @@
 /** Rollouts, rollbacks and plans. */
 
 import * as v from 'valibot'
+import type { ServiceRef } from '../../model/service-ref.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { RebalancePlan } from '../../model/tasks/rebalance.js'
 import type { DrainedService, FieldChange, ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
 import { returns, verb } from './define.js'
 import { byRef, count, ref, shortText, spec } from './schemas.js'
-import type { ServiceRef } from './service-ref.js'
 import type { Service } from './service-state.js'
 
 /** The current version of a service, or an earlier version that a rollback can restore. */

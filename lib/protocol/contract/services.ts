@@ -1,6 +1,7 @@
 /** Services: creating, changing and removing them. */
 
 import * as v from 'valibot'
+import type { ServiceRef } from '../../model/service-ref.js'
 import { requestedName } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call, WaitingCall } from './call.js'
@@ -12,7 +13,6 @@ import type { Filter, List, Version } from './objects.js'
 import type { ServiceRollouts } from './rollouts.js'
 import type { Hold } from './routes.js'
 import { byFilter, byRef, count, ref, restrictedTo, spec } from './schemas.js'
-import type { ServiceRef } from './service-ref.js'
 import type { Service } from './service-state.js'
 import type { ServiceOutcome, ServiceWaitOptions } from './waiting.js'
 import type { FollowOptions, Progress } from './watch.js'

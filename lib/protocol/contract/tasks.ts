@@ -2,6 +2,7 @@
 
 import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
+import type { ServiceRef } from '../../model/service-ref.js'
 import type { Gap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, PathStat, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
@@ -11,7 +12,6 @@ import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { List, Meta } from './objects.js'
 import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
 import { byRef, ref } from './schemas.js'
-import type { ServiceRef } from './service-ref.js'
 
 /** One attempt to run a replica of a service. A restart makes a new task. */
 export interface Task extends Meta {

@@ -134,7 +134,7 @@ t.test('all services are waited for together, in the time that is left; removed 
   t.strictSame(
     world.state.calls
       .filter(({ verb }) => verb === 'follow')
-      .map(({ args }) => args.map((arg) => ({ ...(arg as object), signal: undefined }))),
+      .map(({ args }) => (args as { onWarning?: unknown }[]).map(({ onWarning: _, ...arg }) => ({ ...arg, signal: undefined }))),
     [
       [
         {

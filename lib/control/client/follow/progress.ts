@@ -224,7 +224,8 @@ function isRetrying(task: Task, failed: Task | undefined): boolean {
   return failed !== undefined && (task.why === failed.why || task.observed === 'ready')
 }
 
-function waitingText({ name, observed, why }: Task): string {
-  if (why.startsWith(observed)) return `${name} is still ${why}`
+function waitingText(task: Task): string {
+  const { name, observed, why } = task
+  if (hasReason(task, 'preparing', 'starting')) return `${name} is still ${why}`
   return rank(observed) < rank('running') ? `${name} has not started: ${why}` : `${name} is ${observed}: ${why}`
 }

@@ -1,11 +1,11 @@
 /** Checks the source that a program gives, and loads it. */
 import { resolve } from 'node:path'
 import type { Workflow } from '../../../control/client/workflow.js'
+import { passWarnings } from '../../../model/call-warnings.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { memoryOf, type StackMode } from '../../../model/stacks/stack-mode.js'
 import { invalidOption, refuseUnknown } from '../../../protocol/contract/call-options.js'
 import type { StackFromFiles, StackFromText, StackSource } from '../../../protocol/contract/stacks.js'
-import { passWarnings } from '../../../protocol/contract/warnings.js'
 import { deployedIn } from '../compose/deployed.js'
 import { supplyOf } from '../compose/load.js'
 import type { Supply } from '../compose/load-from.js'

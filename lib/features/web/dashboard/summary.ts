@@ -48,15 +48,15 @@ export function tilesOf(tasks: readonly TaskRow[]): Tile[] {
 const hues = [176, 196, 216, 236, 256, 276, 296]
 
 /** Depends on the name alone, so that a service keeps its colour while others come and go. */
-export function hueOf(name: string): number {
+export function hueOf(name: string, among = hues): number {
   let hash = 0
   for (let at = 0; at < name.length; at++) hash = (hash * 31 + name.charCodeAt(at)) % 1_000_003
-  return hues[hash % hues.length] as number
+  return among[hash % among.length] as number
 }
 
 /** Consecutive replicas, such as `web.1` and `web.2`, get hues that are far apart. */
 export function hueOfTask(name: string): number {
-  return hues[(hues.indexOf(hueOf(name)) * 3) % hues.length] as number
+  return hueOf(name, [176, 270, 220, 320])
 }
 
 /** Trouble first. A service that the list of problems names counts as troubled, whatever its tasks do. */

@@ -32,10 +32,12 @@ function Lab({ player }: Props) {
           <p class="muted hint">Click a server or a message. Drag across lines to cut them, or between servers for one way.</p>
         </section>
         <div class="column">
+          {/* A lesson is read more than it is played, so its explanations come first. */}
+          {player.lesson === undefined && <ServerControls player={player} />}
           <Logs player={player} />
           <Notes player={player} />
           <Requests player={player} />
-          <ServerControls player={player} />
+          {player.lesson !== undefined && <ServerControls player={player} />}
         </div>
         <Messages player={player} />
         <Departures />

@@ -1,11 +1,11 @@
 /** Bringing data back from an off-site run, and rehearsals. */
 
 import * as v from 'valibot'
+import type { ServiceRef } from '../../../model/service-ref.js'
 import type { WarningOptions } from '../../../model/warning.js'
 import type { Call, WarningCall } from '../call.js'
 import { returns, verb } from '../define.js'
 import { nothing, shortText } from '../schemas.js'
-import type { ServiceRef } from '../service-ref.js'
 import type { RunSource } from './off-site.js'
 import type { ImportCall, VolumeTransfer } from './transfers.js'
 

@@ -5,12 +5,12 @@ import { type DataFate, type DataOperation, dataOperations } from '../../../mode
 import { reportedPathsMax } from '../../../model/data/files.js'
 import type { RestorePoint } from '../../../model/data/restore-point.js'
 import type { Admission } from '../../../model/data/volume.js'
+import type { ServiceRef } from '../../../model/service-ref.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call, WarningCall } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { shortText, spec } from '../schemas.js'
-import type { ServiceRef } from '../service-ref.js'
 import type { VolumeTransfers } from './transfers.js'
 
 /** Named data of containers, with the node that holds it and the services that mount it. */

@@ -1,11 +1,11 @@
 /** What services, nodes and tasks use, now and during the last hour. */
 
 import * as v from 'valibot'
+import type { ServiceRef } from '../../../model/service-ref.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
 import { ref } from '../schemas.js'
-import type { ServiceRef } from '../service-ref.js'
 
 /** CPU, memory and request metrics. A metric that cannot be measured is absent, never 0. */
 export interface UsageFigures {

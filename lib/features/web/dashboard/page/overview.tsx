@@ -50,7 +50,7 @@ function Figures({ leader, term, reachable, voters, mayLose, why, unknown }: Sta
   const { nodes, tasks, isOld } = useSite()
   const wanted = tasks.filter(({ tone }) => tone !== 'off')
   const healthy = wanted.filter(({ tone, state }) => tone === 'ok' || state === 'canary').length
-  const failing = wanted.filter(({ tone }) => tone === 'bad').length
+  const failing = wanted.filter(({ tone, state }) => tone === 'bad' || state === 'restarting').length
   const doubt = why ? `: ${why}` : unknown ? ' if they can reach each other' : ''
   const quorum = reachable > voters / 2 ? `may lose ${mayLose}${doubt}` : 'no quorum reachable'
   // Without a leader, the manager that was asked still knows which of the others answer.

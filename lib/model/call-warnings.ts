@@ -1,8 +1,8 @@
 /** Delivers warnings to a call's `onWarning`. */
-import { copyInput } from '../../base/copy.js'
-import { notify, notifySafely } from '../../base/user-code.js'
-import { checkWarningListener } from '../../model/options.js'
-import type { WarningCode, WarningListener, WarningOptions } from '../../model/warning.js'
+import { copyInput } from '../base/copy.js'
+import { notify, notifySafely } from '../base/user-code.js'
+import { checkWarningListener } from './options.js'
+import type { WarningCode, WarningListener, WarningOptions } from './warning.js'
 
 /** A warning about a stack file, or with `about` one that a deploy found in the cluster. */
 interface StackWarning {
