@@ -19,7 +19,7 @@ export async function rollOutGood(cluster: Cluster): Promise<string | undefined>
       update,
       task: { ...task, env: { ...task.env, RELEASE: String(Number(task.env?.RELEASE ?? 1) + 1) } },
     }),
-    { wait: true },
+    { wait: true, onWarning: () => undefined },
   )
   return spec.task.env?.RELEASE
 }
@@ -32,6 +32,8 @@ export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: s
   try {
     await cluster.services.update(service, (spec) => ({ ...spec, update: patient, task: { ...spec.task, command } }), {
       wait: true,
+      // The demo reports the crash itself, and a line on stderr would garble its live view.
+      onWarning: () => undefined,
     })
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_ROLLED_BACK')) return error.detail
