@@ -106,7 +106,7 @@ secrets: {key: {file: key.txt}}`
     () => stacks.plan(text as never),
     () => stacks.list({ wait: true } as never),
     () => stacks.remove(undefined as never),
-    () => peer.services.wait(['shop_db'] as never),
+    () => peer.services.wait([{ name: 'shop_db' }] as never),
     () => peer.services.run('shop_db', []),
     () => peer.waitFor([{ type: 'removed', service: 'a' }] as never),
     () => peer.doctor({ nod: 'a' } as never),
