@@ -16,7 +16,7 @@ export {
   type PreconditionReason,
   SkeinError,
 } from './base/index.js'
-export type { AnySnapshot, SnapshotChunks } from './base/snapshot-chunks.js'
+export type { AnySnapshot, SnapshotChunks } from './base/machines/snapshot-chunks.js'
 export { writeBackup } from './features/backup/backup-file.js'
 export { listBackups, verifyBackup } from './features/backup/stored-runs.js'
 export type { DashboardOptions } from './model/dashboard-options.js'

@@ -2,12 +2,19 @@
  * Calls the app's code. Types do not bind JavaScript, so any callback may throw, reject, hang or return anything.
  * A `name` is what the user calls the callback, such as `tasks.exec: onStart`.
  */
-import type { Clock } from './clock.js'
+import { type Clock, timerMaxMs } from './clock.js'
 import { isError, messageOf, SkeinError } from './errors.js'
-import { LineLimit } from './line-limit.js'
+import { LineLimit } from './text/line-limit.js'
 
 /** A callback that has not settled after this time is reported. */
 const slowMs = 10_000
+
+const generatorTags: ReadonlySet<unknown> = new Set([
+  'Generator',
+  'AsyncGenerator',
+  'GeneratorFunction',
+  'AsyncGeneratorFunction',
+])
 
 /** By name. A callback that runs for every frame or line must not flood stderr. */
 const warningLimits = new Map<string, LineLimit>()
@@ -38,16 +45,41 @@ export function notifySafely<Args extends unknown[]>(
   }
 }
 
+/** Calls a synchronous function whose result is optional. A throw or a promise gives a warning, and undefined. */
+export function askSafely<T>(name: string, ask: () => T): T | undefined {
+  try {
+    const result = ask()
+    if (!dismissPromise(result, (error) => warnOfFailure(name, error))) return result
+    warnAbout(name, 'returned a promise; make it synchronous')
+  } catch (error) {
+    warnOfFailure(name, error)
+  }
+  return undefined
+}
+
 /**
  * Calls a function that may be async or plain, and resolves with its result. A throw becomes a rejection.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for a generator function, whose body would never run
  */
 export async function invoke<T>(name: string, call: () => T | PromiseLike<T>): Promise<T> {
-  const returned = call()
-  if (!isGenerator(returned)) return await returned
+  return await refuseGenerator(name, call())
+}
+
+/** Checks a function or its result. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function refuseGenerator<T>(name: string, value: T): T {
+  if (!generatorTags.has(tagOf(value))) return value
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${name} is a generator, so its body never runs; remove the *`, {
     option: name,
   })
+}
+
+/** For methods whose results are needed at once. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
+export function refuseAsync<T>(name: string, owner: T, methods: readonly (keyof NonNullable<T> & string)[]): void {
+  const method = methods.find((each) => tagOf(owner?.[each]) === 'AsyncFunction')
+  if (method !== undefined)
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${name}.${method} is async; make it synchronous`, {
+      option: `${name}.${method}`,
+    })
 }
 
 /** Waits for a callback's result, and passes a message to `warn` if that takes long. */
@@ -56,8 +88,10 @@ export async function warnIfSlow<T>(
   result: Promise<T>,
   clock: Pick<Clock, 'after'>,
   warn: (message: string) => void,
+  expectedMs = 0,
 ): Promise<T> {
-  const cancel = clock.after(slowMs, () => warn(`${name} has not finished after ${slowMs / 1_000} s`))
+  const afterMs = Math.min(expectedMs + slowMs, timerMaxMs)
+  const cancel = clock.after(afterMs, () => warn(`${name} has not finished after ${Math.round(afterMs / 1_000)} s`))
   try {
     return await result
   } finally {
@@ -76,10 +110,21 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 }
 
+/** Describes a wrong result without showing it, because it may hold secrets. */
+export function kindOf(value: unknown): string {
+  if (isThenable(value)) return 'a promise'
+  return value === null ? 'null' : typeof value
+}
+
 export function warnOfFailure(name: string, error: unknown): void {
+  warnAbout(name, `threw: ${messageOf(error)}`, error)
+}
+
+/** A process warning for a mistake that may repeat often. */
+export function warnAbout(name: string, mistake: string, error?: unknown): void {
   const limit = warningLimits.get(name) ?? new LineLimit()
   warningLimits.set(name, limit)
-  const line = limit.pass(`${name} threw: ${messageOf(error)}`, performance.now())
+  const line = limit.pass(`${name} ${mistake}`, performance.now())
   if (line !== undefined) warnProcess(line, error)
 }
 
@@ -88,7 +133,7 @@ export function warnProcess(words: string, error?: unknown): void {
   process.emitWarning(words, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
 }
 
-function isGenerator(value: unknown): boolean {
-  const tag = (value as { readonly [Symbol.toStringTag]?: unknown } | null | undefined)?.[Symbol.toStringTag]
-  return tag === 'Generator' || tag === 'AsyncGenerator'
+/** Unlike `util.types`, the tag also identifies a bound function. */
+function tagOf(value: unknown): unknown {
+  return (value as { readonly [Symbol.toStringTag]?: unknown } | null | undefined)?.[Symbol.toStringTag]
 }

@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/async/deferred.js'
+import { awaitStop } from '../base/async/handler-group.js'
 import { copyInput, copyResult } from '../base/copy.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
@@ -401,6 +402,10 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   stop(options: HostStopOptions = {}): Promise<void> {
+    return awaitStop(this.#stopOnce(options), this.#holders.handlers ?? [])
+  }
+
+  #stopOnce(options: HostStopOptions): Promise<void> {
     const { drain = false, timeoutMs = this.#state.ingress?.longestDrainMs ?? 30_000, tasks, shutdownTimeoutMs } = options
     try {
       checkStop(options, this.#state.options.dir)
@@ -447,7 +452,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     }
     const leaving: { obstacle: unknown } = { obstacle: 'the stop failed' }
     this.#leaving = leaving
-    await this.stop({ drain: options.drain ?? false, timeoutMs: options.timeoutMs ?? 30_000, tasks: 'stop' })
+    await this.#stopOnce({ drain: options.drain ?? false, timeoutMs: options.timeoutMs ?? 30_000, tasks: 'stop' })
     if (leaving.obstacle !== undefined) throw notRemoved(this.name, leaving.obstacle)
   }
 

@@ -8,8 +8,8 @@
  */
 
 export type { Clock } from '../base/clock.js'
+export type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 export type { Random } from '../base/random.js'
-export type { AnySnapshot, SnapshotChunks } from '../base/snapshot-chunks.js'
 export type { RaftLane } from '../base/wire/channels.js'
 export type { AutopilotOptions, AutopilotPlan, AutopilotStep, Waiting } from './autopilot/index.js'
 export {

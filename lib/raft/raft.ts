@@ -1,8 +1,10 @@
+import { types } from 'node:util'
 import type { Clock } from '../base/clock.js'
 import { SkeinError, unexpectedOption } from '../base/errors.js'
+import type { AnySnapshot } from '../base/machines/snapshot-chunks.js'
 import type { Random } from '../base/random.js'
-import type { AnySnapshot } from '../base/snapshot-chunks.js'
 import { systemClock, systemRandom } from '../base/system.js'
+import { AppCode } from './app-code.js'
 import {
   Autopilot,
   type AutopilotOptions,
@@ -75,7 +77,7 @@ export interface ReadOptions extends WaitOptions {
  */
 export class Raft<C, R> implements AsyncDisposable {
   readonly #runner: RaftRunner
-  readonly #machine: StateMachine<C, R, AnySnapshot>
+  readonly #app: AppCode<C, R>
   readonly #clock: Clock
   /** The election timeout. A peer that is silent for this long counts as unreachable. */
   readonly #electionMs: number
@@ -84,10 +86,16 @@ export class Raft<C, R> implements AsyncDisposable {
   /** Every id ever removed from the group. Stored in snapshots. */
   readonly #gone: Set<RaftId>
 
-  private constructor(runner: RaftRunner, machine: TypedMachine<C, R>, options: RaftPeerOptions<C, R>, clock: Clock) {
+  private constructor(
+    runner: RaftRunner,
+    machine: TypedMachine<R>,
+    app: AppCode<C, R>,
+    options: RaftPeerOptions<C, R>,
+    clock: Clock,
+  ) {
     this.#runner = runner
     this.#gone = machine.removed
-    this.#machine = options.stateMachine
+    this.#app = app
     this.#clock = clock
     this.#electionMs = electionMsOf(options)
     this.#autopilot = options.autopilot && this.#makeAutopilot(options.autopilot)
@@ -112,17 +120,18 @@ export class Raft<C, R> implements AsyncDisposable {
   static async open<C, R>(options: RaftPeerOptions<C, R>): Promise<Raft<C, R>> {
     const { id, stateMachine, bootstrap, autopilot, clock = systemClock, random = systemRandom } = options
     if (!isRaftId(id)) throw unexpectedOption('id', id, 'a whole number from 1 to 281474976710655')
-    refuseUnlessMachine(stateMachine)
+    const app = new AppCode(stateMachine, { id, clusterId: options.clusterId, clock })
     if (autopilot !== undefined) resolveAutopilotOptions(autopilot, electionMsOf(options)) // validate before opening files
-    const machine = new TypedMachine(stateMachine)
+    const machine = new TypedMachine(app)
     const runner = await RaftRunner.open({
       ...options,
       stateMachine: machine,
+      transport: app.transport(options.transport),
       bootstrap: bootstrap === undefined ? undefined : firstVoters(id, bootstrap),
       clock,
       random,
     })
-    return new Raft(runner, machine, options, clock)
+    return new Raft(runner, machine, app, options, clock)
   }
 
   /** This peer's raft id. */
@@ -143,7 +152,7 @@ export class Raft<C, R> implements AsyncDisposable {
 
   /** Finishes the current write and closes the log. Pending proposals reject with an unknown outcome. Idempotent. */
   async stop(): Promise<void> {
-    await Promise.all([this.#autopilot?.stop(), this.#runner.stop()])
+    await Promise.all([this.#autopilot?.stop(), this.#app.awaitStop(this.#runner.stop())])
   }
 
   /** Calls `stop`, so that `await using` closes the peer. */
@@ -151,7 +160,7 @@ export class Raft<C, R> implements AsyncDisposable {
     return this.stop()
   }
 
-  /** Delivers a frame from another peer. Your transport calls this for each frame that it receives. */
+  /** Delivers a frame from another peer. Your transport calls this for each frame that it receives, and may then reuse the buffer. */
   receive(from: RaftId, frame: Uint8Array): void {
     this.#runner.receive(from, frame)
   }
@@ -161,7 +170,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_WIRE_VERSION, ERR_SKEIN_BUSY, ERR_SKEIN_STOPPED
    */
   receiveSnapshotPiece(from: RaftId, piece: Uint8Array): Promise<Uint8Array> {
-    return this.#runner.receiveSnapshotPiece(from, piece)
+    return this.#runner.receiveSnapshotPiece(from, types.isUint8Array(piece) ? Buffer.from(piece) : piece)
   }
 
   /**
@@ -177,7 +186,8 @@ export class Raft<C, R> implements AsyncDisposable {
    * @param o.requestId Makes retries exactly-once, on any peer, while the last 10,000 of them are remembered; the result must then be plain data.
    * @param o.deadlineMs Milliseconds from now, default five election timeouts. Past it the outcome is unknown, not failed.
    * @throws {SkeinError} definitely not proposed: ERR_SKEIN_NOT_LEADER, ERR_SKEIN_BUSY, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_ABORTED,
-   *   ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE, ERR_SKEIN_INVALID_OPTION; may have happened: ERR_SKEIN_OUTCOME_UNKNOWN; or what `codec.encode` throws
+   *   ERR_SKEIN_STOPPED, ERR_SKEIN_STORAGE, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_MACHINE_FAILED (the codec);
+   *   may have happened: ERR_SKEIN_OUTCOME_UNKNOWN; or what `codec.encode` throws
    * @see Ongaro 2014 §6.3
    * @example
    * import type { Raft } from 'skein/raft'
@@ -188,7 +198,11 @@ export class Raft<C, R> implements AsyncDisposable {
    */
   async apply(command: C, o: ApplyOptions = {}): Promise<R> {
     if (o.requestId !== undefined && typeof o.requestId !== 'string') throw unexpectedOption('requestId', o.requestId, 'a text')
-    return await this.#runner.propose<R>(encodeRequest(this.#machine.codec.encode(command), o.requestId), o)
+    try {
+      return await this.#runner.propose<R>(encodeRequest(this.#app.encode(command), o.requestId), o)
+    } catch (error) {
+      throw this.#app.explain(error)
+    }
   }
 
   /**
@@ -312,7 +326,7 @@ export class Raft<C, R> implements AsyncDisposable {
 
   /** This peer's role, term, indexes and members. */
   status(): RaftPeerStatus {
-    return { ...this.#runner.status(), autopilot: this.#autopilot?.plan }
+    return { ...this.#runner.status(), autopilot: this.#autopilot && structuredClone(this.#autopilot.plan) }
   }
 
   /** The counters and summaries that docs/reference/metrics.md describes. */
@@ -324,7 +338,7 @@ export class Raft<C, R> implements AsyncDisposable {
    * Reports leadership and membership events in order. Returns an unsubscribe function. A listener that throws stops this peer.
    */
   observe(listener: (event: RaftEvent) => void): () => void {
-    return this.#runner.observe(listener)
+    return this.#runner.observe((event) => this.#app.orStop('a listener of observe', () => listener(event)))
   }
 
   async #change(act: MemberAct, id: RaftId, o: WaitOptions | undefined): Promise<ConfState> {
@@ -394,22 +408,9 @@ function removed(id: RaftId): SkeinError<'ERR_SKEIN_REMOVED'> {
   return new SkeinError('ERR_SKEIN_REMOVED', words, { node: String(id) })
 }
 
-/** The runner only sees the TypedMachine wrapper, so the user's machine is validated here. */
-function refuseUnlessMachine(machine: unknown): void {
-  const { codec, apply, snapshot, restore } = fieldsOf(machine)
-  const { encode, decode } = fieldsOf(codec)
-  const wanted = { apply, snapshot, restore, 'codec.encode': encode, 'codec.decode': decode }
-  const missing = Object.entries(wanted).find(([, value]) => typeof value !== 'function')
-  if (missing !== undefined) throw unexpectedOption('stateMachine', machine, `an object with a function ${missing[0]}`)
-}
-
-function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
-}
-
 function firstVoters(id: RaftId, ids: readonly RaftId[]): ConfState {
   const isList = Array.isArray(ids) && ids.every(isRaftId) && new Set(ids).size === ids.length
   if (!isList || !ids.includes(id))
     throw unexpectedOption('bootstrap', ids, `a list of raft ids, each once, with this peer's id ${id} in it`)
-  return { voters: ids, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
+  return { voters: [...ids], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 }

@@ -1,11 +1,11 @@
 /**
  * Adapts a typed state machine to the runner. Also replicates results for exactly-once retries, and the ids of removed members.
  */
-import type { AnySnapshot, SnapshotChunks } from '../base/snapshot-chunks.js'
+import type { AnySnapshot, SnapshotChunks } from '../base/machines/snapshot-chunks.js'
 import { decode, encode } from '../base/wire/codec.js'
 import { anything, array, badMessage, bytes, natural, string } from '../base/wire/decode.js'
 import type { RaftId } from './core/index.js'
-import { capture, type EntryPosition, type StateMachine as RunnerStateMachine } from './runner/index.js'
+import type { EntryPosition, StateMachine as RunnerStateMachine } from './runner/index.js'
 import { readTuple } from './wal/index.js'
 
 /**
@@ -13,9 +13,9 @@ import { readTuple } from './wal/index.js'
  * each time its peer is opened: snapshot and log fill it again.
  */
 export interface StateMachine<C, R, Snapshot extends AnySnapshot = SnapshotChunks> {
-  /** Converts commands to the bytes in the log, and back. */
+  /** Converts commands to the bytes in the log, and back. Both are synchronous. A proposer decodes its command once more, as a check. */
   readonly codec: { encode(command: C): Uint8Array; decode(bytes: Uint8Array): C }
-  /** Must be synchronous and deterministic. The result goes to the proposer. Throwing stops the peer. */
+  /** Must be synchronous and deterministic. The result goes to the proposer. Throwing stops the peer. A promise is not awaited. */
   apply(command: C, at: EntryPosition): R
   /**
    * Returns the state as chunks of under 64 MiB. An array or a generator is read at once. For a promise or an `async *snapshot`, no
@@ -23,8 +23,16 @@ export interface StateMachine<C, R, Snapshot extends AnySnapshot = SnapshotChunk
    * have captured the state before it is returned.
    */
   snapshot(): Snapshot
-  /** Replaces the whole state by that of a snapshot. */
+  /** Replaces the whole state by that of a snapshot. Read the chunks with `for await`. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
+}
+
+/** The app's machine together with its codec. */
+export interface CommandMachine<R> {
+  apply(command: Uint8Array, at: EntryPosition): R
+  /** See `capture`. */
+  snapshot(): SnapshotChunks | Promise<SnapshotChunks>
+  restore(chunks: AsyncGenerator<Uint8Array>): Promise<void>
 }
 
 /** Results of this many commands with a request id are remembered; the oldest go first. The same on every peer, or replicas would differ. */
@@ -47,15 +55,15 @@ export function encodeRequest(command: Uint8Array, requestId: string | undefined
  * Wraps the typed machine for the runner. A repeated request id returns the first result without applying the command again
  * (thesis §6.3). Snapshots include the remembered results.
  */
-export class TypedMachine<C, R> implements RunnerStateMachine<AnySnapshot> {
+export class TypedMachine<R> implements RunnerStateMachine<AnySnapshot> {
   readonly appliedIndex = 0
-  readonly #machine: StateMachine<C, R, AnySnapshot>
+  readonly #machine: CommandMachine<R>
   /** Results by request id, encoded: what a retry gets is the same before and after a restart. */
   readonly #results = new Map<string, Uint8Array>()
   /** Members removed as of the last applied entry. `Raft` updates the set, and snapshots include it. */
   readonly removed = new Set<RaftId>()
 
-  constructor(machine: StateMachine<C, R, AnySnapshot>) {
+  constructor(machine: CommandMachine<R>) {
     this.#machine = machine
   }
 
@@ -65,7 +73,7 @@ export class TypedMachine<C, R> implements RunnerStateMachine<AnySnapshot> {
     const requestId = typeof id === 'string' ? id : undefined
     const before = requestId === undefined ? undefined : this.#results.get(requestId)
     if (before !== undefined) return decodeResult(before) as R
-    const result = this.#machine.apply(this.#machine.codec.decode(bytes(command, 'entry.command')), at)
+    const result = this.#machine.apply(bytes(command, 'entry.command'), at)
     if (requestId !== undefined) this.#remember(requestId, encodeResult(result))
     return result
   }
@@ -75,7 +83,7 @@ export class TypedMachine<C, R> implements RunnerStateMachine<AnySnapshot> {
   }
 
   snapshot(): SnapshotChunks | Promise<SnapshotChunks> {
-    const [removed, results, state] = [[...this.removed], [...this.#results], capture(this.#machine)]
+    const [removed, results, state] = [[...this.removed], [...this.#results], this.#machine.snapshot()]
     return state instanceof Promise ? state.then((chunks) => tagged(removed, results, chunks)) : tagged(removed, results, state)
   }
 

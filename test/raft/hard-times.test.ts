@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
+import { systemClock } from '../../lib/base/system.js'
+import { AppCode } from '../../lib/raft/app-code.js'
 import { Raft, type RaftPeerOptions, type RaftPeerStatus } from '../../lib/raft/index.js'
 import { requestsRemembered, TypedMachine } from '../../lib/raft/typed-machine.js'
 import { MemoryFiles } from '../../lib/raft/wal/memory-files.js'
@@ -178,7 +180,8 @@ t.test('a non-string request id is refused, and an unencodable result stops no p
 })
 
 t.test('large remembered results are split into chunks within the snapshot limit', async (t) => {
-  const typed = new TypedMachine(machine({ apply: () => new Uint8Array(300_000) }))
+  const member = { id: 1, clusterId: 'test', clock: systemClock }
+  const typed = new TypedMachine(new AppCode(machine({ apply: () => new Uint8Array(300_000) }), member))
   const { encode } = await import('../../lib/base/wire/codec.js')
   for (let number = 1; number <= 100; number++) typed.apply(encode([`r${number}`, Buffer.of(1)]), { index: number, term: 1 })
   const sizes: number[] = []
@@ -188,7 +191,7 @@ t.test('large remembered results are split into chunks within the snapshot limit
     chunks.push(chunk)
   }
   t.ok(requestsRemembered > 100 && sizes.length > 2 && Math.max(...sizes) < 10_000_000, sizes.join())
-  const again = new TypedMachine(machine())
+  const again = new TypedMachine(new AppCode(machine(), member))
   await again.restore(
     (async function* () {
       yield* chunks

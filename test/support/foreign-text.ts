@@ -2,6 +2,7 @@
 export const foreignText = {
   // Our own text is only shortened or decorated for display. No decision depends on it.
   display: {
+    'base/async/handler-group.ts': 1,
     'control/manager/api/audit.ts': 1,
     'features/backup/leader/schedule-keeper.ts': 1,
     'features/problems/report/recent-log.ts': 1,

@@ -1,4 +1,6 @@
 /** Requests that the leader passes on to the node of a running task: commands, files and stats. */
+
+import { notify } from '../../base/user-code.js'
 import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Tasks } from '../../protocol/contract/tasks.js'
 import type { Calls } from './calls.js'
@@ -17,7 +19,7 @@ export function taskAccess(
       for await (const answer of channelTo(calls, { name, ref, request, input, signal })) {
         if (answer.type === 'exit') return answer.code
         if (answer.type === 'output') await o.onOutput?.(answer.stream, answer.data)
-        if (answer.type === 'started') o.onStart?.()
+        if (answer.type === 'started') notify('tasks.exec: onStart', o.onStart)
       }
       throw unanswered(name, signal)
     },

@@ -2,6 +2,7 @@
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import { notify } from '../../base/user-code.js'
 import type { Params, Result } from '../../protocol/contract/control.js'
 import { type TransferOptions, writeBytesMax } from '../../protocol/contract/data/blobs.js'
 import { pieceBytes } from './pieces.js'
@@ -62,7 +63,12 @@ export async function sendBlobs(port: BlobPort, clock: Clock, given: readonly So
       offset = next ?? sizeBytes
       if (offset > (offsets.get(source) ?? 0)) advancedAtMs = clock.now()
       offsets.set(source, offset)
-      o.onProgress?.(sum(offsets.values()), sum([...offsets.keys()].map((each) => each.sizeBytes)))
+      notify(
+        'onProgress of an upload',
+        o.onProgress,
+        sum(offsets.values()),
+        sum([...offsets.keys()].map((each) => each.sizeBytes)),
+      )
       if (next === null) return
       await renew()
       length = Math.min(lengthBytes, sizeBytes - offset)

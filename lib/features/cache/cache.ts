@@ -1,7 +1,10 @@
 /** The public `Cache` object. */
 
 import { abortable } from '../../base/async/abort.js'
+import { awaitingGroup, HandlerGroup } from '../../base/async/handler-group.js'
 import { copyInput } from '../../base/copy.js'
+import { settlesWithin } from '../../base/pause.js'
+import { refuseGenerator, warnAbout, warnIfSlow } from '../../base/user-code.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
 import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
@@ -20,12 +23,15 @@ interface Shared {
 
 interface Load {
   readonly startedMs: number
+  readonly loader: HandlerGroup
   /** Resolves with a function that gives a caller its own copy of the value. */
   readonly done: Promise<() => unknown>
 }
 
 /** An older load may hang, for example on a dead connection, so it gets no more callers. */
 const sharedForMs = 10_000
+/** A caller that has shared a load for this long checks whether that load waits for it. */
+const cycleCheckMs = 250
 
 const sharedByWorld = new WeakMap<BatcherWorld, Shared>()
 const writeOptions = ['ttlMs']
@@ -100,10 +106,13 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
       const lifetime = { ...usualLifetime, ...lifetimeOf(call, o) }
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const deadlineMs = o?.deadlineMs
+      refuseGenerator(`${call}: load`, load)
       const ticket = await send({ op: 'reserve', key }, patience)
       if (ticket !== null && typeof ticket !== 'string') return read(ticket) as Value
       const loadAndFill = async (): Promise<() => unknown> => {
-        const data = await load()
+        const data = await warnIfSlow('load', Promise.resolve(load()), batcher.clock, (text) =>
+          warnAbout(`${call}:`, `${text} (cache ${name})`),
+        )
         const value = packed(call, data)
         if (value === undefined) return () => data
         // Other callers may share this load, so the signal does not apply. They all want the value even if it cannot be stored.
@@ -129,12 +138,19 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
 
 function sharedLoad({ batcher, loads }: Shared, ticket: string, start: () => Load['done']): Load['done'] {
   const [open, startedMs] = [loads.get(ticket), batcher.clock.now()]
-  if (open !== undefined && startedMs - open.startedMs < sharedForMs) return open.done
-  const done: Load['done'] = start().finally(() => {
+  if (open !== undefined && startedMs - open.startedMs < sharedForMs) return join(open, batcher)
+  const loader = new HandlerGroup()
+  const done: Load['done'] = loader.run(start).finally(() => {
     if (loads.get(ticket)?.done === done) loads.delete(ticket)
   })
-  loads.set(ticket, { startedMs, done })
+  loads.set(ticket, { startedMs, loader, done })
   return done
+}
+
+async function join({ loader, done }: Load, { clock }: Batcher): Load['done'] {
+  if (!(await settlesWithin(done, clock, cycleCheckMs)) && (await awaitingGroup([loader])))
+    throw invalidOption('load', 'cache.getOrSet: load asks for its own key, so it would wait for itself', undefined)
+  return await done
 }
 
 function unlessAborted<T>(work: Promise<T>, { signal }: Patience): Promise<T> {

@@ -2,8 +2,10 @@
 
 import { setMaxListeners } from 'node:events'
 import { abortable, whenAborted } from '../../base/async/abort.js'
+import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
+import { refuseGenerator } from '../../base/user-code.js'
 import { leaderDuty } from '../../model/apps/lease.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import type {
@@ -44,7 +46,8 @@ export class Coordinator {
   readonly #named = new Map<string, DutyRunner>()
   readonly #leaderWork = new Set<DutyRunner>()
   /** The workers of queues. */
-  readonly #workers = new Set<(withinMs: number) => Promise<void>>()
+  readonly #workers = new Map<(withinMs: number) => Promise<void>, HandlerGroup>()
+  readonly #lockBodies = new HandlerGroup()
   readonly #jobsFinished = new AbortController()
   #takesJobs = true
   #leadingTerm: number | undefined
@@ -62,9 +65,9 @@ export class Coordinator {
       locks: this.#locks.losses,
       stopped: this.#jobsFinished.signal,
       lease: (terms, pin) => this.#pool.get(terms, pin),
-      enlist: (label, finish) => {
+      enlist: (label, finish, handlers) => {
         if (!this.#takesJobs) throw stopped(label)
-        this.#workers.add(finish)
+        this.#workers.set(finish, handlers)
         return () => this.#workers.delete(finish)
       },
     }
@@ -84,9 +87,10 @@ export class Coordinator {
       with: async (name, work, o) => {
         this.#warnings.bareNumber('locks.with', o, 'waitMs')
         if (typeof work !== 'function') throw unexpected(labelOf('lock', name), 'work', 'expected a function', work)
+        refuseGenerator('locks.with: work', work)
         const lock = await this.#acquire(name, o)
         try {
-          return await work(lock)
+          return await this.#lockBodies.run(() => work(lock))
         } finally {
           await lock.release()
         }
@@ -146,6 +150,11 @@ export class Coordinator {
     }
   }
 
+  /** The app's functions that a stop waits for. */
+  get handlers(): readonly HandlerGroup[] {
+    return [this.#lockBodies, ...this.#workers.values(), ...Array.from(this.#runners, ({ handlers }) => handlers)]
+  }
+
   get hasLeaderWork(): boolean {
     return this.#leaderWork.size > 0
   }
@@ -176,7 +185,10 @@ export class Coordinator {
   finishWork(withinMs: number): { readonly jobs: readonly Promise<void>[]; readonly runs: readonly Promise<void>[] } {
     this.#takesJobs = false
     const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
-    return { jobs: [...this.#workers].map((finish) => finish(withinMs)), runs: schedules.map((each) => each.finish(withinMs)) }
+    return {
+      jobs: [...this.#workers.keys()].map((finish) => finish(withinMs)),
+      runs: schedules.map((each) => each.finish(withinMs)),
+    }
   }
 
   /**
@@ -233,6 +245,7 @@ export class Coordinator {
   #register(work: unknown, offer: Offer): Registration {
     const [{ label }, { name, kind }] = [offer, offer.wanted]
     if (typeof work !== 'function') throw unexpected(label, 'work', 'expected a function', work)
+    refuseGenerator(`${label}: work`, work)
     if (this.#stopped !== undefined) throw stopped(label)
     this.#refuseTaken(label, name)
     const runner = new DutyRunner(this.#world, this.#pool, this.#refused, this.#locks.losses, offer)
@@ -244,8 +257,8 @@ export class Coordinator {
     const stop = async (): Promise<void> => {
       this.#leaderWork.delete(runner)
       if (this.#named.get(name) === runner) this.#named.delete(name)
-      await runner.stop('the app withdrew the work')
-      this.#runners.delete(runner)
+      const released = runner.stop('the app withdrew the work').then(() => void this.#runners.delete(runner))
+      await awaitStop(released, [runner.handlers])
     }
     return { stop, [Symbol.asyncDispose]: stop, [Symbol.dispose]: () => void stop() }
   }

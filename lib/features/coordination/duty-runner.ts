@@ -2,11 +2,13 @@
 
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
+import { HandlerGroup, handlerStack } from '../../base/async/handler-group.js'
 import { backoffMs } from '../../base/backoff.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
+import { refuseGenerator } from '../../base/user-code.js'
 import { runErrorCharsMax } from '../../model/apps/lease.js'
 import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
 import { GracefulStop } from './graceful-stop.js'
@@ -37,6 +39,7 @@ const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
   readonly offer: Offer
+  readonly handlers = new HandlerGroup()
   readonly world: HolderWorld
   readonly #pool: LeasePool
   readonly #refused: RefusalQueue
@@ -131,7 +134,9 @@ export class DutyRunner {
     const settled = deferred()
     // The work may stop its own process before its first await.
     this.#settled = settled.promise
-    const ended = (async () => await work(turn))().then(afterReturn, (error: unknown): Ending => ({ error }))
+    const ended = this.handlers
+      .run(() => refuseGenerator('the work', work(turn)))
+      .then(afterReturn, (error: unknown): Ending => ({ error }))
     this.#work = ended
     const outcome = await this.#unlessStuck(ended, own.signal)
     settled.resolve()
@@ -257,7 +262,8 @@ export class DutyRunner {
     const { label, wanted } = this.offer
     // The stack of a lost lease shows only skein's timers.
     const hasStack = error instanceof Error && !isSkeinError(error, 'ERR_SKEIN_LEASE_LOST')
-    const cause = error === undefined ? {} : { error: messageOf(error), ...(hasStack && { stack: error.stack }) }
+    const cause =
+      error === undefined ? {} : { error: messageOf(error), ...(hasStack && { stack: handlerStack(messageOf(error.stack)) }) }
     this.world.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)
   }
 }

@@ -1,4 +1,5 @@
 /** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
+import type { HandlerGroup } from '../../base/async/handler-group.js'
 import type { Coordination } from '../../protocol/contract/apps/leases.js'
 import type { HeldLease } from './held-lease.js'
 import type { LeaseTerms } from './lease-pool.js'
@@ -16,7 +17,7 @@ export interface Holder {
    * A stop calls `finish` first, while locks and leases still hold. Returns a function that withdraws it.
    * @throws {SkeinError} ERR_SKEIN_STOPPED
    */
-  enlist(label: string, finish: (withinMs: number) => Promise<void>): () => void
+  enlist(label: string, finish: (withinMs: number) => Promise<void>, handlers: HandlerGroup): () => void
 }
 
 /** A registered symbol, because a bundler may load the two entries as two copies. */

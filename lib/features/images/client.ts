@@ -1,6 +1,7 @@
 /** The public `images` and `registries`. */
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { notify } from '../../base/user-code.js'
 import type { Calls } from '../../control/client/calls.js'
 import { passWarnings, warnerOf } from '../../model/call-warnings.js'
 import { blobsLevel } from '../../model/data/blob.js'
@@ -103,8 +104,13 @@ async function buildImage(calls: Calls, spec: BuildSpec, o: BuildOptions = {}): 
     for (let from = 0; ; ) {
       const { lines, next, end } = await call('builds.read', { ...build, from }, step)
       const dropped = next - from - lines.length
-      if (dropped > 0) o.onOutput?.(`[${dropped} lines omitted: the build printed faster than its output was read]`)
-      for (const line of lines) o.onOutput?.(line)
+      if (dropped > 0)
+        notify(
+          'images.build: onOutput',
+          o.onOutput,
+          `[${dropped} lines omitted: the build printed faster than its output was read]`,
+        )
+      for (const line of lines) notify('images.build: onOutput', o.onOutput, line)
       from = next
       if (end === undefined) continue
       const { digest, failure, saved } = end

@@ -3,6 +3,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { checkDecoded, unreadSnapshot } from '../../base/machines/checks.js'
 import { setImmediate } from '../../base/timers.js'
 import { type Digest, type Machine, plainName } from '../../model/apps/machine.js'
 import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
@@ -79,6 +80,8 @@ export class Copy {
   #compared: Digest | undefined
   /** The first difference since the last `restore`. */
   #difference: SkeinError | undefined
+  /** Set if `restore` has ignored a checkpoint with commands. A snapshot of this copy would then lose them for good. */
+  #missingState: SkeinError | undefined
   /** By kind of trouble. */
   readonly #loggedMs = new Map<string, number>()
 
@@ -110,7 +113,7 @@ export class Copy {
   get fault(): string | undefined {
     const step = this.#source && this.#nextStep(this.#source)
     if (step?.type === 'wait') return this.#stuck
-    return (step?.type === 'halt' ? this.#haltError(step) : this.#difference)?.message
+    return (step?.type === 'halt' ? this.#haltError(step) : (this.#missingState ?? this.#difference))?.message
   }
 
   /** True if the next command would be for this version to apply. */
@@ -127,7 +130,7 @@ export class Copy {
   decode({ data, version }: { readonly data: Uint8Array; readonly version?: number | undefined }): unknown {
     const { codec } = this.machine
     // A library's `decode` may take options as its second argument.
-    return version === undefined ? codec.decode(ownBytes(data)) : codec.decode(ownBytes(data), version)
+    return checkDecoded(version === undefined ? codec.decode(ownBytes(data)) : codec.decode(ownBytes(data), version))
   }
 
   /** The digest that the record lacks. It covers the commands since the checkpoint, and those that no digest has covered. */
@@ -285,7 +288,11 @@ export class Copy {
     const unwatch = whenAborted(source.ended, cancel)
     try {
       const pieces = source.view().machines.pieces(this.name, checkpoint)
-      this.#results = await restoreSnapshot(this.machine, pieces, this.#clock, checkpoint.version)
+      const { results, isUnread } = await restoreSnapshot(this.machine, pieces, this.#clock, checkpoint.version)
+      const unread = isUnread ? machineFailed(this.name, 'restore', unreadSnapshot) : undefined
+      if (unread !== undefined) this.#log('unread', unread)
+      this.#missingState = checkpoint.index > record.id ? unread : undefined
+      this.#results = results
       this.#digests = new Digests(checkpoint.index)
       this.#position = { id: record.id, index: checkpoint.index }
       this.#failed = this.#difference = this.#stuck = undefined
@@ -302,6 +309,7 @@ export class Copy {
     const source = this.#source
     const record = source?.view().machines.get(this.name)
     if (source === undefined || record === undefined) throw this.#stopped()
+    if (this.#missingState !== undefined) throw this.#missingState
     // A new object gets no position here. It restores the first checkpoint, which another leader may write from another state.
     const index = this.#position?.index ?? record.id
     this.#inside = 'snapshot'

@@ -25,16 +25,5 @@ export function machineFailed(
 
 /** The message of whatever an app threw. Never throws. */
 export function wordsOf(thrown: unknown): string {
-  try {
-    return String(messageOf(thrown)).slice(0, thrownCharsMax)
-  } catch {
-    return 'a value without a text' // such as an object without a prototype
-  }
-}
-
-/** True for a promise. Also handles its rejection, which would otherwise end the process. */
-export function dismissPromise(value: unknown): boolean {
-  if (typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then !== 'function') return false
-  Promise.resolve(value).catch(() => undefined)
-  return true
+  return messageOf(thrown).slice(0, thrownCharsMax)
 }

@@ -2,6 +2,7 @@
 import { types } from 'node:util'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { notBytes } from '../../base/machines/checks.js'
 import { machineKey, messageBytesMax } from '../../model/apps/machine.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { Codec, MachineAnswer, ReadOptions, Replicated } from '../../protocol/contract/apps/machines.js'
@@ -123,8 +124,7 @@ function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): 
   } catch (cause) {
     throw machineFailed(name, 'encode', `codec.encode threw: ${wordsOf(cause)}; nothing was written`, { cause })
   }
-  if (!types.isUint8Array(data))
-    throw machineFailed(name, 'encode', `codec.encode returned ${typeof data}; return a Uint8Array, such as Buffer.from(text)`)
+  if (!types.isUint8Array(data)) throw machineFailed(name, 'encode', notBytes(data))
   // The call may be sent again later, and the app may reuse its buffer.
   if (data.length <= messageBytesMax) return new Uint8Array(data)
   const words = `machine ${name}: the command has ${data.length} bytes, at most ${messageBytesMax}; split it into several`

@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
+import { dismissPromise } from '../../base/user-code.js'
 import { machinesMax, plainName, tenantOf, tenantsMachinesMax } from '../../model/apps/machine.js'
 import { invalidOption } from '../../model/options.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
@@ -167,6 +168,7 @@ export class OwnMachines {
     try {
       const made = make(tenant ?? defaultNamespace)
       if (made === undefined) return undefined
+      if (dismissPromise(made)) throw new TypeError('it returned a promise; make it synchronous')
       const machine = checkMachine(`machines.${plainName(name)}`, made)
       this.#refuseShared(name, machine)
       return this.#enter(name, machine, { isMade: true })

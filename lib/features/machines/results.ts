@@ -1,11 +1,12 @@
 /** What `apply` and `query` gave, and the recent results that answer retried proposals. Pure. */
 
 import { isError } from '../../base/errors.js'
+import { dismissPromise } from '../../base/user-code.js'
 import { decode } from '../../base/wire/codec.js'
 import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { messageBytesMax } from '../../model/apps/machine.js'
 import type { MachineAnswer } from '../../protocol/contract/apps/machines.js'
-import { dismissPromise, wordsOf } from './failure.js'
+import { wordsOf } from './failure.js'
 import { copyPlain, encodePlain, plainDataWords } from './plain-data.js'
 
 /** As `MachineAnswer`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */

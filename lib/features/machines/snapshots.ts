@@ -2,6 +2,7 @@
 import { types } from 'node:util'
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import type { Clock } from '../../base/clock.js'
+import { restoreFrom } from '../../base/machines/checks.js'
 import { setImmediate } from '../../base/timers.js'
 import { checkpointBytesMax } from '../../model/apps/machine.js'
 import type { AnyMachine } from '../../protocol/contract/apps/machines.js'
@@ -61,11 +62,13 @@ export async function restoreSnapshot(
   pieces: readonly Uint8Array[],
   clock: Clock,
   version?: number,
-): Promise<Results> {
+): Promise<{ readonly results: Results; readonly isUnread: boolean }> {
   const chunks = chunksOf(pieces)
   const results = Results.load(chunks.next().value as Buffer)
-  await machine.restore(inTurns(chunks, clock), version === undefined ? {} : { version })
-  return results
+  const outcome = await restoreFrom(inTurns(chunks, clock), (all) =>
+    machine.restore(all, version === undefined ? {} : { version }),
+  )
+  return { results, isUnread: outcome === 'unread' }
 }
 
 async function* inTurns<T>(items: Iterable<T> | AsyncIterable<T>, clock: Clock): AsyncGenerator<T> {

@@ -1,5 +1,6 @@
 /** Turns what a handler threw into the text that is kept with its job. Pure. */
 import { inspect } from 'node:util'
+import { handlerStack } from '../../base/async/handler-group.js'
 import { isError } from '../../base/errors.js'
 import { errorCharsMax, stackCharsMax } from '../../model/apps/queue.js'
 
@@ -26,7 +27,7 @@ export function stackText(thrown: unknown): string {
   try {
     const stacks = new Set<string>()
     for (let [error, depth] = [thrown, 0]; isError(error) && depth <= causesMax; error = causeOf(error), depth++)
-      if (typeof error.stack === 'string') stacks.add(error.stack)
+      if (typeof error.stack === 'string') stacks.add(handlerStack(error.stack))
     const share = Math.floor(stackCharsMax / stacks.size) - causedBy.length
     return Array.from(stacks, (stack) => shortened(stack, share))
       .join(causedBy)

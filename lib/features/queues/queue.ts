@@ -1,8 +1,10 @@
 /** The public `Queue` object. */
 import { customAlphabet } from 'nanoid'
+import { awaitStop } from '../../base/async/handler-group.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { copyInput } from '../../base/copy.js'
 import { setImmediate } from '../../base/timers.js'
+import { refuseGenerator } from '../../base/user-code.js'
 import { checkLongDeadline } from '../../control/client/calls.js'
 import { transactionBytesMax } from '../../model/apps/kv.js'
 import { jobsMax, jobsPerCommand, type NewJob } from '../../model/apps/queue.js'
@@ -223,13 +225,15 @@ function startWorker(
   const onFailed = o?.onFailed
   if (onFailed !== undefined && typeof onFailed !== 'function')
     throw unexpected(label, 'onFailed', 'expected a function', onFailed)
+  refuseGenerator(`${label}: handler`, handler)
   const [concurrency, stopMs] = [numberOf(label, 'concurrency', o?.concurrency, 1), numberOf(label, 'stopMs', o?.stopMs, 30_000)]
   const lease = termsOf(label, o?.leaseMs === undefined ? {} : { leaseMs: o.leaseMs })
   const worker = new Worker(holder, { queue, handler, onFailed, concurrency, lease, stopMs })
   worker.start()
   const stop: QueueWorker['stop'] = async (o) => {
     refuseUnknown(`queue ${queue}: stop`, o, ['timeoutMs'])
-    await worker.stop(o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs))
+    const withinMs = o?.timeoutMs === 0 ? 0 : numberOf(`queue ${queue}: stop`, 'timeoutMs', o?.timeoutMs, stopMs)
+    await awaitStop(worker.stop(withinMs), [worker.handlers])
   }
   return { stop, [Symbol.asyncDispose]: () => stop() }
 }

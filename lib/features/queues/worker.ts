@@ -1,11 +1,13 @@
 /** Keeps a worker under a lease and connected to the leader, and stops it gracefully. */
 import { abortable, whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
+import { HandlerGroup } from '../../base/async/handler-group.js'
 import { backoffMs } from '../../base/backoff.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause, settlesWithin } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
+import { refuseGenerator } from '../../base/user-code.js'
 import { marked } from '../../base/wire/known-fields.js'
 import type { WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import { GracefulStop } from '../coordination/graceful-stop.js'
@@ -17,6 +19,7 @@ import { type AttemptWorld, graceMs, newScope } from './attempt.js'
 import { Failures, type FailureWorld } from './failures.js'
 import { type Choice, LeaseChoice } from './lease-choice.js'
 import { starterOf } from './starter.js'
+import type { Job } from './types.js'
 import { type End, type SessionWorld, WorkerSession } from './worker-session.js'
 
 export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
@@ -33,6 +36,8 @@ const warnEveryMs = 1_000
 const blockedMs = 250
 
 export class Worker {
+  /** The running calls of the handler and of `onFailed`. */
+  readonly handlers = new HandlerGroup()
   readonly #holder: Holder
   readonly #terms: WorkerTerms
   readonly #stopping = new AbortController()
@@ -52,12 +57,13 @@ export class Worker {
     this.#gracefulStop = new GracefulStop(holder.world.clock)
     this.#choice = new LeaseChoice(terms.lease, { hasThread: holder.world.openLease !== undefined })
     const { queue, handler, onFailed, concurrency } = terms
+    const { run } = this.handlers
     const world = {
       ...holder.world,
       locks: holder.locks,
       queue,
-      handler,
-      onFailed,
+      handler: (job: Job<never>) => run(() => refuseGenerator('the handler', handler(job))),
+      onFailed: onFailed && ((...args: Parameters<typeof onFailed>) => run(() => onFailed(...args))),
       concurrency,
       worker: makeId(holder.world.random),
       sessions: this.#sessions,
@@ -70,8 +76,10 @@ export class Worker {
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
   start(): void {
-    const leave = this.#holder.enlist(`queue ${this.#terms.queue}`, (withinMs) =>
-      this.stop(Math.min(withinMs, this.#terms.stopMs)),
+    const leave = this.#holder.enlist(
+      `queue ${this.#terms.queue}`,
+      (withinMs) => this.stop(Math.min(withinMs, this.#terms.stopMs)),
+      this.handlers,
     )
     this.#work = this.#run()
       .then(() => Promise.all([...this.#sessions].map(({ done }) => done)))

@@ -2,6 +2,7 @@
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
+import { notify } from '../../base/user-code.js'
 import type { Calls } from '../../control/client/calls.js'
 import { passWarnings } from '../../model/call-warnings.js'
 import { undoWords } from '../../model/data/restore.js'
@@ -99,7 +100,7 @@ export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: Tran
     const what = `the ${kind} of ${name} from ${from} to ${to}`
     const ended = (words: string) =>
       new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'transfer-failed' })
-    if (JSON.stringify(transfer) !== shown) o.onProgress?.(transfer)
+    if (JSON.stringify(transfer) !== shown) notify('onProgress of a transfer', o.onProgress, structuredClone(transfer))
     shown = JSON.stringify(transfer)
     if (phase === 'done') return transfer
     if (phase === 'failed') throw ended(`${what} has failed: ${reason}`)

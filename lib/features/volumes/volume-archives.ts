@@ -4,6 +4,7 @@ import { pipeline, Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { rename } from '../../base/storage/busy-files.js'
+import { notify } from '../../base/user-code.js'
 import type { Calls } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { isCopyPath } from '../../model/data/files.js'
@@ -43,7 +44,7 @@ export function archivesOver({ call, caller }: Calls, wait: Wait): Pick<VolumeTr
       for await (const change of changesIn(
         caller.stream('volumes.export', { name, live, have, ...(copy && { copy }) }, signal),
       )) {
-        if (change.type === 'progress') o.onBytes?.(change.doneBytes, change.totalBytes)
+        if (change.type === 'progress') notify('onBytes', o.onBytes, change.doneBytes, change.totalBytes)
         else if (change.type === 'warning') warn(change.text)
         else yield change
       }
@@ -152,7 +153,7 @@ async function unzipped(
     let bytes = 0
     for await (const chunk of archive) {
       bytes += chunk.length
-      onBytes?.(bytes)
+      notify('onBytes', onBytes, bytes)
       if (chunk.length > 0) yield chunk
     }
   })()

@@ -4,10 +4,12 @@ import { hostname } from 'node:os'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { systemRandom } from '../../base/system.js'
+import { notify } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { isConfirmed } from './confirm.js'
 import { isMember, type Situation } from './draft.js'
 import { addRules, checkVisitors, deleteRules, otherFirewalls, undialled } from './firewall.js'
 import {
@@ -95,7 +97,7 @@ async function addToCluster(given: AddOptions): Promise<ServerChange & { readonl
     const found = await findCluster(repaired, o)
     return found.outage === undefined && found.cluster?.nodes !== undefined && found.cluster
   })
-  const confirm = (plan: ServerPlan) => (plan.servers.length === 0 && o.context !== undefined) || (o.confirm?.(plan) ?? true)
+  const confirm = (plan: ServerPlan) => (plan.servers.length === 0 && o.context !== undefined) || isConfirmed(o, plan)
   const rest = await addTo(recovered, repaired, run, { ...o, confirm })
   return { ...rest, plan: { ...rest.plan, servers: [...repair.plan.servers, ...rest.plan.servers] } }
 }
@@ -121,7 +123,7 @@ async function repairFirewalls(
     servers: jobs.map(({ facts, work }) => ({ target: facts.target, steps: work.rules.map((rule) => `ufw ${rule}`) })),
     notes: ['other changes are planned once the quorum is back'],
   }
-  const isApplied = (await o.confirm?.(plan)) !== false
+  const isApplied = await isConfirmed(o, plan)
   if (isApplied) await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   return { plan, isApplied, warnings: [] }
 }
@@ -153,7 +155,7 @@ async function addTo(
     servers: shown.servers,
     notes: [...(founding?.notes ?? []), ...shown.notes, ...absent.map(messageOf), ...skipped],
   }
-  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [], context: o.context }
+  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [], context: o.context }
   const kept = (target: string) => failures.has(target) || servers.some(({ facts }) => facts.target === target)
   const known = [...new Set([...(o.context?.targets ?? []), ...targets])].filter(kept)
   const { context, warnings } = await carryOut(jobs, known, build, o, founding)
@@ -219,7 +221,7 @@ async function carryOut(
   founding: Founding | undefined,
 ) {
   const starting = (...starts: Work['start'][]) => jobs.filter(({ work }) => starts.includes(work.start))
-  const say = ({ facts }: Job, text: string) => o.onProgress?.(`${facts.target}: ${text}`)
+  const say = ({ facts }: Job, text: string) => notify('onProgress', o.onProgress, `${facts.target}: ${text}`)
   await onEach(jobs, (job) => addRules(job.shell, job.work.rules))
   await onEach(jobs, (job) => deleteRules(job.shell, job.facts.ufw ?? [], job.work.staleSources))
   const [blocked] = await dialEachOther(jobs, ({ rules }) => rules.length > 0)

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { messageOf } from '../../base/errors.js'
 import { systemClock } from '../../base/system.js'
+import { notify } from '../../base/user-code.js'
 import { refuseOnWindows } from '../../base/windows.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Situation } from './draft.js'
@@ -76,14 +77,14 @@ async function checksumOf(node: string): Promise<string> {
 export async function bringSoftware(server: Server, work: Work, build: Build, o: InstallOptions): Promise<void> {
   const { target } = server.facts
   if (work.needsDocker) {
-    o.onProgress?.(`${target}: installing Docker`)
+    notify('onProgress', o.onProgress, `${target}: installing Docker`)
     await installDocker(server)
   }
   await installPackages(server, work.routing.packages)
   if (work.adoptAs !== undefined) await adopt(server, work.adoptAs)
   if (skeinIn(work.folder) === build.skein.name) await upload(server, build, work)
   if (work.needsAcme && build.acme !== undefined) await uploadAcme(server, build.acme)
-  if (work.folder !== server.facts.current) o.onProgress?.(`${target}: has skein ${work.folder}`)
+  if (work.folder !== server.facts.current) notify('onProgress', o.onProgress, `${target}: has skein ${work.folder}`)
 }
 
 /**

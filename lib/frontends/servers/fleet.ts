@@ -4,6 +4,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { systemClock } from '../../base/system.js'
+import { notify } from '../../base/user-code.js'
 import { refuseOnWindows } from '../../base/windows.js'
 import type { WarningOptions } from '../../model/warning.js'
 import { connect } from '../../peer/client/connect.js'
@@ -37,7 +38,7 @@ export interface ServerPlan {
 
 /** The options of every call that changes servers. */
 export interface ChangeOptions extends SshOptions, WarningOptions {
-  /** Sees the plan before anything changes, and returns whether to go on. Default: go on. */
+  /** Sees the plan before anything changes, and returns whether to go on. Undefined fails a removal, and otherwise warns. Default: go on. */
   readonly confirm?: ((plan: ServerPlan) => boolean | Promise<boolean>) | undefined
   /** Called with a line for each step that is done. */
   readonly onProgress?: ((text: string) => void) | undefined
@@ -147,7 +148,7 @@ export async function until<T>(
     if (value) return value
     const text = `${target}: waiting until ${what}${why}`
     if (text === said || systemClock.now() < endMs - patienceMs + quietMs) continue
-    o.onProgress?.(text)
+    notify('onProgress', o.onProgress, text)
     said = text
   }
   throw serverError(

@@ -5,6 +5,7 @@ import { connect } from '../../peer/client/connect.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import { parseJoinString } from '../../protocol/security/join-token.js'
 import { bringSoftware, configure, type InstallOptions, prepare } from './carry-out.js'
+import { isConfirmed } from './confirm.js'
 import { refuse, type ServerChange } from './fleet.js'
 import { inspect } from './inspect.js'
 import { planServers, type Work } from './plan.js'
@@ -59,7 +60,7 @@ async function installOnThisHost(o: InstallServerOptions): Promise<ServerChange>
   const work = works[0] as Work
   const summary = isMember ? `keep the node ${work.name}` : `${found ? 'bootstrap a new' : 'join the'} cluster`
   const plan = { summary, servers, notes }
-  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
   await bringSoftware(server, work, build, o)
   await configure(server, work, join === undefined ? {} : { join: join.trim() })
   const ports = `${work.address?.port} (TCP and UDP) from the other servers, and ${work.webPorts.filter(Boolean).join(' and ')} from anywhere`

@@ -1,10 +1,12 @@
 /** `server rm`: takes servers out of their cluster, and uninstalls skein. */
 import { parseHostPort } from '../../base/host-port.js'
+import { notify } from '../../base/user-code.js'
 import { runWithOptions } from '../../model/call-warnings.js'
 import { allNamespaces, qualifiedName } from '../../model/tenants/namespace.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
+import { isConfirmed } from './confirm.js'
 import { deleteRules } from './firewall.js'
 import {
   type ChangeOptions,
@@ -90,13 +92,17 @@ async function removeFromCluster(o: RemoveOptions): Promise<ServerChange> {
   const { obstacles, notes } = await checkRemoval(client, removal)
   refuse(obstacles)
   const plan = removalPlan(removal, notes)
-  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+  if (!(await isConfirmed(o, plan, 'removal'))) return { plan, isApplied: false, warnings: [] }
   if (client !== undefined && staying.length > 0) await leaveCluster(client, removal, serverOf, o)
 
   const connect = client && context && staying.length > 0 ? withManagers(context.connect, (await client.nodes.list()).items) : ''
   for (const leaver of leavers) {
     await cleanUp(leaver, serverOf(leaver.target), stayers, purge)
-    o.onProgress?.(`${leaver.target}: ${leaver.facts === undefined ? 'is forgotten' : 'skein is uninstalled'}`)
+    notify(
+      'onProgress',
+      o.onProgress,
+      `${leaver.target}: ${leaver.facts === undefined ? 'is forgotten' : 'skein is uninstalled'}`,
+    )
   }
   if (context !== undefined) await o.onContext?.(withTargets({ ...context, connect }, rest, servers))
   const unmatched = recordsFor(rest, nodes).filter(({ facts, node }) => facts === undefined && node === undefined)
@@ -174,7 +180,8 @@ async function moveTasks(client: Client, leaver: Leaver, removal: Removal, o: Re
   const list = async () => (await client.namespace(allNamespaces).services.list()).items
   const before = await list()
   const { drain } = await client.nodes.drain(node.id, { wait: true, signal: o.signal, ...(hasDatabase && { moveVolumes: true }) })
-  for (const task of drain?.stopped ?? []) o.onProgress?.(`${target}: ${task} was stopped before a replacement ran`)
+  for (const task of drain?.stopped ?? [])
+    notify('onProgress', o.onProgress, `${target}: ${task} was stopped before a replacement ran`)
   for (const name of removal.force ? [] : services) {
     const own = before.filter((each) => qualifiedName(each, each.name) === name)
     await until(target, `service ${name} runs on the other servers`, o, async () => weakened(own, await list()).length === 0)
@@ -199,7 +206,7 @@ async function leave(client: Client, target: string, node: Node, server: Server 
     if ((await client.nodes.list()).items.some(({ id }) => id === node.id)) await client.nodes.remove(node.id, { force: true })
     return true
   })
-  o.onProgress?.(`${target}: has left the cluster`)
+  notify('onProgress', o.onProgress, `${target}: has left the cluster`)
 }
 
 async function cleanUp({ facts, node }: Leaver, server: Server | undefined, stayers: readonly Server[], purge: boolean) {

@@ -6,6 +6,7 @@ import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { writeWhole } from '../../base/storage/whole-file.js'
 import { systemClock } from '../../base/system.js'
+import { notify } from '../../base/user-code.js'
 import { releaseLevel, releaseVersion } from '../../base/version.js'
 import { writeBackup } from '../../features/backup/backup-file.js'
 import { runWithOptions } from '../../model/call-warnings.js'
@@ -16,6 +17,7 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import { prepare } from './carry-out.js'
+import { isConfirmed } from './confirm.js'
 import { undialled } from './firewall.js'
 import { type ChangeOptions, claim, connectTo, openServers, refuse, type ServerChange, type ServerContext } from './fleet.js'
 import type { Server } from './inspect.js'
@@ -123,7 +125,7 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
     servers: withRoutingSteps(described.servers, routing),
     notes: [...described.notes, ...obstacles.notes, ...oldNodes, ...skipped],
   }
-  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
 
   await o.onContext?.(withTargets(o.context, o.context.targets, opened.servers))
   const unprepared = await runRoutingJobs(routing, need)
@@ -135,10 +137,10 @@ async function upgradeCluster(o: UpgradeOptions): Promise<ServerChange> {
         await uploadAcme(job, build.acme)
     })
     refuse((await Promise.allSettled(uploads)).flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason : [])))
-    o.onProgress?.(`every server has skein ${skein}`)
+    notify('onProgress', o.onProgress, `every server has skein ${skein}`)
     for (const node of nodes.filter((each) => each.role === 'manager' && holderOf(each) === undefined))
       await client.nodes.label(node.id, { [holdLabel]: ownHold(level) })
-    o.onProgress?.(`feature level ${level} is held`)
+    notify('onProgress', o.onProgress, `feature level ${level} is held`)
     await switchAll(client, due, jobs, o)
   }
   // The plan could not know the version in the user's own archive.
@@ -172,7 +174,7 @@ async function undoSwitch(server: Server, o: UpgradeOptions): Promise<ServerChan
   const { target } = server.facts
   const steps = ['switch back, because its peer has not returned from an interrupted upgrade']
   const plan = { summary: 'undo an interrupted switch', servers: [{ target, steps }], notes: [] }
-  if ((await o.confirm?.(plan)) === false) return { plan, isApplied: false, warnings: [] }
+  if (!(await isConfirmed(o, plan))) return { plan, isApplied: false, warnings: [] }
   const outcome = await switchBack(server, async () => undefined)
   throw serverError(target, 'switched-back', `its peer has not returned from an interrupted upgrade\n${outcome}`)
 }
@@ -218,7 +220,7 @@ async function backUp(client: Client, { backup, passphrase: given, signal, onPro
   // An upgrade changes only the cluster's state, so the file need not hold volumes or images.
   await writeBackup(backup, client.backup({ passphrase, signal, onWarning: () => undefined }))
   if (given === undefined) await writeWhole(`${backup}.passphrase`, `${passphrase}\n`)
-  onProgress?.(`the backup is in ${backup}`)
+  notify('onProgress', onProgress, `the backup is in ${backup}`)
 }
 
 async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job[], o: UpgradeOptions) {
@@ -230,7 +232,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     if (needsRestart(job) && running.pid !== undefined)
       await waitFor(job, 'gate', 'it cannot be stopped safely', gateMs, o, () => checkGate(client, job, jobs))
     const before = await services()
-    o.onProgress?.(`${facts.target}: switching`)
+    notify('onProgress', o.onProgress, `${facts.target}: switching`)
     try {
       if (needsRestart(job)) await beginSwitch(job, running.folder ?? facts.current ?? '', folder)
       await awaitReturn(client, job, o)
@@ -241,7 +243,7 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
       throw serverError(facts.target, 'switched-back', words)
     }
     await endSwitch(job)
-    o.onProgress?.(`${facts.target}: runs skein ${folder}`)
+    notify('onProgress', o.onProgress, `${facts.target}: runs skein ${folder}`)
     await waitFor(job, 'tasks', 'its tasks have not returned', gateMs, o, async () => weakened(before, await services()))
     left = rest
   }
@@ -300,7 +302,7 @@ async function waitFor(
     if (why === '') return
     if (systemClock.now() > sinceMs + limitMs)
       throw serverError(target, reason, `${words}: ${why}. Fix that, and run skein server upgrade again`)
-    if (why !== said) o.onProgress?.(`${target}: waiting: ${why}`)
+    if (why !== said) notify('onProgress', o.onProgress, `${target}: waiting: ${why}`)
     said = why
   }
 }
@@ -312,7 +314,7 @@ async function finish(client: Client, jobs: readonly Job[], o: UpgradeOptions): 
   for (const { id } of own) await client.nodes.label(id, { [holdLabel]: null })
   if (items.some((node) => holderOf(node) === 'user'))
     return ['your own hold on the feature level remains, and so do the earlier versions; skein level release removes it']
-  if (own.length > 0) o.onProgress?.('the feature level is released')
+  if (own.length > 0) notify('onProgress', o.onProgress, 'the feature level is released')
   const kept = jobs.map(async (job) =>
     (await removeOldVersions(job)).map(
       (old) => `${job.facts.target}: ${old} is still in use; the next skein server upgrade removes it`,

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.js'
 import { messageOf } from '../../base/errors.js'
 import { pick, type Random } from '../../base/random.js'
+import { notify, refuseAsync } from '../../base/user-code.js'
 import type { Message } from '../../raft/core/messages.js'
 import type { ConfState, RaftId } from '../../raft/core/state.js'
 import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
@@ -90,10 +91,12 @@ export class RaftSim implements SimWorld, SimGroup {
   #sent = 0
 
   constructor({ seed, eventsMax = EVENTS_DEFAULT, without = [], skip = [], hooks = {}, adjust, trace }: SimOptions) {
+    refuseAsync('options', { adjust }, ['adjust'])
+    refuseAsync('hooks', hooks, ['createCore', 'found', 'carry', 'apply', 'tickLength', 'readDamaged'])
     const plan = planFor(seed, eventsMax, new Set(without))
     this.plan = adjust === undefined ? plan : adjust(plan)
     this.hooks = hooks
-    this.trace = trace
+    this.trace = trace && ((line) => notify('trace', trace, line))
     this.network = new SimNetwork(this.plan.network, chanceFor(seed, 1))
     this.#random = chanceFor(seed, 2)
     this.#evidence = chanceFor(seed, 9)

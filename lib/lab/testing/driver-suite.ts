@@ -1,19 +1,11 @@
+import { setImmediate } from '../../base/timers.js'
 import type { Mount } from '../../model/data/mount.js'
 import { type DriverAbility, driverAbilities } from '../../model/nodes/driver-abilities.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { hasOwnAddress } from '../../model/traffic/port.js'
 import type { Assigned, RuntimeDriver, Unit } from '../../runtime/drivers/driver.js'
 import { plainTask } from './plain-task.js'
-
-/** The part of a test framework that the suites need. tap's `t` fits without an adapter. */
-export interface SuiteTest {
-  /** Runs a subtest, and resolves when it has ended. */
-  test(name: string, body: (t: SuiteTest) => Promise<void>): PromiseLike<unknown>
-  /** Fails the test unless both values are the same. */
-  equal(found: unknown, wanted: unknown, ...message: [] | [string]): unknown
-  /** Fails the test unless the value is truthy. */
-  ok(found: unknown, ...message: [] | [string]): unknown
-}
+import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
 
 /** The `spec.command` that produces each test behaviour with the driver under test. */
 export interface DriverCommands {
@@ -66,16 +58,17 @@ const never = new AbortController().signal
 /**
  * What every RuntimeDriver must do. Times are never asserted; a driver that hangs fails by the runner's timeout.
  * @example
+ * import { test } from 'node:test' // or from 'vitest'; with tap, pass its `t`
  * import type { RuntimeDriver } from 'skein/drivers'
- * import { type DriverCommands, type SuiteTest, testDriver } from 'skein/testing'
+ * import { type DriverCommands, testDriver } from 'skein/testing'
  *
- * declare const t: SuiteTest // such as tap's
  * declare const myDriver: () => RuntimeDriver
  * declare const commands: DriverCommands // how your driver's tasks sleep, print and exit
  *
- * await testDriver(t, { name: 'mine', make: myDriver, commands, logBytesMax: 1024 * 1024 })
+ * await testDriver({ test }, { name: 'mine', make: myDriver, commands, logBytesMax: 1024 * 1024 })
  */
-export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void> {
+export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverSuite): Promise<void> {
+  const t = suiteTestOf(runner)
   const { commands } = suite
   const check = (name: string, body: (t: SuiteTest, make: Make, driver: RuntimeDriver) => Promise<void>): PromiseLike<unknown> =>
     t.test(`${suite.name}: ${name}`, async (t) => {
@@ -135,12 +128,22 @@ export async function testDriver(t: SuiteTest, suite: DriverSuite): Promise<void
 
   await check('does not start after its start was cancelled', async (t, make) => {
     const unit = await make(commands.print([{ stream: 'stdout', text: 'too late' }]))
-    const started = await unit.start(AbortSignal.abort()).then(
-      () => true,
-      () => false,
-    )
-    t.equal(started, false)
+    t.equal(await succeeds(() => unit.start(AbortSignal.abort())), false)
     t.equal((await linesOf(unit)).length, 0)
+  })
+
+  await check('does not start late, after it was stopped during its start', async (t, make) => {
+    const [unit, unwanted] = [await make(commands.sleep), new AbortController()]
+    const started = succeeds(() => unit.start(unwanted.signal))
+    unwanted.abort()
+    await unit.stop(0)
+    const isPending = await Promise.race([started.then(() => false), setImmediate().then(() => true)])
+    t.equal(
+      isPending && (await started),
+      false,
+      'start must not succeed after stop has resolved: check its signal after each await',
+    )
+    t.ok(Number.isInteger((await unit.wait()).code), 'wait resolves with an exit code')
   })
 
   await check('stops a unit that obeys long before its grace is over', async (t, make) => {
@@ -309,13 +312,7 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   // On a host where it cannot enforce a limit, a driver that declares limits rejects the task.
   const { limits } = await driver.describe()
   const limited = () => make(commands.sleep, { limit: { cpuNanos: 5e8, memoryBytes: 2 ** 28 } })
-  const keepsLimits =
-    limits === 'enforced' ||
-    (can('limits') &&
-      (await limited().then(
-        () => false,
-        () => true,
-      )))
+  const keepsLimits = limits === 'enforced' || (can('limits') && !(await succeeds(limited)))
   t.equal(keepsLimits, can('limits'), 'limits: declared if describe() reports that they are enforced')
 
   if (!can('mounts')) return
@@ -346,6 +343,15 @@ function assigned(suite: DriverSuite, command: readonly string[], { id, ...more 
     spec: { ...plainTask, driver: '', command, stopGraceMs: longMs, ...more, ...suite.spec?.(command) },
     secrets: new Map(),
     configs: new Map(),
+  }
+}
+
+async function succeeds(call: () => unknown): Promise<boolean> {
+  try {
+    await call()
+    return true
+  } catch {
+    return false // any error will do
   }
 }
 

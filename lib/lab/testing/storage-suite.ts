@@ -1,6 +1,6 @@
 import { isSkeinError } from '../../base/errors.js'
 import type { Entry, Range, Storage, Write } from '../../base/storage/index.js'
-import type { SuiteTest } from './driver-suite.js'
+import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
 
 /** Tells `testStorage` how to open your implementation. */
 export interface StorageSuite {
@@ -11,7 +11,8 @@ export interface StorageSuite {
 }
 
 /** What every Storage must do. */
-export async function testStorage(t: SuiteTest, { name, open }: StorageSuite): Promise<void> {
+export async function testStorage(runner: SuiteTest | SuiteRunner, { name, open }: StorageSuite): Promise<void> {
+  const t = suiteTestOf(runner)
   const check = (words: string, body: (t: SuiteTest, storage: Storage) => Promise<void>): PromiseLike<unknown> =>
     t.test(`${name}: ${words}`, async (t) => {
       const storage = await open()

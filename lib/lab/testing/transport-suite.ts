@@ -2,7 +2,7 @@ import { deferred } from '../../base/async/deferred.js'
 import { isSkeinError } from '../../base/errors.js'
 import { type Connection, type ConnectionEnd, evidenceOf, type Transport } from '../../overlay/transport/index.js'
 import { bindingBytes, type Credentials, readCertificate } from '../../protocol/security/index.js'
-import type { SuiteTest } from './driver-suite.js'
+import { type SuiteRunner, type SuiteTest, suiteTestOf } from './suite-test.js'
 import { TestAuthority } from './test-authority.js'
 
 /** Tells `testTransport` how to make both ends of your implementation. */
@@ -16,7 +16,8 @@ export interface TransportSuite {
 const never = new AbortController().signal
 
 /** What every Transport must do. */
-export async function testTransport(t: SuiteTest, { name, open }: TransportSuite): Promise<void> {
+export async function testTransport(runner: SuiteTest | SuiteRunner, { name, open }: TransportSuite): Promise<void> {
+  const t = suiteTestOf(runner)
   const check = (words: string, body: (t: SuiteTest, pair: Pair) => Promise<void>): PromiseLike<unknown> =>
     t.test(`${name}: ${words}`, async (t) => {
       const { client, server, listenAddress } = await open()

@@ -1,5 +1,6 @@
 /** The part of a peer or client that runs the app's code: the public calls, and the holders of locks, duties and jobs. */
 
+import type { HandlerGroup } from '../../base/async/handler-group.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import { setImmediate } from '../../base/timers.js'
@@ -16,6 +17,8 @@ export interface Holders {
   readonly hasLeaderWork: boolean
   leadsIn(term: number | undefined): void
   managerLost(): void
+  /** The app's functions that a stop waits for. Absent if they run in another thread. */
+  readonly handlers?: readonly HandlerGroup[]
   finishWork(withinMs: number): void
   stop(deserted?: AbortSignal): Promise<void>
 }
@@ -55,6 +58,10 @@ export class AppSide implements Holders {
 
   managerLost(): void {
     this.#coordinator.managerLost(this.#namespaces.coordinators())
+  }
+
+  get handlers(): readonly HandlerGroup[] {
+    return [this.#coordinator, ...this.#namespaces.coordinators()].flatMap(({ handlers }) => handlers)
   }
 
   finishWork(withinMs: number): void {

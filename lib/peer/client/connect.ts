@@ -1,3 +1,4 @@
+import { awaitStop } from '../../base/async/handler-group.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
@@ -46,7 +47,8 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
     throw error
   }
   if (o.discover === true) void links.discoverManagers(choice)
-  return { ...app.api, stop, [Symbol.asyncDispose]: stop }
+  const stopForApp = (): Promise<void> => awaitStop(stop(), app.handlers)
+  return { ...app.api, stop: stopForApp, [Symbol.asyncDispose]: stopForApp }
 }
 
 /** Returns the logger to use. @internal */

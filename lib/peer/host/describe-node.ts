@@ -1,27 +1,33 @@
+import { messageOf } from '../../base/errors.js'
+import { askSafely } from '../../base/user-code.js'
 import { ownSoftware } from '../../model/level.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import type { DriverStatus, NodeDescription } from '../../model/nodes/node.js'
+import { callDriver, type DriverCaller } from '../../runtime/agent/driver-calls.js'
 import { declarationsOf } from '../../runtime/drivers/declaration.js'
-import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
+import type { DriverDescription, RuntimeDriver } from '../../runtime/drivers/driver.js'
 import { thisHost } from './system-world.js'
 
 /** Describes this process and its host for the node record. @param probeTroubles By driver. */
 export async function describeNode(
   drivers: readonly RuntimeDriver[],
-  generic: GenericIds = {},
-  probeTroubles: ReadonlyMap<string, string> = new Map(),
+  generic: GenericIds | undefined,
+  probeTroubles: ReadonlyMap<string, string>,
+  caller: DriverCaller,
 ): Promise<NodeDescription> {
   const { hostname, os, arch, pid, ...own } = thisHost()
   // The tasks of a remote driver use none of this host's processors and memory.
-  const { cpus, memoryBytes } = (await drivers.find(({ abilities }) => abilities?.includes('remote'))?.describe()) ?? own
+  const remote = drivers.find(({ abilities }) => abilities?.includes('remote'))
+  const describe = async () => checkCapacity((await remote?.describe()) ?? own)
+  const { cpus, memoryBytes } = await (remote === undefined ? own : callDriver(remote, 'describe', describe, caller))
   const resources = { cpuNanos: Math.round(cpus * 1e9), memoryBytes }
   const statuses = drivers.flatMap((driver) => {
-    const status = driver.attach && driver.status?.()
+    const status = driver.attach && askSafely(`driver ${driver.name}: status`, () => driver.status?.())
     const warning = [probeTroubles.get(driver.name), status?.warning].filter(Boolean).join('; ')
     return status || warning ? [[driver.name, bounded({ ...status, warning })] as const] : []
   })
   const driverAbilities = declarationsOf(drivers)
-  const counts = Object.entries(generic).map(([kind, ids]) => [kind, ids.length] as const)
+  const counts = Object.entries(generic ?? {}).map(([kind, ids]) => [kind, ids.length] as const)
   return {
     hostname,
     os,
@@ -36,14 +42,19 @@ export async function describeNode(
   }
 }
 
+function checkCapacity(capacity: DriverDescription): DriverDescription {
+  if (capacity.cpus >= 0 && Number.isSafeInteger(capacity.memoryBytes)) return capacity
+  throw new TypeError('describe: expected { cpus, memoryBytes } with a whole number of bytes')
+}
+
 /** Managers refuse a whole registration for one text that is too long. */
 function bounded({ runtime, trouble, warning, namesObstacle, allowsPrivileged }: DriverStatus): DriverStatus {
-  const line = (text: string): string => text.replaceAll('\0', ' ').slice(0, 255)
+  const line = (text: string): string => messageOf(text).replaceAll('\0', ' ').slice(0, 255)
   return {
     ...(runtime && { runtime: line(runtime) }),
     ...(trouble && { trouble: line(trouble) }),
     ...(warning && { warning: line(warning) }),
     ...(namesObstacle && { namesObstacle: line(namesObstacle) }),
-    ...(allowsPrivileged !== undefined && { allowsPrivileged }),
+    ...(allowsPrivileged !== undefined && { allowsPrivileged: Boolean(allowsPrivileged) }),
   }
 }

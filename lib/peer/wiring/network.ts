@@ -104,7 +104,7 @@ function admit(peer: PeerState, identity: Identity, version: number, remote: str
 function onRaftFrame(peer: PeerState, from: string, whole: Uint8Array): void {
   const manager = peer.manager
   const found = manager?.links.unwrap(from, whole)
-  if (manager !== undefined && found !== undefined) manager.raft.receive(found.from, found.frame)
+  if (manager !== undefined && found !== undefined) manager.raft.receiveWithoutCopy(found.from, found.frame)
 }
 
 export async function chooseAddress(peer: PeerState): Promise<void> {

@@ -133,7 +133,12 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   const reportFiles = filesReporter(caller, peer.id)
   peer.agent = new Agent({
     node: peer.id,
-    description: (probeTroubles) => describeNode(peer.options.drivers, peer.options.genericResources, probeTroubles),
+    description: (probeTroubles) =>
+      describeNode(peer.options.drivers, peer.options.genericResources, probeTroubles, {
+        clock: peer.clock,
+        logger: peer.options.logger,
+        signal: peer.stopping.signal,
+      }),
     generic: peer.options.genericResources,
     address: () => peer.known().address,
     drivers: peer.options.drivers,

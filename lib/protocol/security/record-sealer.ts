@@ -9,8 +9,8 @@
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.js'
 import { SkeinError } from '../../base/errors.js'
-import { Slab } from '../../base/slab.js'
 import { sealKeyBytes } from './seal.js'
+import { Slab } from './slab.js'
 
 /** No msgpack value starts with this byte, so it distinguishes sealed records from plaintext ones. */
 export const sealMark = 0xc1

@@ -1,8 +1,9 @@
 import type { Clock } from '../../base/clock.js'
 import { unexpectedOption } from '../../base/errors.js'
 import { type Filled, withoutUndefined } from '../../base/filled.js'
+import type { AnySnapshot } from '../../base/machines/snapshot-chunks.js'
 import type { Random } from '../../base/random.js'
-import type { AnySnapshot } from '../../base/snapshot-chunks.js'
+import { refuseAsync } from '../../base/user-code.js'
 import type { ConfState, RaftId } from '../core/index.js'
 import { MemoryFiles, nodeFiles, type WalFiles } from '../wal/index.js'
 import type { StateMachine } from './state-machine.js'
@@ -134,6 +135,8 @@ export function resolveRunnerOptions(options: RaftRunnerOptions): ResolvedRunner
   for (const hook of ['entriesOf', 'onSnapshotFailed'] as const)
     if (typeof resolved[hook] !== 'function') throw unexpectedOption(hook, resolved[hook], 'a function')
   for (const [name, methods] of Object.entries(parts)) part(resolved, name as keyof typeof parts, methods)
+  refuseAsync('clock', resolved.clock, ['now', 'wallMs', 'after', 'every'])
+  refuseAsync('options', resolved, ['random'])
   return Object.freeze(resolved)
 }
 

@@ -36,13 +36,13 @@ import { type ConfirmOptions, Proposals, type ProposeOptions, type WaitOptions }
 import { Proposer } from './requests/proposer.js'
 import { Reader } from './requests/reader.js'
 import { confChangeRefused, notAVoter, notLeader, stopped } from './requests/refusals.js'
-import { type RaftEvent, RaftEvents, roleOf } from './role-events.js'
+import { copyConf, type RaftEvent, RaftEvents, roleOf } from './role-events.js'
 import { IncomingSnapshots } from './snapshots/incoming-snapshots.js'
 import { isTooOldFor, OutgoingSnapshots } from './snapshots/outgoing-snapshots.js'
 import { Snapshotter } from './snapshots/snapshotter.js'
 import { Contacts, type QuorumStatus, type RaftRunnerStatus, runnerStatusOf } from './status.js'
 import { Turns } from './turns.js'
-import { hasSnapshot, Inbox } from './wire/inbox.js'
+import { copyFrame, hasSnapshot, Inbox } from './wire/inbox.js'
 import { RaftOutbox } from './wire/outbox.js'
 import { encodeFrame, frameHead } from './wire/raft-codec.js'
 import { RoundTrips } from './wire/round-trips.js'
@@ -155,7 +155,7 @@ export class RaftRunner implements AsyncDisposable {
       random,
       bytesPerSecond: options.snapshotBytesPerSecond,
       frame: (message) => encodeFrame(frameHead(options.clusterId), [message]),
-      carry: (to, piece, signal) => transport.sendSnapshotPiece(to, piece, signal),
+      carry: async (to, piece, signal) => await transport.sendSnapshotPiece(to, piece, signal),
       matchOf: (to) => {
         const isWaitedFor = this.#options.clock.now() - (this.heardAtMs(to) ?? Number.NEGATIVE_INFINITY) < silentInstallMs
         return isWaitedFor ? this.#node.status().progress.get(to)?.match : undefined
@@ -328,8 +328,13 @@ export class RaftRunner implements AsyncDisposable {
     return taken
   }
 
-  /** A frame from another peer. Malformed or foreign ones are dropped and counted. */
+  /** Takes a copy of a frame from another peer. Malformed or foreign ones are dropped and counted. */
   receive(from: RaftId, frame: Uint8Array): void {
+    this.receiveWithoutCopy(from, copyFrame(from, frame))
+  }
+
+  /** For a frame whose bytes never change. @internal */
+  receiveWithoutCopy(from: RaftId, frame: Uint8Array): void {
     if (this.#phase !== 'running') return
     const messages = this.#inbox.open(from, frame)
     if (messages === undefined) return
@@ -552,7 +557,7 @@ export class RaftRunner implements AsyncDisposable {
       return this.#applier.conf
     }
     this.#counts.reconfigured(this.#applier.conf, conf)
-    const tell = (): void => this.#proposals.resolve(entry.index, entry.term, conf)
+    const tell = (): void => this.#proposals.resolve(entry.index, entry.term, copyConf(conf))
     // A remaining voter replies once the commit index is durable. A former voter does not need that index, and must reply now
     // because stepping down in this turn fails its pending proposals.
     if (conf.voters.includes(this.#options.id)) void this.#appender.committed().then(tell)
@@ -618,7 +623,7 @@ export class RaftRunner implements AsyncDisposable {
   // --- shutdown
 
   /** Handles a disk error or a bug. The peer stops sending, so it neither acknowledges unsafe state nor campaigns. */
-  #fail(error: unknown): void {
+  #fail(error: unknown = new Error('a callback threw undefined')): void {
     if (this.#phase === 'stopped' || this.#phase === 'failed') return
     debug('%d: failed: %s', this.#options.id, messageOf(error))
     this.#phase = 'failed'
@@ -648,7 +653,7 @@ export class RaftRunner implements AsyncDisposable {
     this.#succession.stop()
     this.#turns.cancel()
     this.#snapshotter.stop(stopped(cause))
-    this.#outbox.close(cause === undefined && this.#phase !== 'failed' ? 'sent' : 'dropped')
+    this.#guard(() => this.#outbox.close(cause === undefined && this.#phase !== 'failed' ? 'sent' : 'dropped'))
     this.#outgoing.end()
     void this.#incoming.end(stopped(cause))
     this.#proposer.refuse(stopped(cause))

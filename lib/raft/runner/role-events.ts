@@ -1,4 +1,5 @@
 import createDebug from 'debug'
+import { notify } from '../../base/user-code.js'
 import type { BasicStatus, ConfState, RaftId } from '../core/index.js'
 
 const debug = createDebug('skein:raft')
@@ -20,6 +21,17 @@ const roles = {
 
 export function roleOf({ raftState }: Pick<BasicStatus, 'raftState'>): RaftRole {
   return roles[raftState]
+}
+
+/** The app may edit what it gets. */
+export function copyConf({ voters, votersOutgoing, learners, learnersNext, autoLeave }: ConfState): ConfState {
+  return {
+    voters: [...voters],
+    votersOutgoing: [...votersOutgoing],
+    learners: [...learners],
+    learnersNext: [...learnersNext],
+    autoLeave,
+  }
 }
 
 /** Delivers events to listeners in order. A listener's exception propagates to the caller. */
@@ -48,7 +60,8 @@ export class RaftEvents {
 
   tell(event: RaftEvent): void {
     debug('%d: %o', this.#id, event)
-    for (const listener of [...this.#listeners]) listener(event)
+    for (const listener of [...this.#listeners])
+      notify('a listener of observe', listener, event.type === 'conf' ? { ...event, conf: copyConf(event.conf) } : { ...event })
   }
 }
 

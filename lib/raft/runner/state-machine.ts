@@ -1,4 +1,5 @@
-import type { AnySnapshot, SnapshotChunks } from '../../base/snapshot-chunks.js'
+import type { AnySnapshot, SnapshotChunks } from '../../base/machines/snapshot-chunks.js'
+import { dismissPromise, warnOfFailure, warnProcess } from '../../base/user-code.js'
 
 /**
  * The deterministic state machine to which every peer applies the same entries in the same order. Entries are opaque to the
@@ -38,4 +39,19 @@ export interface EntryPosition {
   readonly index: number
   /** The term of the leader that created the entry. */
   readonly term: number
+}
+
+const asyncMachines = new WeakSet<object>()
+const applyRejected = (error: unknown): void => warnOfFailure('stateMachine.apply', error)
+
+/** A promise only causes a warning, because a machine that changes its state before its first `await` works. @internal */
+export function applyTo(machine: StateMachine<AnySnapshot>, data: Uint8Array, at: EntryPosition): unknown {
+  const result = machine.apply(data, at)
+  if (dismissPromise(result, applyRejected) && !asyncMachines.has(machine)) {
+    asyncMachines.add(machine)
+    warnProcess(
+      'stateMachine.apply returned a promise, which Raft does not await. If it changes the state after an await, confirmed commands can be lost and the members can diverge. Make apply synchronous',
+    )
+  }
+  return result
 }

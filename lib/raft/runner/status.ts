@@ -1,6 +1,6 @@
 import type { ConfState, ProgressStatus, RaftId, RawNode } from '../core/index.js'
 import type { Applier } from './requests/applier.js'
-import { type RaftRole, roleOf } from './role-events.js'
+import { copyConf, type RaftRole, roleOf } from './role-events.js'
 import type { SnapshotTransfer } from './snapshots/outgoing-snapshots.js'
 
 /** How many voters there are, and which of them respond. */
@@ -56,7 +56,7 @@ export function runnerStatusOf(
     commitIndex: commit,
     appliedIndex: applier.appliedIndex,
     lastIndex: node.lastIndex(),
-    conf: applier.conf,
+    conf: copyConf(applier.conf),
     progress,
     quorum,
     transfers,

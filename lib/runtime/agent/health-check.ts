@@ -1,11 +1,13 @@
 /** Probes one task, one probe at a time, and carries out the decisions of `health-rules`. */
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
+import { askSafely } from '../../base/user-code.js'
 import { type HealthCheck, healthTimes, readyDefaults, startAllowanceMs } from '../../model/spec/health.js'
 import type { Unit, UnitEnd } from '../drivers/driver.js'
 import { type ProbeTarget, probe } from './health-probe.js'
 import { type Health, healthAfter, probeDelayMs, type Readiness, readinessAfter, readyDelayMs } from './health-rules.js'
 import type { ProbeTroubles } from './probe-troubles.js'
+import { endOfUnit } from './unit-lifecycle.js'
 import { pauseOrThrow, within } from './waits.js'
 
 export interface HealthWatch extends ProbeTarget {
@@ -33,7 +35,7 @@ export type HealthResult =
 export async function watchHealth(watch: HealthWatch, from: 'starting' | 'healthy', signal: AbortSignal): Promise<HealthResult> {
   const over = new AbortController()
   try {
-    const ended = watch.unit.wait().then((end) => ({ state: 'ended', end }) as const)
+    const ended = endOfUnit(watch.unit).then((end) => ({ state: 'ended', end }) as const)
     return await Promise.race([ended, probeUntilDecided(watch, from, AbortSignal.any([signal, over.signal]))])
   } finally {
     over.abort()
@@ -107,7 +109,7 @@ async function resultOf(watch: HealthWatch, timeoutMs: number, signal: AbortSign
   const probedAtMs = watch.clock.now()
   let obstacle: string | undefined
   const fault = await probeWithin({ ...watch, onDelay: (reason) => (obstacle = reason) }, timeoutMs, signal)
-  if (fault !== undefined && watch.unit.wasPausedWithin?.(watch.clock.now() - probedAtMs)) return { why: 'it is paused' }
+  if (fault !== undefined && wasPaused(watch, watch.clock.now() - probedAtMs)) return { why: 'it is paused' }
   const unreached = fault === undefined ? undefined : obstacle
   if (!signal.aborted) watch.probeTroubles?.set(watch, unreached)
   return unreached === undefined ? fault : { why: `its probes do not reach it: ${unreached}` }
@@ -123,4 +125,9 @@ async function probeWithin(watch: HealthWatch, timeoutMs: number, signal: AbortS
   } finally {
     over.abort()
   }
+}
+
+/** A faulty method must neither excuse every failed probe nor end the checks. */
+function wasPaused({ unit }: Pick<HealthWatch, 'unit'>, withinMs: number): boolean {
+  return Boolean(askSafely('unit.wasPausedWithin', () => unit.wasPausedWithin?.(withinMs)))
 }

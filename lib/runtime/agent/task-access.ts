@@ -2,6 +2,7 @@
 import { PassThrough } from 'node:stream'
 import { abortable } from '../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { kindOf } from '../../base/user-code.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 import { piecesOf, type TaskAnswer, type TaskRequest } from '../../protocol/contract/peers/task-access.js'
 import type { Unit } from '../drivers/driver.js'
@@ -36,7 +37,8 @@ export class TaskAccess {
   async *ask(task: string, request: TaskRequest, signal: AbortSignal): AsyncGenerator<TaskAnswer, void> {
     try {
       if (request.type === 'input') await this.#feed(task, request)
-      else if (request.type === 'stats') yield { type: 'stats', stats: await this.#unitWith('stats', task).stats(signal) }
+      else if (request.type === 'stats')
+        yield { type: 'stats', stats: checkStats(await this.#unitWith('stats', task).stats(signal)) }
       else if (request.type === 'stat')
         yield { type: 'path', stat: await this.#unitWith('files', task).files().stat(request.path, signal) }
       else yield* this.#run(task, request.id, this.#workOf(task, request), signal)
@@ -61,7 +63,12 @@ export class TaskAccess {
       const { command, terminal, hasInput, env, workingDir, user, backupKey } = request
       const unit = this.#unitWith('exec', task)
       const settings = { terminal, env, workingDir, user, ...(backupKey && { backupKey }) }
-      return ({ input, ...rest }) => unit.exec(command, { ...settings, ...rest, input: hasInput ? input : undefined })
+      return async ({ input, ...rest }) => {
+        const code = await unit.exec(command, { ...settings, ...rest, input: hasInput ? input : undefined })
+        // Node gives null for a child that a signal has ended.
+        if (Number.isInteger(code) || code === null) return code
+        throw new TypeError(`unit.exec: expected an exit code as a whole number, got ${kindOf(code)}`)
+      }
     }
     const files = this.#unitWith('files', task).files()
     return async ({ signal, input, onOutput }) => {
@@ -146,4 +153,9 @@ export class TaskAccess {
 /** Resolves when the stream has room for more, or when the command is over. */
 async function write(stream: PassThrough, item: object, over: AbortSignal): Promise<void> {
   await abortable(new Promise((resolve) => stream.write(item, resolve)), over, 'exec').catch(() => {})
+}
+
+function checkStats<Stats>(stats: Stats): Stats {
+  if (kindOf(stats) === 'object') return stats
+  throw new TypeError(`unit.stats: expected an object, got ${kindOf(stats)}`)
 }

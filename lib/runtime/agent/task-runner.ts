@@ -4,11 +4,11 @@ import { abortable } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { parseTaskText } from '../../model/legacy-text/tasks.js'
+import { invoke } from '../../base/user-code.js'
 import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { changesHealth, effectiveHealth, type HealthCheck, startingReason } from '../../model/spec/health.js'
@@ -36,6 +36,8 @@ import {
 } from './task-states.js'
 import { type TaskTraffic, withOwnPorts, withServiceVariables } from './task-traffic.js'
 import { filledSpec } from './templates.js'
+import { checkUnit, driverReason, endOfUnit, messageMaxChars, stopExtraMs, UnitLifecycle } from './unit-lifecycle.js'
+import { checkedLines } from './unit-lines.js'
 import { pauseOrThrow } from './waits.js'
 
 export interface TaskRunnerOptions {
@@ -75,20 +77,16 @@ export type TaskPayloads = Pick<Assigned, 'secrets' | 'configs'> & { readonly wo
 
 const { signals } = constants
 
-/** Longer state messages are truncated. */
-const messageMaxChars = 1_000
 const stopRetry = { firstMs: 500, maxMs: 30_000 }
 /** During shutdown the agent gives up on a unit after this many failed attempts to stop it. */
 const haltTriesMax = 3
-/** During shutdown the agent also gives up on a unit this long after its grace period. */
-const haltExtraMs = 5_000
+/** How long a stop waits for a pending `start`. A shutdown must call `stop` within `stopExtraMs`. */
+const [startWaitMs, haltStartWaitMs] = [10_000, 4_000]
 /** An endpoint needs up to three gossip pushes, 100 ms apart, to reach a worker. A longer time slows every stop. */
 const noticeMs = 500
 
 /** How long a task with `attach` waits for its caller, who may have gone. */
 const callerWaitMs = 60_000
-
-const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
 
 /**
  * A service manager (systemd's KillMode=control-group) or a host shutdown may signal the peer and all its tasks at once. When
@@ -121,7 +119,7 @@ export class TaskRunner {
   #awaitsCaller: boolean
   #report: TaskReport
   #task: AssignedTask
-  #unit: Unit | undefined
+  #lifecycle: UnitLifecycle | undefined
   #desireChanged: Deferred<void> = deferred()
   #drained: Promise<void> | undefined
   /** The loop must end, and leave the unit as it is. */
@@ -153,7 +151,7 @@ export class TaskRunner {
   }
 
   get unit(): Unit | undefined {
-    return this.#unit
+    return this.#lifecycle?.unit
   }
 
   get report(): TaskReport {
@@ -186,7 +184,7 @@ export class TaskRunner {
     this.#halted ??= why
     if (this.#beginDrain()) await this.#drained
     const { clock, task } = this.#options
-    const cancel = clock.after(task.spec.stopGraceMs + haltExtraMs, () => this.#overdue.abort())
+    const cancel = clock.after(task.spec.stopGraceMs + stopExtraMs, () => this.#overdue.abort())
     try {
       await this.#stopNow()
     } finally {
@@ -196,7 +194,7 @@ export class TaskRunner {
 
   /** Gives the task its caller's input and output, and lets it start. `relayed` resolves after all output. */
   attach(streams: UnitStreams): { readonly unit: Unit; readonly relayed: Promise<void> } {
-    const unit = this.#unit
+    const unit = this.unit
     if (!this.#awaitsCaller || unit?.attach === undefined) throw new Error('it does not wait for a caller')
     this.#awaitsCaller = false
     this.#called.resolve()
@@ -243,7 +241,7 @@ export class TaskRunner {
     if (this.#isLeaving) return
     if (this.#options.logs) await this.#options.logs.remove(this.#report.id)
     try {
-      await this.#unit?.remove()
+      await this.#lifecycle?.remove()
       await this.#options.kept?.remove()
     } catch (error) {
       // The task has ended. Leftover files must not prevent its removal.
@@ -253,20 +251,22 @@ export class TaskRunner {
 
   /** The unit's log. Without a unit, yields the lines kept from before a restart, or with `follow` waits for the unit. */
   async *logs(options: LogOptions = {}): AsyncGenerator<UnitLogLine, void, undefined> {
-    if (this.#unit === undefined && options.follow === true && !isTerminal(this.#report.state)) {
+    if (this.unit === undefined && options.follow === true && !isTerminal(this.#report.state)) {
       const { signal } = options
       // An aborted reader ends quietly, as in a driver's own logs.
       await (signal === undefined ? this.#prepared.promise : abortable(this.#prepared.promise, signal, 'logs').catch(() => {}))
     }
-    const lines = (this.#unit ?? this.#options.kept)?.logs(options)
-    if (lines !== undefined) yield* lines
+    const { unit } = this
+    const lines =
+      unit === undefined || unit.isSelfSupervised ? (unit ?? this.#options.kept)?.logs(options) : checkedLines(unit, options)
+    if (lines !== undefined) yield* await Promise.resolve(lines)
   }
 
   async #run(): Promise<void> {
     while (!this.#isLeaving) {
       const isOurs = this.#halted !== undefined || this.#fenced !== undefined || this.#failedHealth !== undefined
       const desired = isOurs ? laterDesired(this.#task.desired, 'shutdown') : this.#task.desired
-      const act = next(this.#report.state, desired, this.#unit !== undefined)
+      const act = next(this.#report.state, desired, this.unit !== undefined)
       switch (act.type) {
         case 'advance':
           await this.#observed({ state: act.to, reason: act.to === 'starting' ? startingReason(this.#check) : { code: act.to } })
@@ -313,41 +313,53 @@ export class TaskRunner {
       if (ownPorts !== undefined) this.#task = { ...this.#task, ownPorts }
       const serviceVariables = traffic?.names && (await traffic.names.variablesOf(task, signal))
       if (serviceVariables !== undefined) this.#task = { ...this.#task, serviceVariables }
-      work = driver.prepare(assignedOf(this.task, node, await this.#options.payloads(task, signal)), signal)
+      const assigned = assignedOf(this.task, node, await this.#options.payloads(task, signal))
+      work = invoke('prepare', () => driver.prepare({ ...assigned, spec: structuredClone(assigned.spec) }, signal))
       this.#hold(checkUnit(await abortable(work, signal, 'prepare'), task))
-      if (task.spec.attach && !this.#unit?.attach)
+      if (task.spec.attach && !this.unit?.attach)
         return refused(`the ${driver.name} driver passes no input or terminal to a task`)
       return { type: 'prepared' }
     } catch (error) {
       if (!signal.aborted) return refused(error)
-      void work?.then((unit) => (unit === this.#unit ? undefined : unit.remove())).catch(() => {})
+      void work?.then((unit) => (unit === this.unit ? undefined : unit.remove())).catch(() => {})
       return undefined
     }
   }
 
   async #start(): Promise<StepResult | undefined> {
     const { signal } = this.#stopWanted
+    const lifecycle = this.#lifecycle
+    if (lifecycle === undefined) return refused('its unit was lost')
     try {
-      if (this.#unit === undefined) return refused('its unit was lost')
       // A recovered unit already runs.
       if (this.#options.unit === undefined) {
         for (const ended of this.#options.predecessors()) await abortable(ended, signal, 'start')
         if (this.#awaitsCaller) await this.#awaitCaller(signal)
-        await this.#startUnit(this.#unit, signal)
+        await this.#startUnit(lifecycle, signal)
       }
-      const first = await this.#watchHealth(this.#unit, 'starting')
+    } catch (error) {
+      return signal.aborted ? undefined : refused(error)
+    }
+    try {
+      const first = await this.#watchHealth(lifecycle.unit, 'starting')
       const isAlive = first === undefined || first.state === 'healthy'
       const awaitsReady = isAlive && this.#options.task.spec.ready !== undefined
-      const health = awaitsReady ? await this.#untilReady(this.#unit) : first
+      const health = awaitsReady ? await this.#untilReady(lifecycle.unit) : first
       if (health?.state === 'unhealthy') return undefined
       if (health?.state !== 'ended') return { type: 'started' }
-      const end = endOf(health.end)
+      const end = await lifecycle.ended(health.end)
       return (await this.#endsWithPeer(end))
         ? undefined
         : { type: 'ended', code: end.code, reason: earlyExitReason(end, awaitsReady ? 'ready' : 'healthy') }
     } catch (error) {
-      return signal.aborted ? undefined : refused(error)
+      return await this.#lostTrack(error)
     }
+  }
+
+  /** The task may still run after its `wait` has failed, so it is stopped before it can be replaced. */
+  async #lostTrack(error: unknown): Promise<StepResult | undefined> {
+    if (this.isStopping) return undefined
+    return (await this.#stop()).type === 'gone' ? refused(error) : undefined
   }
 
   async #awaitCaller(signal: AbortSignal): Promise<void> {
@@ -361,13 +373,13 @@ export class TaskRunner {
     }
   }
 
-  async #startUnit(unit: Unit, signal: AbortSignal): Promise<void> {
+  async #startUnit(lifecycle: UnitLifecycle, signal: AbortSignal): Promise<void> {
     let isStarting = true
     const onDelay = (why: string): void => {
       if (isStarting) this.#reportReason({ code: 'start-delayed', detail: messageOf(why) })
     }
     try {
-      await abortable(unit.start(signal, onDelay), signal, 'start')
+      await lifecycle.start(signal, onDelay)
     } finally {
       isStarting = false
     }
@@ -378,19 +390,20 @@ export class TaskRunner {
     const over = new AbortController()
     const { signal } = this.#stopWanted
     try {
-      if (this.#unit === undefined) return refused('its unit was lost')
-      if (this.#drained === undefined) this.#options.traffic?.open(this.task, this.#unit)
+      if (this.#lifecycle === undefined) return refused('its unit was lost')
+      const { unit } = this.#lifecycle
+      if (this.#drained === undefined) this.#options.traffic?.open(this.task, unit)
       if (this.#unready !== undefined) this.#options.traffic?.setHealth(this.#report.id, 'unready')
       if (this.#options.task.spec.ready !== undefined)
         // Only an abort ends the watch.
-        this.#watchReadiness(this.#unit, this.#unready, AbortSignal.any([signal, over.signal])).catch(() => {})
-      void this.#failAfterExit(this.#unit, over)
-      if ((await this.#watchHealth(this.#unit, 'healthy'))?.state === 'unhealthy') return undefined
-      const end = endOf(await abortable(this.#unit.wait(), signal, 'wait'))
+        this.#watchReadiness(unit, this.#unready, AbortSignal.any([signal, over.signal])).catch(() => {})
+      this.#failAfterExit(unit, over).catch(() => {}) // `wait` still reports the end
+      if ((await this.#watchHealth(unit, 'healthy'))?.state === 'unhealthy') return undefined
+      const end = await this.#lifecycle.ended(await abortable(endOfUnit(unit), signal, 'wait'))
       if (await this.#endsWithPeer(end)) return undefined
       return { type: 'ended', ...end }
     } catch (error) {
-      return signal.aborted ? undefined : refused(error)
+      return await this.#lostTrack(error)
     } finally {
       over.abort()
     }
@@ -405,7 +418,7 @@ export class TaskRunner {
   }
 
   get #check(): HealthCheck | undefined {
-    return effectiveHealth(this.#options.task.spec.health, this.#unit?.imageHealth)
+    return effectiveHealth(this.#options.task.spec.health, this.unit?.imageHealth)
   }
 
   /** Resolves with undefined if no health check decides about the task. After the result `unhealthy`, the loop stops it. */
@@ -432,7 +445,7 @@ export class TaskRunner {
     const [over, ready] = [new AbortController(), deferred<undefined>()]
     const signal = AbortSignal.any([this.#stopWanted.signal, over.signal])
     const ended = async (): Promise<HealthResult> =>
-      (await this.#watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await unit.wait() }
+      (await this.#watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await endOfUnit(unit) }
     try {
       return await Promise.race([ready.promise, ended(), this.#watchReadiness(unit, '', signal, () => ready.resolve(undefined))])
     } finally {
@@ -512,18 +525,19 @@ export class TaskRunner {
 
   /** Retries until the unit has stopped. Reporting a running task as ended would let its replacement run beside it. */
   async #stop(): Promise<Stopped> {
-    const unit = this.#unit
-    if (unit === undefined) return { type: 'never-began' }
+    const lifecycle = this.#lifecycle
+    if (lifecycle === undefined) return { type: 'never-began' }
     const notice = this.#notice()
     if (this.#beginDrain()) await this.#drained
     if (notice !== undefined) await notice
+    const start = lifecycle.awaitStart(this.#halted === undefined ? startWaitMs : haltStartWaitMs, this.#hurry.signal)
+    if (start !== undefined) await start
     if ((notice ?? this.#drained) !== undefined && this.#isLeaving) return { type: 'left' }
     const { clock, random, logger, task } = this.#options
     const { signal } = this.#overdue
     for (let attempt = 0; ; attempt++) {
       try {
-        await abortable(unit.stop(task.spec.stopGraceMs), signal, 'stop')
-        return { type: 'gone', end: endOf(await abortable(unit.wait(), signal, 'stop')) }
+        return { type: 'gone', end: await lifecycle.stop() }
       } catch (error) {
         if (signal.aborted) return this.#givenUp()
         const why = messageOf(error)
@@ -540,7 +554,7 @@ export class TaskRunner {
 
   #givenUp(): Stopped {
     if (this.#isLeaving) return { type: 'left' }
-    return { type: 'stuck', why: `its driver did not stop it within ${this.#options.task.spec.stopGraceMs + haltExtraMs} ms` }
+    return { type: 'stuck', why: `its driver did not stop it within ${this.#options.task.spec.stopGraceMs + stopExtraMs} ms` }
   }
 
   async #stopped(stopped: Stopped): Promise<void> {
@@ -589,7 +603,7 @@ export class TaskRunner {
   }
 
   #hold(unit: Unit): void {
-    this.#unit = unit
+    this.#lifecycle = new UnitLifecycle(unit, this.#options, this.#overdue.signal)
     this.#options.logs?.prepared(this.#report.id, unit)
     this.#prepared.resolve()
   }
@@ -601,30 +615,8 @@ export class TaskRunner {
   }
 }
 
-/** Validates a unit, because drivers may be untyped third-party code. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
-function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): Unit {
-  const has = (name: keyof Unit): boolean => typeof (unit as Partial<Unit> | undefined)?.[name] === 'function'
-  if (unitParts.every(has)) return unit
-  const missing = unitParts.filter((name) => !has(name)).join(', ')
-  const words = `driver ${driver}: what prepare() resolved with is no unit: it has no ${missing}`
-  throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
-}
-
-/** Validates a driver's result, like `checkUnit`. A missing exit code counts as a failure. */
-function endOf(end: UnitEnd): TaskEnd {
-  const { code, why }: { readonly code?: unknown; readonly why?: unknown } = end ?? {}
-  const exitCode = Number.isSafeInteger(code) ? (code as number) : 1
-  if (why === undefined) return { code: exitCode }
-  return { code: exitCode, reason: driverReason(why) }
-}
-
 function refused(error: unknown): StepResult {
   return { type: 'refused', reason: driverReason(error) }
-}
-
-/** The driver interface carries text, of any length. */
-function driverReason(why: unknown): TaskReason {
-  return parseTaskText(messageOf(why).slice(0, messageMaxChars))
 }
 
 /** Converts an assignment to the form that drivers receive. */

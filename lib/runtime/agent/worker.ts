@@ -3,6 +3,7 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Moment } from '../../base/moment.js'
 import type { Random } from '../../base/random.js'
+import { invoke } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { effectiveHealth, isFailing } from '../../model/spec/health.js'
@@ -14,6 +15,7 @@ import { emptyCatalog } from '../../model/traffic/catalog.js'
 import { type AssignedTask, type Assignments, reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
 import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
+import { byTask, callDriver, type DriverCaller } from './driver-calls.js'
 import { Fence, type FencedTask } from './fence.js'
 import { GenericPool } from './generic-pool.js'
 import type { LogCollector } from './kept-logs/collector.js'
@@ -387,10 +389,14 @@ export class Worker {
     return { workingDir, configs, secrets: await this.#secrets.gather(id, spec.secrets, signal) }
   }
 
+  get #driverCaller(): DriverCaller {
+    return { ...this.#options, signal: this.#ending.signal }
+  }
+
   async #recover(rows: readonly TaskRow[]): Promise<ReadonlyMap<string, Unit>> {
     const units = new Map<string, Unit>()
     for (const driver of this.#options.drivers.all()) {
-      for (const [id, unit] of await recoverWith(driver, rows, this.#options.node)) units.set(id, unit)
+      for (const [id, unit] of await recoverWith(driver, rows, this.#options.node, this.#driverCaller)) units.set(id, unit)
     }
     return units
   }
@@ -400,7 +406,8 @@ export class Worker {
     const { drivers, logger } = this.#options
     for (const driver of drivers.all()) {
       try {
-        for (const [id, log] of (await driver.kept?.()) ?? []) this.#kept.set(id, log)
+        const kept = await callDriver(driver, 'kept', async () => byTask('kept', await driver.kept?.()), this.#driverCaller)
+        for (const [id, log] of kept) this.#kept.set(id, log)
       } catch (error) {
         logger.warn({ driver: driver.name, why: messageOf(error) }, 'the lines of earlier tasks cannot be read')
       }
@@ -411,7 +418,9 @@ export class Worker {
   #dropKept(): void {
     const { logger } = this.#options
     for (const [id, log] of this.#kept)
-      log.remove().catch((error: unknown) => logger.warn({ task: id, why: messageOf(error) }, 'could not remove old lines'))
+      invoke('remove', () => log.remove()).catch((error: unknown) =>
+        logger.warn({ task: id, why: messageOf(error) }, 'could not remove old lines'),
+      )
     this.#kept.clear()
   }
 
@@ -555,11 +564,16 @@ function reportableState(state: TaskState): TaskState {
 }
 
 /** Asks the driver for the units of tasks that may still run. Without `recover`, no unit outlives the peer. */
-async function recoverWith(driver: RuntimeDriver, rows: readonly TaskRow[], node: string): Promise<ReadonlyMap<string, Unit>> {
+async function recoverWith(
+  driver: RuntimeDriver,
+  rows: readonly TaskRow[],
+  node: string,
+  caller: DriverCaller,
+): Promise<ReadonlyMap<string, Unit>> {
   const tasks = rows
     .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
-    .map(({ task }) => assignedOf(task, node))
-  return (await driver.recover?.(tasks)) ?? new Map()
+    .map(({ task }) => assignedOf(structuredClone(task), node))
+  return await callDriver(driver, 'recover', async () => byTask('recover', await driver.recover?.(tasks)), caller)
 }
 
 function mayRun({ state }: TaskReport): boolean {

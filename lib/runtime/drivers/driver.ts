@@ -21,9 +21,11 @@ export interface RuntimeDriver {
   readonly abilities?: readonly DriverAbility[]
   /** The images and volumes of the engine. The leader uses the store of the first driver of a peer that has one. */
   readonly store?: EngineStore
+  /** The driver limits and reports its own slow calls. @internal */
+  readonly isSelfSupervised?: true
   /** Called once, before `recover` and `prepare`. */
   attach?(host: DriverHost): void
-  /** The driver's present condition, which becomes part of the node's description. Needs `attach`. */
+  /** The driver's present condition, which becomes part of the node's description. Synchronous. Needs `attach`. */
   status?(): DriverStatus
   /**
    * Resolves if the driver would notice the end of its tasks now, and rejects with the reason if not. For a driver that depends on
@@ -102,10 +104,16 @@ export interface Assigned {
   readonly configs: ReadonlyMap<string, Uint8Array>
 }
 
-/** One prepared task. Calls come in order prepare → start → wait/stop → remove; stop and remove any number of times. */
+/**
+ * One prepared task. `start` is called at most once, and the other methods any number of times. `stop` may come without a `start`,
+ * after a failed one, or during one that ignores its signal.
+ */
 export interface Unit {
+  /** The unit limits its own `start`, cleans up after failures and reports them. Its `stop` ends a pending start. @internal */
+  readonly isSelfSupervised?: true
   /**
-   * Resolves when the task runs. An error makes the task `failed`.
+   * Resolves when the task runs. An error makes the task `failed`, and so do five minutes without a call of `onDelay`.
+   * @param signal Aborts when the task is no longer wanted. Check it after each `await`, and reject instead of launching the task.
    * @param onDelay Takes the reason why the task does not run yet, for `skein task why`. Each new reason is written to the cluster.
    */
   start(signal: AbortSignal, onDelay?: (reason: string) => void): Promise<void>

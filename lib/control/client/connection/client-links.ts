@@ -4,6 +4,7 @@ import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { isDisconnect } from '../../../base/retry.js'
 import { systemLookup, systemRandom } from '../../../base/system.js'
+import { invoke, kindOf, warnAbout } from '../../../base/user-code.js'
 import { type DialOptions, evidenceOf, type Link, type LinkPool, type Transport } from '../../../overlay/transport/index.js'
 import {
   Credentials,
@@ -172,8 +173,9 @@ export class ClientLinks implements ManagersInReach {
 
   /** Takes the key and the addresses of a URL that has changed. */
   async #renew(): Promise<void> {
-    const url = await this.#reread?.().catch(() => undefined) // the peer is away, and other managers may accept the last key
+    const url = await invoke('reread', () => this.#reread?.()).catch(() => undefined) // the peer is away, and other managers may accept the last key
     if (url === undefined || url === this.#url) return
+    if (typeof url !== 'string') return warnAbout('reread', `returned ${kindOf(url)}; expected a URL as a string`)
     const next = targetOf(url, this.#clock)
     // The pool holds the first credentials.
     const { credentials } = this.#target

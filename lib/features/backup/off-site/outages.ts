@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry } from '../../../base/retry.js'
+import { notify } from '../../../base/user-code.js'
 import { type Target, targetFault, throwIfAborted } from './target.js'
 
 /** For each request. It is well below the hour after which an unfinished backup counts as abandoned. */
@@ -26,7 +27,7 @@ export function outlastingOutages(target: Target, clock: Clock, onRetry?: (error
     const endMs = clock.now() + outageMaxMs
     const result = await retry(request, async (error) => {
       if (!(error instanceof SkeinError && outages.has(error)) || clock.now() >= endMs) throw error
-      if (!isReported) onRetry?.(error)
+      if (!isReported) notify('onRetry', onRetry, error)
       isReported = true
       await pause(clock, retryAfterMs, signal)
       throwIfAborted(signal)

@@ -1,4 +1,4 @@
-import type { ReadFile } from './source/contents.js'
+import { checkedRead, type ReadFile } from './source/contents.js'
 import { type EnvNote, readEnvText, valuesOf } from './source/env-file.js'
 import { readEnvOption, warningsOf } from './source/env-option.js'
 import type { Environment } from './source/interpolate.js'
@@ -13,6 +13,6 @@ export async function loadEnvFile(
   file: string,
   { env, read = readAtMost }: { readonly env: Environment; readonly read?: ReadFile | undefined },
 ): Promise<{ readonly vars: Readonly<Record<string, string>>; readonly warnings: readonly EnvNote[] }> {
-  const found = await readEnvOption(file, read, (text) => readEnvText(text, env))
+  const found = await readEnvOption(file, checkedRead(read), (text) => readEnvText(text, env))
   return { vars: valuesOf(found), warnings: warningsOf(found) }
 }

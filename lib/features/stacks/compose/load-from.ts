@@ -5,10 +5,12 @@ import { codeOf, SkeinError } from '../../../base/errors.js'
 import { basename, homeIn, prefixOf, resolve } from '../../../base/paths.js'
 import { decodeText } from '../../../base/text/decode-text.js'
 import { visible } from '../../../base/text/visible.js'
+import { kindOf } from '../../../base/user-code.js'
 import { checkPayload, type PayloadKind, payloadBytesMax } from '../../../model/data/payload.js'
 import { abilitiesOf, type Declarations, defaultImageDriver, driverOf } from '../../../model/nodes/driver-abilities.js'
 import { declarationsForFiles } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
+import { invalidOption } from '../../../model/options.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { StackBuild } from '../../../model/stacks/build-settings.js'
 import type { Stack, StackConfig, StackOutline } from '../../../model/stacks/loaded-stack.js'
@@ -54,8 +56,8 @@ export interface Supply extends Request {
 export function destinationOf(nodes: ListNodes | undefined, services: ListServices | undefined): Supply['destination'] {
   if (nodes === undefined || services === undefined) return undefined
   return async () => ({
-    hasEngine: (await nodes()).some(({ description }) => description?.drivers.includes(defaultImageDriver)),
-    running: (await services()).map(({ spec }) => spec),
+    hasEngine: (await listed('nodes', nodes)).some(({ description }) => description?.drivers.includes(defaultImageDriver)),
+    running: (await listed('services', services)).map(({ spec }) => spec),
   })
 }
 
@@ -274,7 +276,8 @@ async function readWhole(
       enable,
     })
     const hasOtherDriver = parsed.services.some(({ task }) => abilitiesOf(driverOf(task)).isAssumed)
-    if (hasOtherDriver && drivers === undefined && nodes !== undefined) drivers = declarationsForFiles(await nodes())
+    if (hasOtherDriver && drivers === undefined && nodes !== undefined)
+      drivers = declarationsForFiles(await listed('nodes', nodes))
     else if (contents.wanted.size === 0) {
       if (dialect === 'compose' || !variables.missed.has('COMPOSE_PROJECT_NAME')) return parsed
       // Swarm's reading provides this variable only where it is missed. Its value may come from the file, so it takes another pass.
@@ -359,4 +362,10 @@ export function refusalOfStack(files: readonly string[], sorted: readonly Proble
 
 function shown(file: string): string {
   return file === standardInput ? 'standard input' : file
+}
+
+async function listed<T>(option: string, list: () => Promise<readonly T[]>): Promise<readonly T[]> {
+  const items = await list()
+  if (typeof items?.[Symbol.iterator] === 'function') return [...items]
+  throw invalidOption(option, `${option}: expected a function that resolves with an array, got ${kindOf(items)}`, undefined)
 }

@@ -11,7 +11,7 @@ import { loadProject } from './load-project.js'
 import { printStack } from './print-stack.js'
 import { type Chosen, Project } from './project.js'
 import { standardInput } from './settings.js'
-import type { ReadFile } from './source/contents.js'
+import { checkedRead, type ReadFile } from './source/contents.js'
 import type { Environment } from './source/interpolate.js'
 import { readAtMost } from './source/read-at-most.js'
 import type { SourceMap } from './source/source-tree.js'
@@ -74,7 +74,7 @@ export function supplyOf(
   files: readonly string[] | undefined,
   { stack, env = {}, read = readFileOrStdin, cwd = process.cwd(), nodes, services, enable }: LoadStackOptions,
 ): Supply {
-  return { files, stack, env, read, cwd, nodes, enable, services }
+  return { files, stack, env, read: checkedRead(read), cwd, nodes, enable, services }
 }
 
 const readFileOrStdin: ReadFile = (file, bytesMax) =>

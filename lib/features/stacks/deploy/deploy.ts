@@ -81,7 +81,13 @@ export async function deployLoaded(
   if (
     confirm !== undefined &&
     (await flow.within(
-      confirm({ ...diffOf(first), warnings: warningsSoFar(flow, first.stack), ...(target && { rollbackTo: target.number }) }),
+      confirm(
+        structuredClone({
+          ...diffOf(first),
+          warnings: warningsSoFar(flow, first.stack),
+          ...(target && { rollbackTo: target.number }),
+        }),
+      ),
     )) !== true
   )
     throw new SkeinError('ERR_SKEIN_ABORTED', `the deploy of ${given.name} was not confirmed; nothing was changed`, {

@@ -57,7 +57,7 @@ export async function planRemoval(
     services: removals.flatMap(({ services }) => services),
     volumes: volumes?.doomed.map(({ name }) => name) ?? [],
   }
-  if (o.confirm !== undefined && (await flow.within(o.confirm(doomed))) !== true)
+  if (o.confirm !== undefined && (await flow.within(o.confirm(structuredClone(doomed)))) !== true)
     throw new SkeinError('ERR_SKEIN_ABORTED', 'the removal was not confirmed; nothing was changed', { what: 'confirm' })
   // A volume is deleted only after its tasks have exited.
   return { removals, volumes, confirmsEnd, wait: (o.wait ?? true) || doomed.volumes.length > 0 }

@@ -4,6 +4,7 @@ import { nanoid } from 'nanoid'
 import { systemClock } from '../../../base/system.js'
 import { visible } from '../../../base/text/visible.js'
 import { real } from '../../../base/timers.js'
+import { notifySafely } from '../../../base/user-code.js'
 import type { Topics } from '../../../protocol/contract/apps/topics.js'
 import { warn } from '../options.js'
 import { decodeMessage } from './codec.js'
@@ -72,8 +73,7 @@ export class TopicChannel {
   }
 
   report(error: unknown): void {
-    // Outside the current call, so that an exception in the app's listener cannot end a subscription.
-    real.nextTick(this.#settings.onError, error)
+    real.nextTick(() => notifySafely('createAdapter: onError', this.#settings.onError, error as Error))
   }
 
   #checkApp({ app: other }: Part): void {

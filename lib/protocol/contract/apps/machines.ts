@@ -1,7 +1,7 @@
 /** An app's replicated state machines. See docs/guides/state-machines.md. */
 
 import * as v from 'valibot'
-import type { AnySnapshot, SnapshotChunks } from '../../../base/snapshot-chunks.js'
+import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
 import { isMachineName, machineNameWords, messageBytesMax } from '../../../model/apps/machine.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'

@@ -3,8 +3,9 @@
 import { join } from 'node:path'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
-import type { AnySnapshot } from '../../../base/snapshot-chunks.js'
+import type { AnySnapshot } from '../../../base/machines/snapshot-chunks.js'
 import { setImmediate } from '../../../base/timers.js'
+import { notify } from '../../../base/user-code.js'
 import {
   type ConfState,
   type Entry,
@@ -15,7 +16,7 @@ import {
   type Snapshot,
 } from '../../core/index.js'
 import { corrupt, type RaftDisk, type WalBatch, type WalContents } from '../../wal/index.js'
-import type { StateMachine } from '../state-machine.js'
+import { applyTo, type StateMachine } from '../state-machine.js'
 
 /**
  * A cluster's log starts with one configuration change per initial member. Peers that join later learn the members from there.
@@ -109,9 +110,9 @@ async function applyAll(machine: StateMachine<AnySnapshot>, entries: readonly En
   let untilMs = clock.now() + sliceMs
   for (const entry of entries) {
     const { index, term, data } = entry
-    if (!isConfChange(entry) && data.length > 0) machine.apply(data, { index, term })
+    if (!isConfChange(entry) && data.length > 0) applyTo(machine, data, { index, term })
     if (entry !== last && clock.now() < untilMs) continue
-    machine.applied(index)
+    notify('stateMachine.applied', () => machine.applied(index))
     await setImmediate()
     untilMs = clock.now() + sliceMs
   }

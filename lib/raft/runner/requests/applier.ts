@@ -1,8 +1,9 @@
 import { assert } from '../../../base/assert.js'
 import type { Clock } from '../../../base/clock.js'
-import type { AnySnapshot } from '../../../base/snapshot-chunks.js'
+import type { AnySnapshot } from '../../../base/machines/snapshot-chunks.js'
+import { notify } from '../../../base/user-code.js'
 import { type ConfState, type Entry, entrySizeBytes, isConfChange, type Message } from '../../core/index.js'
-import type { StateMachine } from '../state-machine.js'
+import { applyTo, type StateMachine } from '../state-machine.js'
 import { type Summary, Tally } from '../summary.js'
 
 export interface ApplierHooks {
@@ -137,13 +138,13 @@ export class Applier {
     } else if (entry.data.length === 0) {
       this.#hooks.empty(entry)
     } else if (entry.index > this.#machineIndex) {
-      this.#hooks.command(entry, this.#machine.apply(entry.data, { index: entry.index, term: entry.term }))
+      this.#hooks.command(entry, applyTo(this.#machine, entry.data, { index: entry.index, term: entry.term }))
     }
   }
 
   #notify(): void {
     if (this.#notifiedIndex === this.#appliedIndex) return
     this.#notifiedIndex = this.#appliedIndex
-    if (this.#appliedIndex >= this.#machineIndex) this.#machine.applied(this.#appliedIndex)
+    if (this.#appliedIndex >= this.#machineIndex) notify('stateMachine.applied', () => this.#machine.applied(this.#appliedIndex))
   }
 }

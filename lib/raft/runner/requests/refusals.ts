@@ -1,5 +1,5 @@
 /** The runner's errors. A definite failure and an unknown outcome have different codes. */
-import { type ConfChangeReason, SkeinError } from '../../../base/errors.js'
+import { type ConfChangeReason, messageOf, SkeinError } from '../../../base/errors.js'
 import { type BasicStatus, RaftError, type RaftId } from '../../core/index.js'
 import type { QuorumStatus } from '../status.js'
 
@@ -42,7 +42,7 @@ export function stopped(cause?: unknown): SkeinError {
   if (cause instanceof SkeinError) return cause
   return new SkeinError(
     'ERR_SKEIN_STOPPED',
-    'this peer is stopped',
+    cause === undefined ? 'this peer is stopped' : `this peer is stopped after an error: ${messageOf(cause)}`,
     { what: 'raft' },
     cause === undefined ? undefined : { cause },
   )

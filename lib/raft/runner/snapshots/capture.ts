@@ -1,11 +1,12 @@
 /** Takes a state machine's snapshot so that it holds exactly the state of the present moment, whichever form the machine gives it. */
 
-import type { AnySnapshot, SnapshotChunks } from '../../../base/snapshot-chunks.js'
+import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
+import { isThenable } from '../../../base/user-code.js'
 
 /** After a promise, no command may be applied until it has settled. */
 export function capture(machine: { snapshot(): AnySnapshot }): SnapshotChunks | Promise<SnapshotChunks> {
   const given = machine.snapshot()
-  if (isPromiseLike(given)) return Promise.resolve(given).then(held)
+  if (isThenable(given)) return Promise.resolve(given).then(held)
   // The body of `async *snapshot` runs only while it is read. The tag also recognises a bound function.
   const isLazy = Object.prototype.toString.call(machine.snapshot) === '[object AsyncGeneratorFunction]'
   return isLazy ? collected(given) : held(given)
@@ -28,8 +29,4 @@ async function collected(chunks: SnapshotChunks): Promise<SnapshotChunks> {
 function copied(chunk: Uint8Array): Uint8Array {
   if (!ArrayBuffer.isView(chunk)) throw new TypeError(`snapshot: expected each chunk as a Uint8Array, got ${typeof chunk}`)
   return Buffer.from(chunk)
-}
-
-function isPromiseLike(value: unknown): value is PromiseLike<SnapshotChunks> {
-  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === 'function'
 }

@@ -2,8 +2,9 @@ import createDebug from 'debug'
 import { type Deferred, deferred } from '../../../base/async/deferred.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
+import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
 import type { Random } from '../../../base/random.js'
-import type { AnySnapshot, SnapshotChunks } from '../../../base/snapshot-chunks.js'
+import { notifySafely } from '../../../base/user-code.js'
 import { entrySizeBytes, type MemoryStorage } from '../../core/index.js'
 import type { RaftDisk, SnapshotMeta } from '../../wal/index.js'
 import type { Applier } from '../requests/applier.js'
@@ -163,7 +164,7 @@ export class Snapshotter {
     for (const asked of this.#awaiting.splice(0)) asked.reject(error)
     const reason = messageOf(error)
     debug('snapshot at %d failed: %s', index, reason)
-    if (reason !== this.failure && !this.#stopped) this.#parts.warn(reason)
+    if (reason !== this.failure && !this.#stopped) notifySafely('onSnapshotFailed', () => this.#parts.warn(reason))
     this.failure = reason
   }
 

@@ -1,5 +1,7 @@
+import { types } from 'node:util'
 import createDebug from 'debug'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
+import { kindOf, warnAbout } from '../../../base/user-code.js'
 import { isRaftError, type Message, RaftError, type RaftId, type RawNode, type Snapshot } from '../../core/index.js'
 import { corrupt } from '../../wal/index.js'
 import { decodeFrame, frameHead } from './raft-codec.js'
@@ -116,6 +118,16 @@ export class Inbox {
   #isFor({ type, to, from: named }: Message, from: RaftId): boolean {
     return to === this.#id && (type === 'MsgTransferLeader' || (named === from && named !== this.#id))
   }
+}
+
+/** Entries are views of their frame, and the app's transport may reuse its buffer. Wrong arguments are left to `Inbox` to drop. */
+export function copyFrame(from: RaftId, frame: Uint8Array): Uint8Array {
+  if (typeof from === 'number' && types.isUint8Array(frame)) return Buffer.from(frame)
+  warnAbout(
+    'raft.receive',
+    `dropped a frame: expected the sender's id as a number and a Uint8Array, got ${kindOf(from)} and ${kindOf(frame)}`,
+  )
+  return frame
 }
 
 export function hasSnapshot(message: Message): message is Message & { readonly snapshot: Snapshot } {

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/clock.js'
+import { dismissPromise, warnOfFailure } from '../../../base/user-code.js'
 import type { RaftLane } from '../../../base/wire/index.js'
 import type { Message, RaftId } from '../../core/index.js'
 import { coalesce } from './coalesce.js'
@@ -131,7 +132,9 @@ export class RaftOutbox {
   }
 
   #send(to: RaftId, messages: readonly Message[], lane: RaftLane): void {
-    if (this.#transport.send(to, encodeFrame(this.#head, messages), lane)) {
+    const isQueued = this.#transport.send(to, encodeFrame(this.#head, messages), lane)
+    dismissPromise(isQueued, sendRejected)
+    if (isQueued) {
       this.framesSent++
       this.messagesSent += messages.length
       return
@@ -139,6 +142,10 @@ export class RaftOutbox {
     this.framesRefused++
     this.#hooks.unreachable(to)
   }
+}
+
+function sendRejected(error: unknown): void {
+  warnOfFailure('transport.send', error)
 }
 
 function isAppend({ type }: Message): boolean {

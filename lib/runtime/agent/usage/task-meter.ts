@@ -1,5 +1,6 @@
 /** Measures the tasks of this node, and keeps the latest figures of each. */
 import type { Clock } from '../../../base/clock.js'
+import { warnOfFailure } from '../../../base/user-code.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { addRows, known, type TaskFigures, type UsageRow } from '../../../model/tasks/usage.js'
 import type { GaugeSource } from '../../../model/traffic/catalog.js'
@@ -18,6 +19,7 @@ export interface TaskMeterWorld {
 }
 
 interface Entry {
+  hasFailed?: true
   readonly service: string
   isReady: boolean
   resources: Pick<TaskFigures, 'cpus' | 'memoryBytes'>
@@ -95,7 +97,9 @@ export class TaskMeter {
       // The time falls when a process ends whose parent is outside the task. The rate is then negative, and counts as unknown.
       const cpus = before && seconds !== undefined ? (seconds - before.seconds) / ((atMs - before.atMs) / 1_000) : undefined
       entry.resources = known({ cpus: amountOf(cpus), memoryBytes: amountOf(usage?.memoryBytes) })
-    } catch {
+    } catch (error) {
+      if (!unit.isSelfSupervised && !entry.hasFailed) warnOfFailure('unit.usage', error)
+      entry.hasFailed = true
       entry.resources = {} // the task has just ended, or its engine is away
     }
     entry.askedAtMs = undefined

@@ -59,6 +59,7 @@ const liveRestoreWaitMs = 120_000
 const engineLost = legacyTaskText({ code: 'engine-lost', detail: '' })
 
 export class ContainerUnit implements Unit {
+  readonly isSelfSupervised = true
   readonly imageHealth: HealthCheck | undefined
   readonly #parts: ContainerParts
   readonly #path: string

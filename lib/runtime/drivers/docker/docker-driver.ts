@@ -68,6 +68,7 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
   }
   return {
     name: 'docker',
+    isSelfSupervised: true,
     abilities: ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'],
     store,
     attach(host) {

@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { real } from '../../../base/timers.js'
+import { refuseGenerator } from '../../../base/user-code.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import { refuseUnknown } from '../../../model/options.js'
 import type { LogOptions, UnitLogLine } from '../../../model/tasks/task-io.js'
@@ -13,7 +14,7 @@ import type { TaskLog } from '../task-log.js'
 
 /** What a task's function is given. */
 export interface InlineContext {
-  /** Fires when the task must stop. The function is abandoned after the grace period. */
+  /** Fires when the task must stop, and when its function has returned or thrown. The function is abandoned after the grace period. */
   readonly signal: AbortSignal
   /** Only the task's own variables. The peer's are in `process.env`. */
   readonly env: Readonly<Record<string, string>>
@@ -83,7 +84,12 @@ export function inlineDriver(options: InlineDriverOptions): RuntimeDriver {
     async prepare(task) {
       const [name] = task.spec.command
       if (name !== undefined && Object.hasOwn(functions, name))
-        return new InlineUnit(task, functions[name] as InlineFunction, logs, await logs.open(task.id))
+        return new InlineUnit(
+          task,
+          refuseGenerator(`the function ${name}`, functions[name] as InlineFunction),
+          logs,
+          await logs.open(task.id),
+        )
       const known = Object.keys(functions).sort()
       const offer = known.length === 0 ? 'this node has none' : `this node has: ${known.join(', ')}`
       throw new SkeinError('ERR_SKEIN_TASK_REJECTED', `no function "${name ?? ''}"; ${offer}`, { task: task.id })
@@ -170,6 +176,8 @@ class InlineUnit implements Unit {
   #end(end: UnitEnd): void {
     if (this.#state === 'ended') return
     this.#state = 'ended'
+    // Whatever the function has tied to its signal, such as a server, must not outlive the task.
+    this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task has ended', { what: this.#task.id }))
     for (const data of this.#task.secrets.values()) data.fill(0)
     void this.#log.close().then(() => {
       this.#logs.ended(this.#task.id, this.#log)
@@ -181,5 +189,5 @@ class InlineUnit implements Unit {
 function endOf(code: unknown): UnitEnd {
   if (code === undefined) return { code: 0 }
   if (typeof code === 'number' && Number.isInteger(code) && code >= 0 && code <= 255) return { code }
-  return { code: 1, why: `the function returned ${String(code)}; expected a whole number from 0 to 255, or nothing` }
+  return { code: 1, why: `the function returned ${messageOf(code)}; expected a whole number from 0 to 255, or nothing` }
 }

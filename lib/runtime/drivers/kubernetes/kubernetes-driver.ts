@@ -39,6 +39,7 @@ export function kubernetesDriver(options: KubernetesDriverOptions): RuntimeDrive
     (pods ??= new Pods(settings, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} }))
   return {
     name: kubernetesDriverName,
+    isSelfSupervised: true,
     abilities: kubernetesAbilities,
     attach(host) {
       pods?.close()

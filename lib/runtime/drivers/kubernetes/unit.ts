@@ -40,6 +40,7 @@ const eventsMs = 5_000
 const unstarted: UnitEnd = { code: killedCode, why: legacyTaskText({ code: 'never-started' }) }
 
 export class PodUnit implements Unit {
+  readonly isSelfSupervised = true
   host: string | undefined
   readonly usage: () => Promise<UnitUsage | undefined>
   /** The API server has confirmed the pod, so a later list without it means that it is gone. */

@@ -47,6 +47,7 @@ export const settleMs = 2_000
 
 /** One task as a process group of its own. Made by the process driver. */
 export class ProcessUnit implements Unit {
+  readonly isSelfSupervised = true
   readonly #command: ReadyCommand
   readonly #env: Readonly<Record<string, string>>
   readonly #rests = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()

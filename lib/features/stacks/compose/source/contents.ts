@@ -1,5 +1,6 @@
 import { codeOf, messageOf } from '../../../../base/errors.js'
 import type { DecodedText } from '../../../../base/text/decode-text.js'
+import { kindOf } from '../../../../base/user-code.js'
 
 /** A file that a stack file refers to, or why it is unreadable. `isAbsent` means that no file exists at that path. */
 export type Content = DecodedText | { readonly why: string; readonly isAbsent: boolean }
@@ -26,6 +27,15 @@ export class Contents {
 
 /** Reads at most `bytesMax` bytes from the start of a file. */
 export type ReadFile = (file: string, bytesMax: number) => Promise<Uint8Array>
+
+/** Accepts a plain function from the app, and checks its results. */
+export function checkedRead(read: ReadFile): ReadFile {
+  return async (file, bytesMax) => {
+    const bytes = await read(file, bytesMax)
+    if (typeof bytes?.length === 'number') return typeof bytes === 'string' ? Buffer.from(bytes) : bytes
+    throw new TypeError(`the option read: expected a Uint8Array, got ${kindOf(bytes)}`)
+  }
+}
 
 /** For people: why a file could not be read. */
 export function whyUnreadable(error: unknown): string {

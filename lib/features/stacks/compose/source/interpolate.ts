@@ -1,4 +1,5 @@
 import { unreachable } from '../../../../base/assert.js'
+import { dismissPromise } from '../../../../base/user-code.js'
 
 /** The values of variables, by name. */
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -115,6 +116,7 @@ function evaluate(parts: readonly Part[], lookUp: LookUp, unset: string[]): stri
 
 function textOf({ name, operator, word }: Exclude<Part, string>, lookUp: LookUp, unset: string[]): string {
   const value = lookUp(name)
+  if (dismissPromise(value)) throw new TypeError('interpolate: variables returned a promise; make it synchronous')
   switch (operator) {
     case undefined:
       if (value === undefined && !unset.includes(name)) unset.push(name)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Slab } from '../../lib/base/slab.js'
+import { Slab } from '../../../lib/protocol/security/slab.js'
 
 t.test('pieces of any size never overlap, and keep little other memory alive', async (t) => {
   const slab = new Slab()

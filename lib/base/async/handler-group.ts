@@ -1,0 +1,84 @@
+/**
+ * Finds out whether one of the app's handlers waits for itself, as with `await worker.stop()` inside a job.
+ *
+ * V8's async stack trace lists the functions that await the running one, and costs nothing until it is read. AsyncLocalStorage
+ * would slow every promise of the process before Node 24. The trace ends at a promise with several consumers, so callers still
+ * need their time limits.
+ */
+import { randomUUID } from 'node:crypto'
+import { setImmediate } from '../timers.js'
+
+/** The running calls of one handler. */
+export class HandlerGroup {
+  /** The name of `run` in stack traces. It is random, because a bundler may load two copies of this module. */
+  readonly frame = `skein_${randomUUID().slice(-12)}`
+  #running = 0
+  readonly #waiting: (() => void)[] = []
+
+  constructor() {
+    Object.defineProperty(this.run, 'name', { value: this.frame })
+  }
+
+  readonly run = async <T>(handler: () => T): Promise<Awaited<T>> => {
+    this.#running++
+    try {
+      return await handler()
+    } finally {
+      this.#running--
+      this.#releaseWaiting()
+    }
+  }
+
+  get isRunning(): boolean {
+    return this.#running > 0
+  }
+
+  /** For a running call. Resolves when each other call has ended, or waits here too. */
+  othersEnded(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve)
+      this.#releaseWaiting()
+    })
+  }
+
+  #releaseWaiting(): void {
+    if (this.#waiting.length >= this.#running) for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+}
+
+/** Waits for a stop that waits for these handlers. One of them waits only for the rest of its group, and the stop goes on. */
+export async function awaitStop(stopping: Promise<unknown>, groups: readonly HandlerGroup[]): Promise<void> {
+  if (!groups.some(({ isRunning }) => isRunning)) return void (await stopping)
+  stopping.catch(() => {}) // thrown below
+  const caller = await awaitingGroup(groups)
+  await (caller === undefined ? stopping : Promise.race([stopping, caller.othersEnded()]))
+}
+
+/** The outermost of these groups whose handler awaits this call. */
+export async function awaitingGroup(groups: readonly HandlerGroup[]): Promise<HandlerGroup | undefined> {
+  // By then, the callers have reached their `await`.
+  await setImmediate()
+  return awaitingFunctions()
+    .flatMap((name) => groups.filter(({ frame }) => frame === name))
+    .at(-1)
+}
+
+/** Cuts the stack of a handler's error where skein's own frames begin. A synchronous call has one more of those. */
+export function handlerStack(stack: string): string {
+  const lines = stack.split('\n')
+  const at = lines.findLastIndex((line) => /^ +at .*\bskein_[0-9a-f]{12}\b/.test(line))
+  return at < 0 ? stack : lines.slice(0, lines[at]?.includes(' async ') ? at : at - 1).join('\n')
+}
+
+function awaitingFunctions(): readonly unknown[] {
+  const settings = {
+    stackTraceLimit: 200,
+    prepareStackTrace: (_error: Error, frames: NodeJS.CallSite[]) => frames.map((frame) => frame.getFunctionName()),
+  }
+  const before = Object.keys(settings).map((key) => [key, Reflect.get(Error, key)] as const)
+  // Unlike an assignment, Reflect.set does not throw under --frozen-intrinsics.
+  for (const [key, value] of Object.entries(settings)) Reflect.set(Error, key, value)
+  const { stack } = new Error()
+  for (const [key, value] of before) Reflect.set(Error, key, value)
+  return Array.isArray(stack) ? stack : []
+}

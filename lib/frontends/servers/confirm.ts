@@ -1,0 +1,22 @@
+import { SkeinError } from '../../base/errors.js'
+import { invoke, warnProcess } from '../../base/user-code.js'
+
+/**
+ * Asks the app's `confirm`. A falsy result declines. A callback that only prints the plan returns undefined, which is no reason to
+ * remove a server, and lets other changes go on.
+ * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, or what `confirm` throws
+ */
+export async function isConfirmed<Plan>(
+  o: { readonly confirm?: ((plan: Plan) => unknown) | undefined },
+  plan: Plan,
+  kind: 'change' | 'removal' = 'change',
+): Promise<boolean> {
+  if (o.confirm === undefined || o.confirm === null) return true
+  const answer = await invoke('confirm', () => o.confirm?.(structuredClone(plan)))
+  if (answer !== undefined) return Boolean(answer)
+  const mistake = 'confirm returned undefined instead of true or false'
+  if (kind === 'removal')
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${mistake}; nothing was removed`, { option: 'confirm' })
+  warnProcess(`${mistake}; the change goes on`)
+  return true
+}

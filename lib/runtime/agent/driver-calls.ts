@@ -1,0 +1,57 @@
+/** Calls the methods of a driver on which the start of its peer depends. */
+import { whenAborted } from '../../base/async/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { invoke, kindOf, warnIfSlow } from '../../base/user-code.js'
+import type { RuntimeDriver } from '../drivers/driver.js'
+import { within } from './waits.js'
+
+/** A driver's call that takes longer counts as hung. This leaves time to boot a virtual machine. */
+export const driverCallMs = 300_000
+const stopWaitMs = 5_000
+
+export interface DriverCaller {
+  readonly clock: Clock
+  readonly logger: Logger
+  /** Aborts when the peer stops. */
+  readonly signal: AbortSignal
+}
+
+/** Logs a call that fails or takes long. @throws {SkeinError} ERR_SKEIN_TIMEOUT, ERR_SKEIN_ABORTED, or what the call throws */
+export async function callDriver<T>(
+  driver: RuntimeDriver,
+  method: keyof RuntimeDriver,
+  call: () => Promise<T>,
+  { clock, logger, signal }: DriverCaller,
+): Promise<T> {
+  if (driver.isSelfSupervised) return await call()
+  const name = `driver ${driver.name}: ${method}`
+  // A call that is about to finish may do so before the peer closes its driver.
+  const [abandoned, done] = [new AbortController(), new AbortController()]
+  const unlisten = whenAborted(signal, () =>
+    whenAborted(
+      done.signal,
+      clock.after(stopWaitMs, () => abandoned.abort()),
+    ),
+  )
+  try {
+    const result = within(clock, driverCallMs, invoke(name, call), abandoned.signal, name)
+    return await warnIfSlow(name, result, clock, (message) => logger.warn({ driver: driver.name }, message))
+  } catch (error) {
+    if (!signal.aborted) logger.warn({ driver: driver.name, why: messageOf(error) }, `${name} failed`)
+    throw error
+  } finally {
+    unlisten()
+    done.abort()
+  }
+}
+
+/** Checks the result of `recover` or `kept`. */
+export function byTask<T>(method: 'recover' | 'kept', result: ReadonlyMap<string, T> | undefined): ReadonlyMap<string, T> {
+  try {
+    return new Map(result)
+  } catch (cause) {
+    throw new TypeError(`${method}: expected a Map by task id, got ${kindOf(result)}`, { cause })
+  }
+}

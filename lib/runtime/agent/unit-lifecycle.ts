@@ -1,0 +1,191 @@
+/** Starts and stops one unit. A driver may be untyped code that is late, fails halfway or hangs. Whatever was started is stopped. */
+import { abortable, whenAborted } from '../../base/async/abort.js'
+import type { Clock } from '../../base/clock.js'
+import { messageOf, SkeinError } from '../../base/errors.js'
+import type { Logger } from '../../base/logger.js'
+import { settlesWithin } from '../../base/pause.js'
+import { invoke, kindOf, warnIfSlow } from '../../base/user-code.js'
+import { parseTaskText } from '../../model/legacy-text/tasks.js'
+import type { TaskReason } from '../../model/reasons/task.js'
+import type { AssignedTask } from '../../protocol/contract/peers/session.js'
+import type { Unit, UnitEnd } from '../drivers/driver.js'
+import { driverCallMs } from './driver-calls.js'
+import type { TaskEnd } from './task-states.js'
+import { within } from './waits.js'
+
+/** Longer state messages are truncated. */
+export const messageMaxChars = 1_000
+/** Where the agent cannot wait for ever, it gives up on a unit this long after its grace period. */
+export const stopExtraMs = 5_000
+
+const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
+
+interface LifecycleOptions {
+  readonly task: AssignedTask
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+export class UnitLifecycle {
+  readonly unit: Unit
+  readonly #options: LifecycleOptions
+  /** Fires when the agent no longer waits for the driver. */
+  readonly #overdue: AbortSignal
+  /** Set while `start` is pending, and no stop is scheduled for its end. Never rejects. */
+  #starting: Promise<void> | undefined
+  #isStartUnfinished = false
+  #hasCleanUpFailed = false
+  #isRemoved = false
+
+  constructor(unit: Unit, options: LifecycleOptions, overdue: AbortSignal) {
+    this.unit = unit
+    this.#options = options
+    this.#overdue = overdue
+  }
+
+  /** Rejects as soon as the signal aborts, and the caller then stops the unit. After any other failure, it is stopped already. */
+  async start(signal: AbortSignal, onDelay: (why: string) => void): Promise<void> {
+    if (this.unit.isSelfSupervised) return await abortable(this.unit.start(signal, onDelay), signal, 'start')
+    const [{ clock }, own] = [this.#options, new AbortController()]
+    whenAborted(signal, () => own.abort(signal.reason))
+    const cancelLimit = clock.after(driverCallMs, () =>
+      own.abort(new Error(`unit.start did not finish within ${driverCallMs / 1_000} s`)),
+    )
+    let isExplained = false
+    const started = invoke('unit.start', () =>
+      this.unit.start(own.signal, (why) => {
+        isExplained = true
+        cancelLimit()
+        onDelay(why)
+      }),
+    )
+    const settled = (): void => {
+      this.#starting = undefined
+    }
+    this.#starting = started.then(settled, settled)
+    this.#isStartUnfinished = true
+    try {
+      await warnIfSlow('unit.start', abortable(started, own.signal, 'start'), clock, (message) => {
+        if (isExplained) return
+        this.#warn(message)
+        onDelay(message)
+      })
+      this.#isStartUnfinished = false
+    } catch (error) {
+      if (signal.aborted) throw error
+      own.abort(error)
+      this.#warn('unit.start failed', own.signal.reason)
+      await this.#cleanUp()
+      throw own.signal.reason
+    } finally {
+      cancelLimit()
+    }
+  }
+
+  /** Gives a pending `start` time to settle, so that `stop` finds what it has launched. Undefined if none is pending. */
+  awaitStart(withinMs: number, hurry: AbortSignal): Promise<unknown> | undefined {
+    return (
+      this.#starting &&
+      settlesWithin(abortable(this.#starting, AbortSignal.any([hurry, this.#overdue]), 'start'), this.#options.clock, withinMs)
+    )
+  }
+
+  /** Checks a result of `wait`. Without an exit code the program may still run, so the unit is stopped. */
+  async ended(result: UnitEnd): Promise<TaskEnd> {
+    if (exitCodeOf(result) === undefined) await this.#cleanUp()
+    return endOf(result)
+  }
+
+  /** @throws what `unit.stop` throws, or ERR_SKEIN_ABORTED once the agent no longer waits */
+  async stop(): Promise<TaskEnd> {
+    const { clock, task } = this.#options
+    const patiently = <T>(name: string, call: Promise<T>): Promise<T> =>
+      warnIfSlow(name, abortable(call, this.#overdue, 'stop'), clock, (message) => this.#warn(message), task.spec.stopGraceMs)
+    await patiently('unit.stop', this.#callStop())
+    const end = endOfUnit(this.unit)
+    try {
+      // The `wait` of a unit that has never run may never resolve.
+      return endOf(await (this.#isStartUnfinished ? this.#bounded('unit.wait', end) : patiently('unit.wait', end)))
+    } catch (error) {
+      if (this.#overdue.aborted) throw error
+      return { code: 1, reason: driverReason(error) }
+    }
+  }
+
+  async remove(): Promise<void> {
+    if (this.#hasCleanUpFailed) await this.#cleanUp()
+    this.#isRemoved = true
+    const removed = invoke('unit.remove', () => this.unit.remove())
+    await (this.unit.isSelfSupervised ? removed : this.#bounded('unit.remove', removed))
+  }
+
+  #callStop(): Promise<void> {
+    if (this.#starting !== undefined) void this.#stopAgainAfter(this.#starting)
+    this.#starting = undefined
+    return invoke('unit.stop', () => this.unit.stop(this.#options.task.spec.stopGraceMs))
+  }
+
+  async #stopAgainAfter(starting: Promise<void>): Promise<void> {
+    this.#warn('unit.start ignores its signal; the unit is stopped now, and again when its start has finished')
+    await starting
+    await this.#cleanUp()
+    if (this.#isRemoved) await this.remove().catch((error: unknown) => this.#warn('unit.remove failed', error))
+  }
+
+  /** Stops a unit that may have no program. Its `stop` may then fail every time, which must not block the task. Never rejects. */
+  async #cleanUp(): Promise<void> {
+    try {
+      await this.#bounded('unit.stop', this.#callStop())
+      this.#hasCleanUpFailed = false
+    } catch (error) {
+      this.#hasCleanUpFailed = true
+      if (!this.#overdue.aborted) this.#warn('unit.stop failed, so the task may still run', error)
+    }
+  }
+
+  #bounded<T>(name: string, call: Promise<T>): Promise<T> {
+    const { clock, task } = this.#options
+    return within(clock, task.spec.stopGraceMs + stopExtraMs, call, this.#overdue, name)
+  }
+
+  #warn(message: string, error?: unknown): void {
+    const { logger, task } = this.#options
+    logger.warn(
+      { task: task.id, ...(error !== undefined && { why: messageOf(error) }) },
+      `driver ${task.spec.driver}: ${message}`,
+    )
+  }
+}
+
+/** Calls `wait`, and names it in its error. */
+export function endOfUnit(unit: Unit): Promise<UnitEnd> {
+  return invoke('unit.wait', () => unit.wait()).catch((cause: unknown) => {
+    throw new Error(`unit.wait threw: ${messageOf(cause)}`, { cause })
+  })
+}
+
+/** A missing exit code counts as a failure. */
+function endOf(end: UnitEnd): TaskEnd {
+  const code = exitCodeOf(end)
+  const why = end?.why ?? (code === undefined ? `unit.wait gave no exit code: expected { code }, got ${kindOf(end)}` : undefined)
+  return { code: code ?? 1, ...(why !== undefined && { reason: driverReason(why) }) }
+}
+
+function exitCodeOf(end: UnitEnd | number | undefined): number | undefined {
+  const code = typeof end === 'number' ? end : end?.code
+  return Number.isSafeInteger(code) ? code : undefined
+}
+
+/** Validates a unit, because drivers may be untyped third-party code. @throws {SkeinError} ERR_SKEIN_TASK_REJECTED */
+export function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): Unit {
+  const has = (name: keyof Unit): boolean => typeof (unit as Partial<Unit> | undefined)?.[name] === 'function'
+  if (unitParts.every(has)) return unit
+  const missing = unitParts.filter((name) => !has(name)).join(', ')
+  const words = `driver ${driver}: what prepare() resolved with is no unit: it has no ${missing}`
+  throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
+}
+
+/** The driver interface carries text, of any length. */
+export function driverReason(why: unknown): TaskReason {
+  return parseTaskText(messageOf(why).slice(0, messageMaxChars))
+}

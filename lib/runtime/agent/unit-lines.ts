@@ -1,0 +1,18 @@
+import { kindOf, warnOfFailure } from '../../base/user-code.js'
+import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
+import type { Unit } from '../drivers/driver.js'
+
+/** Reads a custom driver's `logs`, which may be async by mistake. A failure is also a warning, since the reader may be the node. */
+export async function* checkedLines(unit: Unit, options: LogOptions): AsyncGenerator<UnitLogLine> {
+  try {
+    const lines = (await Promise.resolve(unit.logs(options))) ?? []
+    if (typeof lines !== 'object') throw new TypeError(`expected an async iterable of lines, got ${kindOf(lines)}`)
+    for await (const line of lines) {
+      if (line?.text === undefined) throw new TypeError(`expected each line as { stream, at, text }, got ${kindOf(line)}`)
+      yield line
+    }
+  } catch (error) {
+    if (!options.signal?.aborted) warnOfFailure('unit.logs', error)
+    throw error
+  }
+}
