@@ -30,6 +30,7 @@ const coveredInCi = [
   'cluster/apps/cache', // virtual/cache and cluster/apps/keyv
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
+  'virtual/callbacks/all', // virtual/callbacks/sample
   'virtual/elections', // features/problems/failovers
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention

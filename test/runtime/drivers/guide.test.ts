@@ -1,7 +1,7 @@
 // Runs the files of docs/guides/write-a-driver.md.
 import '../../support/short-watch.js'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -14,13 +14,32 @@ t.setTimeout(120_000)
 for (const [, name = '', code = ''] of page('guides/write-a-driver').matchAll(/^```js\n\/\/ (\S+)\n([\s\S]*?)^```$/gm))
   writeFileSync(join(cwd, name), code)
 
-async function outputOf(file: string): Promise<string> {
-  return (await promisify(execFile)(process.execPath, [file], { cwd, timeout: 100_000 })).stdout
+async function outputOf(...args: string[]): Promise<string> {
+  return (await promisify(execFile)(process.execPath, args, { cwd, timeout: 100_000 })).stdout
 }
 
 t.test("the guide's driver runs a service with a volume, and passes the contract suite", async (t) => {
-  const [app, suite] = await Promise.all([outputOf('app.mjs'), outputOf('thread-driver.test.mjs')])
+  const [app, suite] = await Promise.all([outputOf('app.mjs'), outputOf('--test-reporter=tap', 'thread-driver.test.mjs')])
   t.equal(app, `my notes are in ${join('volumes', 'notes')}\none\n`)
-  t.match(suite, /ok \d+ - mounts: a task reads what an earlier task wrote/)
+  t.match(suite, /^ok \d+ - thread: does what it declares/m)
   t.notMatch(suite, /not ok/)
+})
+
+function edit(file: string, from: string, to: string): void {
+  writeFileSync(join(cwd, file), readFileSync(join(cwd, file), 'utf8').replace(from, to))
+}
+
+t.test('under Vitest, the suite passes other tests, and fails a driver that starts late', async (t) => {
+  edit('thread-driver.test.mjs', "'node:test'", "'vitest'")
+  edit('thread-driver.mjs', 'signal.throwIfAborted()', '$&; for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate)')
+  const vitest = [
+    join(root, 'node_modules', 'vitest', 'vitest.mjs'),
+    'run',
+    '--no-cache',
+    '--reporter=tap-flat',
+    '--testTimeout=60000',
+  ]
+  const output = await outputOf(...vitest, '-t', 'exit code 42|start late').catch((error: { stdout: string }) => error.stdout)
+  t.match(output, /^ok .*reports exit code 42 # time/m)
+  t.match(output, /^not ok .*does not start late[\s\S]*start must not succeed after stop/m)
 })

@@ -1,0 +1,215 @@
+/** Mistakes that only one callback can make, or that depend on timing. */
+import t, { type Test } from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
+import { logLine } from '../../../lib/base/loggers.js'
+import { createCache } from '../../../lib/features/cache/index.js'
+import { createQueue } from '../../../lib/features/queues/index.js'
+import { isConfirmed } from '../../../lib/frontends/servers/confirm.js'
+import { MemoryFiles } from '../../../lib/raft/wal/index.js'
+import { createPeer, eventually, freshDir, pass, startPeer } from '../support.js'
+import { firstTask, toyDriver, toySpec } from './drivers.js'
+import { counter, joinBySnapshot, startRaft } from './machines.js'
+
+t.setTimeout(120_000)
+
+const never = () => new Promise<never>(() => {})
+
+function setUp(t: Test) {
+  const messages: string[] = []
+  t.capture(process, 'emitWarning', (warning: unknown) => void messages.push(String(warning)))
+  const log = (o: object, message: string): void => void messages.push(logLine(o, message))
+  return {
+    said: () => messages.join('\n'),
+    logger: { ...silentLogger, warn: log, error: log },
+    atEnd: (act: () => unknown) => t.teardown(act),
+  }
+}
+
+for (const [delayMs, ending, order] of [
+  [3_000, 'removal', 'started stop ended'],
+  [3_000, 'peer.stop', 'started stop ended'],
+  [40_000, 'removal', 'stop ended started stop'],
+  [40_000, 'peer.stop', 'stop ended started stop'],
+] as const)
+  t.test(`a unit that starts ${delayMs} ms into a ${ending} is stopped`, async (t) => {
+    const calls: string[] = []
+    const { driver, running } = toyDriver(({ start, stop }) => ({
+      start: () => pass(delayMs).then(() => calls.push('started') && start?.()),
+      stop: () => calls.push('stop') && stop?.(),
+    }))
+    const peer = await startPeer(t, { drivers: [driver] })
+    await peer.services.create(toySpec)
+    await eventually('it starts', async () => (await firstTask(peer))?.observed === 'starting')
+    await (ending === 'removal' ? peer.services.remove('web', { wait: true }) : peer.stop())
+    calls.push('ended')
+    await pass(delayMs)
+    t.same([calls.join(' '), running.size], [order, 0])
+  })
+
+const failures: [string, Parameters<typeof toyDriver>[0], RegExp][] = [
+  [
+    'start launches and then throws',
+    ({ start }) => ({ start: () => start?.() ?? Promise.reject(new Error('no port')), wait: never }),
+    /no port/,
+  ],
+  ['start launches and then hangs', ({ start }) => ({ start: () => start?.() ?? never() }), /unit\.start did not finish/],
+  [
+    'start and stop both throw',
+    () => ({ start: () => Promise.reject(new Error('no port')), stop: () => Promise.reject(new Error('no child')) }),
+    /no port/,
+  ],
+  ['wait returns nothing at once', () => ({ wait() {} }), /unit\.wait gave no exit code/],
+]
+for (const [name, change, why] of failures)
+  t.test(`if ${name}, the task fails and nothing runs`, async (t) => {
+    const { driver, running } = toyDriver(change)
+    const peer = await startPeer(t, { drivers: [driver] })
+    await peer.services.create(toySpec)
+    if (name.endsWith('hangs')) await pass(300_000)
+    await eventually('it fails', async () => (await firstTask(peer))?.observed === 'failed')
+    t.match([await firstTask(peer), running.size], [{ why }, 0])
+  })
+
+t.test('a wait that resolves with 0 completes its task', async (t) => {
+  const peer = await startPeer(t, { drivers: [toyDriver(() => ({ wait: async () => 0 })).driver] })
+  await peer.services.create(toySpec)
+  await eventually('it ends', async () => (await firstTask(peer))?.exitCode !== undefined)
+  t.match(await firstTask(peer), { observed: 'complete', exitCode: 0 })
+})
+
+t.test('a recover that hangs fails createPeer', async (t) => {
+  await t.rejects(createPeer({ drivers: [toyDriver(undefined, () => ({ recover: never })).driver] }), /driver toy: recover/)
+})
+
+t.test('a stop inside a handler waits for the other jobs, and a stop outside waits for all', async (t) => {
+  const [queue, order] = [createQueue<number>(await startPeer(t, {}), 'mail'), [] as string[]]
+  let outside: Promise<unknown> | undefined
+  for (const delayMs of [1_000, 2_000, 3_000]) await queue.add(delayMs, { id: `${delayMs}` })
+  const worker = queue.work(
+    async ({ data }) => {
+      await pass(data)
+      outside ??= worker.stop().then(() => order.push('stopped'))
+      if (data < 3_000) await worker.stop()
+      await pass(1)
+      order.push(`${data}`)
+    },
+    { concurrency: 3 },
+  )
+  await queue.result('1000')
+  await outside
+  t.same(order, ['3000', '1000', '2000', 'stopped'])
+})
+
+t.test("a failed job's stack has only the app's frames", async (t) => {
+  const { said, logger } = setUp(t)
+  const queue = createQueue<boolean>(await startPeer(t, { logger }), 'mail')
+  queue.work(async function render({ data: isLate }) {
+    if (isLate) await pass(2_000)
+    throw new Error('bad page')
+  })
+  for (const isLate of [false, true]) {
+    await queue.add(isLate, { id: `${isLate}`, attemptsMax: 1 })
+    await t.rejects(queue.result(`${isLate}`), { cause: { stack: /^Error: bad page\n +at render .*$/ } })
+  }
+  t.match(said(), /at render/)
+  t.notMatch(said(), /features.queues/)
+})
+
+t.test('a generator is no handler', async (t) => {
+  const [peer, refused] = [await startPeer(t, {}), /is a generator/]
+  async function* body() {}
+  const queue = createQueue(peer, 'mail')
+  t.throws(() => queue.work(body), refused)
+  t.throws(() => peer.singleton('one', body.bind(undefined)), refused)
+  t.throws(() => peer.cron('one', '* * * * *', body), refused)
+  await t.rejects(peer.locks.with('door', body), refused)
+  await t.rejects(createCache(peer, 'pages').getOrSet('a', body), refused)
+  queue.work(() => body())
+  await queue.add({}, { id: 'a', attemptsMax: 1 })
+  await t.rejects(queue.result('a'), refused)
+})
+
+t.test('a loader that asks for its own key fails, and other callers still share a slow load', async (t) => {
+  const cache = createCache<number>(await startPeer(t, {}), 'pages')
+  const get = (key: string, next: string): Promise<number> => cache.getOrSet(key, () => get(next, key))
+  await t.rejects(get('a', 'a'), /load asks for its own key/)
+  await t.rejects(get('b', 'c'), /load asks for its own key/)
+  let loads = 0
+  t.same(await Promise.all([1, 2].map(() => cache.getOrSet('d', () => pass(3_000).then(() => ++loads)))), [1, 1])
+})
+
+t.test('a restore that reads nothing is reported, and the snapshot survives it', async (t) => {
+  const careless = () => ({ ...counter(), async restore() {} })
+  await t.test('skein/raft', async (t) => {
+    const [world, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
+    for (const stateMachine of [counter(), careless(), counter()]) {
+      const raft = await startRaft(world, { files, stateMachine })
+      results.push(
+        await raft.apply({}),
+        await raft.snapshot().then(
+          () => 'taken',
+          () => 'refused',
+        ),
+      )
+      await raft.stop()
+    }
+    t.same(results, [1, 'taken', 1, 'refused', 3, 'taken'])
+    t.match(world.said(), /restore returned without reading/)
+  })
+  await t.test('replicate', async (t) => {
+    const [{ said, logger }, dir, results] = [setUp(t), freshDir(t), [] as unknown[]]
+    for (const machine of [careless(), careless(), counter()]) {
+      const peer = await startPeer(t, { dir, logger })
+      const handle = await peer.replicate('count', { ...machine, apply: () => void machine.state.count++ })
+      await handle.propose({})
+      results.push(await handle.query({}))
+      await peer.stop()
+    }
+    t.same(results, [1, 1, 3])
+    t.match(said(), /restore returned without reading/)
+  })
+})
+
+t.test('a restore that hangs does not hold up the stop of its member', async (t) => {
+  const world = setUp(t)
+  const { follower } = await joinBySnapshot(world, { ofFollower: { stateMachine: { ...counter(), restore: never } } })
+  await eventually('it is reported', async () => world.said().includes('restore has not finished'))
+  await follower.stop()
+  t.equal(await follower.ended, undefined)
+})
+
+t.test('Raft shares neither frames nor its configuration with the app', async (t) => {
+  const world = setUp(t)
+  const { leader, follower, state } = await joinBySnapshot(world, {})
+  await eventually('it has the snapshot', async () => state.count === 1)
+  for (const { voters } of [leader.status().conf, await leader.addLearner(3)]) (voters as number[]).pop()
+  await leader.apply({})
+  t.same([await follower.read(() => state.count), leader.status().conf.voters], [2, [1]])
+  follower.receive('1' as never, Buffer.of(0))
+  t.match(world.said(), /raft\.receive .* the sender's id as a number/)
+})
+
+t.test('Raft accepts an ArrayBuffer from encode, and refuses bytes that do not decode', async (t) => {
+  const machine = counter()
+  const encode = (text: string) => new TextEncoder().encode(text).buffer
+  const raft = await startRaft(setUp(t), { stateMachine: { ...machine, codec: { ...machine.codec, encode } } })
+  await t.rejects(raft.apply('{'), { code: 'ERR_SKEIN_MACHINE_FAILED', detail: { step: 'decode' } })
+  t.equal(await raft.apply('{}'), 1)
+})
+
+t.test('an apply that throws undefined stops its member with an error, and no retry is advised', async (t) => {
+  const thrown: unknown = undefined
+  const apply = () => {
+    throw thrown
+  }
+  const raft = await startRaft(setUp(t), { stateMachine: { ...counter(), apply } })
+  await t.rejects(raft.apply({}), {
+    code: 'ERR_SKEIN_OUTCOME_UNKNOWN',
+    message: /Fix stateMachine\.apply, then restart the peer$/,
+  })
+  t.match(await raft.ended, { message: 'stateMachine.apply threw undefined' })
+})
+
+t.test('every falsy answer but undefined declines a change of servers', async (t) => {
+  for (const answer of [false, null, '', 0]) t.equal(await isConfirmed({ confirm: () => answer }, {}), false)
+})

@@ -1,0 +1,192 @@
+/** The callbacks of deploys, uploads, volumes, backups, stack files and servers. */
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { Readable } from 'node:stream'
+import { outlastingOutages, targetOutage } from '../../../lib/features/backup/off-site/outages.js'
+import { imagesClient } from '../../../lib/features/images/client.js'
+import { interpolate, loadEnvFile, loadStack } from '../../../lib/features/stacks/compose/index.js'
+import { isConfirmed } from '../../../lib/frontends/servers/confirm.js'
+import { removeServers } from '../../../lib/frontends/servers/index.js'
+import type { Peer } from '../../../lib/index.js'
+import { FileHost } from '../file-hosts.js'
+import { clock, freshDir } from '../support.js'
+import { all, awaited, badResult, type Cell, cancelling, failing, type Outcomes, type Row, synchronous } from './table.js'
+
+const web = { name: 'web', task: { command: ['sleep'] }, update: { monitorMs: 0 } }
+const stackText = JSON.stringify({ services: { web: { command: 'sleep' } } })
+
+function dirWith({ t }: Cell, files: Record<string, string>): string {
+  const dir = freshDir(t)
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text, { mode: 0o755 })
+  return dir
+}
+
+const stackOf = (cell: Cell) => ({ name: 'shop', file: join(dirWith(cell, { 'stack.yml': stackText }), 'stack.yml') })
+
+function onPeer(covers: string[], named: RegExp, outcomes: Outcomes, use: (peer: Peer, cell: Cell) => Promise<unknown>): Row {
+  return { covers, named, outcomes, run: async (cell) => await use(await cell.startPeer(), cell) }
+}
+
+/** The peer has the volume `data`. */
+function onVolume(covers: string[], named: RegExp, use: (peer: Peer, cell: Cell) => Promise<unknown>): Row {
+  async function run(cell: Cell): Promise<void> {
+    const host = new FileHost(cell.t)
+    const peer = await cell.startPeer({ dir: freshDir(cell.t), drivers: [host.driver()] })
+    const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
+    await peer.services.create(
+      { ...web, task: { image: `registry.test/app@sha256:${'0'.repeat(64)}`, command: ['serve'], mounts } },
+      { wait: true },
+    )
+    host.write('data/rows', 'order')
+    await use(peer, cell)
+  }
+  return { covers, named, outcomes: cancelling, run }
+}
+
+/** A stand-in for ssh reports that the server is down, so a removal only forgets it. */
+function serverRow(option: string, outcomes: Outcomes): Row {
+  async function run(cell: Cell): Promise<void> {
+    const { PATH } = process.env
+    process.env.PATH = dirWith(cell, { ssh: '#!/bin/sh\necho "Connection refused" >&2\nexit 255\n' }) + delimiter + PATH
+    cell.atEnd(() => Object.assign(process.env, { PATH }))
+    const targets = ['root@one.invalid']
+    const { isApplied, plan } = await removeServers({
+      targets,
+      context: { connect: '', targets },
+      force: true,
+      [option]: cell.faulty(() => true),
+    })
+    assert.deepEqual([isApplied, plan.servers[0]?.target], [true, targets[0]])
+  }
+  return { covers: [`ChangeOptions.${option}`], named: new RegExp(option), outcomes, run }
+}
+
+const asked = { ...awaited, ...badResult('fails') }
+
+export const operationRows: readonly Row[] = [
+  onPeer(['DeployOptions.confirm'], /not confirmed/, asked, async (peer, cell) => {
+    await peer.stacks.deploy(stackOf(cell), { confirm: cell.faulty(() => true) })
+    assert.equal((await peer.services.get('shop_web')).running, 1)
+  }),
+  onPeer(['RemoveStackOptions.confirm'], /not confirmed/, asked, async (peer, cell) => {
+    await peer.stacks.deploy(stackOf(cell))
+    await peer.stacks.remove('shop', { confirm: cell.faulty(() => true) })
+    assert.deepEqual((await peer.services.list()).items, [])
+  }),
+  onPeer(['LongCall.onProgress', 'RestoreVolumesOptions.onProgress'], /onProgress/, failing('warns'), async (peer, cell) => {
+    await peer.stacks.deploy(stackOf(cell), { onProgress: cell.faulty() })
+    assert.equal((await peer.services.get('shop_web')).running, 1)
+  }),
+  onPeer(
+    ['SendOptions.onProgress', 'TransferOptions.onProgress', 'BuildOptions.onProgress'],
+    /onProgress/,
+    cancelling,
+    (peer, cell) =>
+      peer.services.sendFiles(
+        { ...web, task: { ...web.task, files: dirWith(cell, { page: 'hello' }) } },
+        { onProgress: cell.faulty() },
+      ),
+  ),
+  onPeer(
+    ['Services.update(change)'],
+    /services\.update/,
+    { ...synchronous, ...badResult('fails') },
+    async ({ services }, { faulty }) => {
+      await services.create(web)
+      await services.update(
+        'web',
+        faulty((spec: object) => ({ ...structuredClone(spec), labels: { a: 'b' } })),
+      )
+      assert.equal((await services.get('web')).spec.labels?.a, 'b')
+    },
+  ),
+  onVolume(['TransferCall.onProgress', 'DrainCall.onProgress'], /onProgress/, (peer, { faulty }) =>
+    all(peer.volumes.export('data', { onProgress: faulty() })),
+  ),
+  onVolume(['ExportCall.onBytes'], /onBytes/, (peer, { faulty }) => all(peer.volumes.export('data', { onBytes: faulty() }))),
+  onVolume(['ImportCall.onBytes'], /onBytes/, async ({ volumes }, { faulty }) =>
+    volumes.import('other', Readable.from(await all(volumes.export('data'))), { onBytes: faulty() }),
+  ),
+  onVolume(
+    ['BackupOptions', 'ExportCall', 'ImportCall', 'Images.pin(o)', 'RestoreRunOptions', 'StackMoveOptions', 'WarningCall'].map(
+      (owner) => `${owner}.onWarning`,
+    ),
+    /onWarning/,
+    (peer, { faulty }) => all(peer.backup({ passphrase: 'correct horse battery', onWarning: faulty() })),
+  ),
+  {
+    covers: ['BuildOptions.onOutput'],
+    named: /onOutput/,
+    outcomes: cancelling,
+    run(cell) {
+      const verbs: string[] = []
+      const call = async (verb: string) => verbs.push(verb) && { lines: ['step 1'], next: 1, end: {} }
+      cell.atEnd(() => assert.equal(verbs.at(-1), 'builds.end'))
+      const context = dirWith(cell, { Dockerfile: 'FROM scratch' })
+      return imagesClient({ call } as never).images.build({ image: 'app', context }, { onOutput: cell.faulty() })
+    },
+  },
+  {
+    covers: ['BackupRunOptions.onRetry'],
+    named: /onRetry/,
+    outcomes: cancelling,
+    run({ faulty }) {
+      let tries = 0
+      const list = async () => (tries++ === 0 ? Promise.reject(targetOutage('bucket', 'is down')) : [])
+      return outlastingOutages({ list } as never, clock, faulty()).list('')
+    },
+  },
+  {
+    covers: ['LoadStackOptions.read'],
+    named: /the option read/,
+    outcomes: asked,
+    async run({ faulty }) {
+      const read = faulty((file: string) => Buffer.from(file.endsWith('.yml') ? stackText : ''))
+      assert.equal((await loadStack('stack.yml', { stack: 'shop', read })).services.length, 1)
+    },
+  },
+  {
+    covers: ['loadEnvFile.read'],
+    named: /the option read/,
+    outcomes: asked,
+    run: async ({ faulty }) =>
+      assert.equal((await loadEnvFile('.env', { env: {}, read: faulty(() => Buffer.from('A=b')) })).vars.A, 'b'),
+  },
+  ...['nodes', 'services'].map(
+    (option): Row => ({
+      covers: [`LoadStackOptions.${option}`, `LoadStackTextOptions.${option}`],
+      named: new RegExp(`${option}: expected`),
+      outcomes: asked,
+      run(cell) {
+        const text = JSON.stringify({
+          services: { web: { build: '.', command: 'serve', volumes: ['data:/data'] } },
+          volumes: { data: {} },
+        })
+        const cwd = dirWith(cell, { 'stack.yml': text, Dockerfile: 'FROM scratch' })
+        const lists = { nodes: async () => [], services: async () => [], [option]: cell.faulty(() => []) }
+        return loadStack('stack.yml', { stack: 'shop', cwd, ...lists })
+      },
+    }),
+  ),
+  {
+    covers: ['interpolate(variables)'],
+    named: /interpolate: variables/,
+    outcomes: synchronous,
+    run: ({ faulty }) =>
+      interpolate(
+        '$A',
+        faulty(() => 'b'),
+      ),
+  },
+  serverRow('confirm', { ...awaited, nothing: 'fails' }),
+  serverRow('onProgress', cancelling),
+  serverRow('onContext', awaited),
+  {
+    covers: ['ChangeOptions.confirm'],
+    variant: 'of other changes',
+    named: /confirm/,
+    outcomes: { ...awaited, nothing: 'warns' },
+    run: async ({ faulty }) => assert.ok(await isConfirmed({ confirm: faulty(() => true) }, {})),
+  },
+]

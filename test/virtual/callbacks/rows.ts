@@ -1,0 +1,18 @@
+import { driverRows } from './drivers.js'
+import { handlerRows } from './handlers.js'
+import { machineRows } from './machines.js'
+import { operationRows } from './operations.js'
+import { seamRows } from './seams.js'
+
+export const rows = [...driverRows, ...handlerRows, ...machineRows, ...operationRows, ...seamRows]
+
+/** The types and members that need no row, by reason. */
+export const exemptions: Readonly<Record<string, readonly string[]>> = {
+  'only a test suite or the simulator calls it, in order to find its mistakes': [
+    ...['DriverCommands', 'DriverSuite', 'StorageSuite', 'TransportSuite', 'SuiteTest', 'SuiteRunner', 'SimCore'],
+    ...['Transport', 'Connection', 'Listener', 'Storage.batch', 'Storage.close', 'Storage.get', 'Storage.range'],
+  ],
+  'it is part of a test, which its error should fail': ['ManualClock', 'TestAuthority', 'Credentials'],
+  'skein supplies it, and a driver only passes it on': ['Unit.start(onDelay)', 'ExecOptions.onDelay'],
+  'its type is internal, and only shows through the API': ['EngineStore', 'DataHost', 'Acknowledged', 'RaftLog'],
+}

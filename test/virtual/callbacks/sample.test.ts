@@ -1,0 +1,26 @@
+/** Every public callback has a row. This file plays two columns, and `all.test.ts` plays the whole table. */
+import t from 'tap'
+import { exemptions, rows } from './rows.js'
+import { play } from './table.js'
+
+t.setTimeout(240_000)
+
+t.test('every callback in the public types has a row, or a reason to have none', async (t) => {
+  const load = (name: string) => import(new URL(`../../../../scripts/${name}.mjs`, import.meta.url).href)
+  const [{ publicCallbacks }, { openProgram }] = await Promise.all([load('api/callbacks'), load('reference/program')])
+  const found: string[] = publicCallbacks(openProgram(new Map()))
+  const listed = [...rows.flatMap(({ covers }) => covers), ...Object.values(exemptions).flat()]
+  const covers = (entry: string, name: string): boolean => name === entry || name.startsWith(`${entry}.`)
+  t.same(
+    found.filter((name) => !listed.some((entry) => covers(entry, name))),
+    [],
+    'add a row in test/virtual/callbacks',
+  )
+  t.same(
+    listed.filter((entry) => !found.some((name) => covers(entry, name))),
+    [],
+    'no row is obsolete',
+  )
+})
+
+play(t, rows, ['rejects', 'stops'])
