@@ -103,20 +103,22 @@ export const handlerRows: readonly Row[] = [
       )
     },
   },
-  {
-    covers: ['Peer.on(listener)', 'Peer.off(listener)'],
-    named: /a listener for 'member'/,
-    outcomes: { ...failing('warns'), stops: 'works' },
-    async run({ faulty, startPeer, called }) {
-      const leader = await startPeer()
-      const worker = await startPeer({ join: await leader.invite('worker') })
-      leader.on(
-        'member',
-        faulty(undefined, () => leader.stop()),
-      )
-      await Promise.all([worker.stop(), called])
-    },
-  },
+  ...(['on', 'once'] as const).map(
+    (method): Row => ({
+      covers: [`Peer.${method}(listener)`, 'Peer.off(listener)'],
+      named: /a listener for 'member'/,
+      outcomes: { ...failing('warns'), stops: 'works' },
+      async run({ faulty, startPeer, called }) {
+        const leader = await startPeer()
+        const worker = await startPeer({ join: await leader.invite('worker') })
+        leader[method](
+          'member',
+          faulty(undefined, () => leader.stop()),
+        )
+        await Promise.all([worker.stop(), called])
+      },
+    }),
+  ),
   {
     covers: ['Logger.info', 'Logger.debug', 'Logger.warn', 'Logger.error'],
     named: /the logger/,

@@ -104,14 +104,15 @@ export const operationRows: readonly Row[] = [
   onVolume(['TransferCall.onProgress', 'DrainCall.onProgress'], /onProgress/, (peer, { faulty }) =>
     all(peer.volumes.export('data', { onProgress: faulty() })),
   ),
+  onPeer(['WarningOptions.onWarning'], /onWarning/, failing('warns'), ({ services }, { faulty }) =>
+    services.create({ ...web, mode: { replicas: 1 }, autoscale: { min: 1, max: 2, queue: 'mail' } }, { onWarning: faulty() }),
+  ),
   onVolume(['ExportCall.onBytes'], /onBytes/, (peer, { faulty }) => all(peer.volumes.export('data', { onBytes: faulty() }))),
   onVolume(['ImportCall.onBytes'], /onBytes/, async ({ volumes }, { faulty }) =>
     volumes.import('other', Readable.from(await all(volumes.export('data'))), { onBytes: faulty() }),
   ),
   onVolume(
-    ['BackupOptions', 'ExportCall', 'ImportCall', 'Images.pin(o)', 'RestoreRunOptions', 'StackMoveOptions', 'WarningCall'].map(
-      (owner) => `${owner}.onWarning`,
-    ),
+    ['BackupOptions', 'ExportCall', 'ImportCall', 'RestoreRunOptions', 'StackMoveOptions'].map((owner) => `${owner}.onWarning`),
     /onWarning/,
     (peer, { faulty }) => all(peer.backup({ passphrase: 'correct horse battery', onWarning: faulty() })),
   ),
