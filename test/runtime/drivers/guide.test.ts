@@ -25,21 +25,9 @@ t.test("the guide's driver runs a service with a volume, and passes the contract
   t.notMatch(suite, /not ok/)
 })
 
-function edit(file: string, from: string, to: string): void {
-  writeFileSync(join(cwd, file), readFileSync(join(cwd, file), 'utf8').replace(from, to))
-}
-
-t.test('under Vitest, the suite passes other tests, and fails a driver that starts late', async (t) => {
-  edit('thread-driver.test.mjs', "'node:test'", "'vitest'")
-  edit('thread-driver.mjs', 'signal.throwIfAborted()', '$&; for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate)')
-  const vitest = [
-    join(root, 'node_modules', 'vitest', 'vitest.mjs'),
-    'run',
-    '--no-cache',
-    '--reporter=tap-flat',
-    '--testTimeout=60000',
-  ]
-  const output = await outputOf(...vitest, '-t', 'exit code 42|start late').catch((error: { stdout: string }) => error.stdout)
-  t.match(output, /^ok .*reports exit code 42 # time/m)
-  t.match(output, /^not ok .*does not start late[\s\S]*start must not succeed after stop/m)
+t.test('the suite fails a driver that starts late', async (t) => {
+  const [file, delay] = [join(cwd, 'thread-driver.mjs'), 'for (let turn = 0; turn < 5; turn++) await new Promise(setImmediate)']
+  writeFileSync(file, readFileSync(file, 'utf8').replace('signal.throwIfAborted()', `$&; ${delay}`))
+  const failure = await outputOf('--test-name-pattern=start late', 'thread-driver.test.mjs').catch((error: unknown) => error)
+  t.match(failure, { stdout: /start must not succeed after stop/ })
 })

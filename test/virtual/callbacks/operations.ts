@@ -105,7 +105,10 @@ export const operationRows: readonly Row[] = [
     all(peer.volumes.export('data', { onProgress: faulty() })),
   ),
   onPeer(['WarningOptions.onWarning'], /onWarning/, failing('warns'), ({ services }, { faulty }) =>
-    services.create({ ...web, mode: { replicas: 1 }, autoscale: { min: 1, max: 2, queue: 'mail' } }, { onWarning: faulty() }),
+    services.create(
+      { ...web, mode: { replicas: 1 }, autoscale: { min: 1, max: 2, queue: { name: 'mail', target: 1 } } },
+      { onWarning: faulty() },
+    ),
   ),
   onVolume(['ExportCall.onBytes'], /onBytes/, (peer, { faulty }) => all(peer.volumes.export('data', { onBytes: faulty() }))),
   onVolume(['ImportCall.onBytes'], /onBytes/, async ({ volumes }, { faulty }) =>
