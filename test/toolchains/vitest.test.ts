@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { page } from '../documents.js'
 import { installProject, run, slow } from './support.js'
 
 const dir = await installProject(t, 'vitest')
@@ -11,4 +12,13 @@ writeFileSync(join(dir, 'manual.spec.mjs'), example as string)
 t.test('Vitest runs a peer and the example of the manual without any configuration', slow, async (t) => {
   const report = await run(dir, [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json'], { TMPDIR: dir })
   t.has(JSON.parse(report), { success: true, numPassedTests: 3 })
+})
+
+t.test("Vitest runs testDriver on the guide's driver", slow, async (t) => {
+  for (const [, name = '', code = ''] of page('guides/write-a-driver').matchAll(/^```js\n\/\/ (thread\S+)\n([\s\S]*?)^```$/gm))
+    writeFileSync(join(dir, name), code.replace("'node:test'", "'vitest'"))
+  const report = await run(dir, [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--reporter=json', 'thread-driver'], {
+    TMPDIR: dir,
+  })
+  t.has(JSON.parse(report), { success: true, numPassedTests: 20 })
 })
