@@ -11,6 +11,7 @@ export const foreignText = {
     'frontends/cli/print/grade-text.ts': 1,
     'frontends/servers/remove-plan.ts': 1,
     'model/tenants/namespace-flag.ts': 1,
+    'peer/host/describe-node.ts': 1,
   },
   // File signatures, and values that only look like messages.
   formats: {
