@@ -62,7 +62,7 @@ export const foreignText = {
     'frontends/cli/program.ts': 1,
     'frontends/cli/run.ts': 1,
     'frontends/docker-api/http/body.ts': 1,
-    'frontends/servers/firewall.ts': 4,
+    'frontends/servers/firewall.ts': 5,
     'frontends/servers/inspect.ts': 1,
     'frontends/servers/ssh.ts': 7,
     'frontends/servers/tunnel.ts': 2,
