@@ -30,10 +30,10 @@ function deploy({ home, skein }: Servers, flags: readonly string[], networks?: o
     image: 'box:1',
     init: true,
     command: 'httpd -f -p 0.0.0.0:80 -h /www',
-    volumes: [`data${n}:/data`],
+    volumes: n === 1 ? ['data:/data'] : [],
     deploy: { placement: { constraints: [`node.hostname==h${n}`] } },
   })
-  const file = { name: 'pair', services: { s1: serviceOn(1), s2: serviceOn(2) }, volumes: { data1: {}, data2: {} }, networks }
+  const file = { name: 'pair', services: { s1: serviceOn(1), s2: serviceOn(2) }, volumes: { data: {} }, networks }
   writeFileSync(join(home, 'compose.yaml'), JSON.stringify(file))
   return skein(['deploy', '--yes', '--timeout', '8m', ...flags])
 }
@@ -83,6 +83,8 @@ t.test('servers are prepared by an upgrade, and when they join later', { skip, t
 
   await convertWithData(t, servers)
   await expectTraffic(t, servers, 'after the deploy')
+  await onBoth(servers, 'systemctl restart skein')
+  await expectTraffic(t, servers, 'after a restart of the peers')
   await reboot(servers)
   await expectTraffic(t, servers, 'after a reboot')
 
