@@ -16,7 +16,7 @@ const onBoth = ({ on }: Servers, script: string) => Promise.all([1, 2].map((n) =
 const prepareHost = `set -e; ufw allow 22/tcp; ufw --force enable
   mkdir -p /srv/box/bin /srv/box/www/cgi-bin; cd /srv/box; cp /bin/busybox bin; chroot . /bin/busybox --install -s /bin
   printf '#!/bin/sh\\necho; echo $REMOTE_ADDR\\n' >www/cgi-bin/caller; chmod +x www/cgi-bin/caller
-  tar -c . | docker import -c 'VOLUME /notes' - box:1`
+  tar -c . | docker import - box:1`
 
 /** Replaces the package with a local repository that has a copy of it. */
 const removeTools = `set -e; mkdir -p /srv/apt /srv/deb/DEBIAN /srv/deb/usr/bin; cp /usr/bin/wg /srv/deb/usr/bin; cd /srv/apt
@@ -25,26 +25,29 @@ const removeTools = `set -e; mkdir -p /srv/apt /srv/deb/DEBIAN /srv/deb/usr/bin;
   { dpkg-deb -f wg.deb; echo Filename: ./wg.deb; echo Size: $(wc -c <wg.deb); echo SHA256: $(sha256sum wg.deb | cut -c -64); } >Packages
   rm -f /etc/apt/sources.list.d/*; echo 'deb [trusted=yes] file:/srv/apt ./' >/etc/apt/sources.list`
 
-function deploy({ home, skein }: Servers, flags: readonly string[], networks?: object) {
+type Additions = Partial<Record<'s1' | 'volumes' | 'networks', object>>
+
+function deploy({ home, skein }: Servers, flags: readonly string[], { s1, ...more }: Additions = {}) {
   const serviceOn = (n: number) => ({
     image: 'box:1',
     init: true,
     command: 'httpd -f -p 0.0.0.0:80 -h /www',
-    volumes: n === 1 ? ['data:/data'] : [],
     deploy: { placement: { constraints: [`node.hostname==h${n}`] } },
   })
-  const file = { name: 'pair', services: { s1: serviceOn(1), s2: serviceOn(2) }, volumes: { data: {} }, networks }
+  const file = { name: 'pair', services: { s1: { ...serviceOn(1), ...s1 }, s2: serviceOn(2) }, ...more }
   writeFileSync(join(home, 'compose.yaml'), JSON.stringify(file))
   return skein(['deploy', '--yes', '--timeout', '8m', ...flags])
 }
 
 async function convertWithData(t: Test, servers: Servers): Promise<void> {
   const inTask = (script: string) => servers.on(1, `docker exec "$(docker ps -qf name=pair.s1)" sh -c '${script}'`)
-  t.match(await deploy(servers, []), { code: 0 })
+  await servers.on(1, "tar -cC /srv/box . | docker import -c 'VOLUME /notes' - notes:1")
+  const data = { s1: { image: 'notes:1', volumes: ['data:/data'] }, volumes: { data: {} } }
+  t.match(await deploy(servers, [], data), { code: 0 })
   await inTask('echo named >/data/file; echo unnamed >/notes/file')
-  t.match(await deploy(servers, ['--routed']), { code: 1, stderr: /name to pair_default_routed/ })
+  t.match(await deploy(servers, ['--routed'], data), { code: 1, stderr: /name to pair_default_routed/ })
   t.match(await servers.skein(['stack', 'stop', 'pair']), { code: 0 })
-  t.match(await deploy(servers, ['--routed', '--start'], { default: { name: 'pair_default_routed' } }), {
+  t.match(await deploy(servers, ['--routed', '--start'], { ...data, networks: { default: { name: 'pair_default_routed' } } }), {
     code: 0,
     stderr: /subnet/,
   })
