@@ -75,3 +75,17 @@ t.test('the watchdog accuses a proxy that stays silent, but not after a stall of
   await ended.promise
   t.equal(clock.pending, 0, 'an ended proxy leaves no timer')
 })
+
+t.test('a new proxy may start slowly, and then has the usual limit', async (t) => {
+  const clock = new ManualClock()
+  let [answer, accusations] = [deferred<void>(), 0]
+  const proxy = { call: (() => answer.promise) as StartedProxy['call'], ended: deferred<string>().promise }
+  watchProxy(proxy, clock, () => accusations++, undefined, { isStarting: true })
+  clock.advance(100_000)
+  t.equal(accusations, 0)
+  answer.resolve()
+  await answer.promise
+  answer = deferred()
+  clock.advance(17_000)
+  t.equal(accusations, 1)
+})

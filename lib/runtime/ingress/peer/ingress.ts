@@ -395,7 +395,7 @@ export class Ingress implements TaskTraffic {
   #spawn(): StartedProxy {
     const peer = this.#peerCalls(() => proxy === this.#proxy)
     const proxy: StartedProxy = startProxy(this.#world.identity, peer, { isKept: this.#kept !== undefined })
-    this.#watch(proxy)
+    this.#watch(proxy, { isStarting: true })
     return proxy
   }
 
@@ -412,7 +412,7 @@ export class Ingress implements TaskTraffic {
       this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
   }
 
-  #watch(proxy: StartedProxy): void {
+  #watch(proxy: StartedProxy, { isStarting = false } = {}): void {
     this.#started.add(proxy)
     let frozen: string | undefined
     void proxy.ended.then((why) => this.#proxyEnded(proxy, frozen ?? why))
@@ -420,9 +420,10 @@ export class Ingress implements TaskTraffic {
       frozen = 'it no longer responded, so the peer killed it'
       proxy.kill()
     }
-    watchProxy(proxy, this.#world.clock, kill, (closed) => {
+    const reported = (closed: readonly ClosedPort[] | undefined): void => {
       if (proxy === this.#proxy) this.#closedPorts = closed
-    })
+    }
+    watchProxy(proxy, this.#world.clock, kill, reported, { isStarting })
   }
 
   #sendState(): void {

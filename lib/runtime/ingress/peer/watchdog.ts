@@ -6,27 +6,35 @@ import type { StartedProxy } from '../start-proxy.js'
 const tickMs = 1_000
 /** With fewer, a proxy that is only overloaded would lose its connections. With more, clients hang longer. */
 const unansweredTicksMax = 15
+/** On a starved host, loading the proxy takes longer than that, and every replacement would be killed in turn. */
+const slowStartTicksMax = 120
 
-/** Pings until the proxy ends. Ticks are counted, not time, so that a stall of the peer or the host accuses nobody. */
+/**
+ * Pings until the proxy ends. Ticks are counted, not time, so that a stall of the peer or the host accuses nobody.
+ * @param isStarting Allows more time for the first response.
+ */
 export function watchProxy(
   proxy: Pick<StartedProxy, 'call' | 'ended'>,
   clock: Pick<Clock, 'after'>,
   frozen: () => void,
   reported?: (closed: readonly ClosedPort[] | undefined) => void,
+  { isStarting = false } = {},
 ): void {
+  let ticksMax = isStarting ? slowStartTicksMax : unansweredTicksMax
   let unansweredTicks = 0
   const answered = (closed?: readonly ClosedPort[]): void => {
     unansweredTicks = 0
+    ticksMax = unansweredTicksMax
     reported?.(closed ?? undefined)
   }
   const tick = (): void => {
-    if (unansweredTicks >= unansweredTicksMax) {
+    if (unansweredTicks >= ticksMax) {
       frozen()
       return
     }
     cancel = clock.after(tickMs, tick)
     if (unansweredTicks++ === 0) proxy.call('ping').then(answered, () => answered())
   }
-  let cancel = clock.after(tickMs, tick)
+  let cancel = clock.after(isStarting ? 0 : tickMs, tick)
   void proxy.ended.then(() => cancel())
 }
