@@ -16,7 +16,7 @@ function ask(name: string, from: string, shapes: readonly TaskShape[], service: 
   const common = { networks: [{ id: 'net', name: 'shop_net' }], ports: [], stack: 'shop' }
   const services = [
     { id: db, name: 'shop_db', hostname: 'db-#', ...common, ...service },
-    { id: app, name: 'shop_app', ...common },
+    { id: app, name: 'shop_app', ...common, ...(service.stack && { hostname: 'db-#' }) },
   ]
   const tasks = shapes.map((shape, at): CatalogTask => {
     const { slot = at + 1, hostname = `db-${slot}`, isHeld, ...rest } = shape
@@ -61,6 +61,7 @@ const cases: readonly (readonly [what: string, question: Parameters<typeof ask>,
   ['and so does an ordinary network', ['db', app, [ready], { isDnsrr: true }, false], 'virtual shop_db'],
   ['a slot name reaches a starting task', ['db-2', app, [ready, starting]], '2'],
   ['a ready task of the slot wins', ['db-1', app, [draining, { slot: 1 }, { ...starting, slot: 1 }]], '2'],
+  ["another stack's member does not fill an empty slot", ['db-1', app, [ready], { name: 'test_db', stack: 'test' }], ''],
   ['an empty slot is not forwarded', ['db-7', app, [ready]], ''],
   ['any host name resolves', ['mq.h2.test', app, [ready, { ...starting, hostname: 'mq.h2.test' }]], '2'],
   ['also with the network', ['db-1.shop_net', app, [ready]], '1'],

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { presentService } from '../../lib/control/manager/api/present/present.js'
+import { isProven } from '../../lib/model/tasks/rollout.js'
 import { World } from '../control/orchestrator/rollout/world.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
@@ -25,7 +26,7 @@ for (const order of ['stop-first', 'start-first'] as const) {
       const { world, deploy, unblock } = blocked(order)
       t.match(deploy(command).rollout, { phase: 'updating', reason: /n1 and n2 cannot reach each other .* UDP port 7471/ })
       t.same(world.rollout.failed, [])
-      t.ok(world.leastServing >= 3, 'a failing version reaches only one slot')
+      t.same(world.serving, ['v2', 'v2', 'v2', 'v2'], 'no member is stopped meanwhile')
       unblock()
       t.equal(world.run().rollout.phase, end)
     })
@@ -37,4 +38,34 @@ t.test('a node that is down is no broken tunnel', async (t) => {
   t.match(problem(), 'routed network net')
   world.nodeState(other, 'down')
   t.equal(problem(), undefined)
+})
+
+for (const [restart, phase] of [
+  [{}, 'updating'],
+  [{ attemptsMax: 1 }, 'rolled-back'],
+  [{ when: 'none' }, 'rolled-back'],
+] as const)
+  t.test(`a crash during an outage leaves the rollout ${phase} with the policy ${JSON.stringify(restart)}`, async (t) => {
+    const { world, other, unblock } = blocked('stop-first')
+    unblock()
+    world
+      .run(1_000)
+      .deploy('crashes', { ...onNetwork('net'), restart })
+      .run(1_000)
+    report(world, other, { obstacle: 'its routes cannot be set up' })
+    t.equal(world.run().rollout.phase, phase)
+    t.ok(world.leastServing >= 3)
+  })
+
+t.test('a service on other nodes is rolled back as usual', async (t) => {
+  const world = new World(
+    { task: { image: 'app' }, placement: { constraints: ['node.name == n3'] } },
+    { ...engineNode, level: 9 },
+  )
+  createRouted(world, 'net', '10.1.0.0/20')
+  for (const node of world.nodeIds) report(world, node)
+  report(world, world.nodeIds[0]!, { unreachable: [world.nodeIds[1]!] })
+  const agent = world.service('agent', { ...onNetwork('net'), mode: 'global' })
+  t.equal(world.run().deploy('crashes', onNetwork('net')).run().rollout.phase, 'rolled-back')
+  t.notOk(isProven(world.tables.service(agent)!), 'a first version that is cut off is not recorded as good')
 })

@@ -73,6 +73,6 @@ export const foreignText = {
     'runtime/ingress/proxy/dialer.ts': 2,
     'runtime/ingress/proxy/http/container-listeners.ts': 1,
     'runtime/ingress/proxy/names/direct-paths.ts': 1,
-    'runtime/ingress/proxy/names/firewall.ts': 1,
+    'runtime/drivers/net-tools.ts': 1,
   },
 }

@@ -103,7 +103,7 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
     if (verdict === 'good' || verdict === 'failed') return verdict === 'good' ? 'succeeded' : 'failed'
     if (!isRerun) return 'superseded'
   }
-  const { job, gate, rollout, desired, running } = presentService(view, service)
+  const { job, gate, rollout, desired, running, networkProblem } = presentService(view, service)
   if (service.spec.mode?.schedule !== undefined || job?.state === 'succeeded') return 'succeeded'
   if (job?.state === 'failed' || gate?.state === 'failed') return 'failed'
   if (service.stopped !== undefined && !isProven(service)) return service.rollout?.phase === 'paused' ? 'failed' : 'under-way'
@@ -112,5 +112,5 @@ function stateOf(view: View, { id, specVersion }: Judged, nowMs: number, moment:
   const verdict = verdictOnReplaced(view, service, nowMs)
   if (verdict === 'failed' || rollout?.phase === 'paused') return 'failed'
   const isGood = moment === 'closing' ? verdict === 'good' : isProven(service) && (moment === 'open' || running >= desired)
-  return isGood ? 'succeeded' : 'under-way'
+  return isGood && networkProblem === undefined ? 'succeeded' : 'under-way'
 }

@@ -54,8 +54,8 @@ export const reportTextMax = 400
 export interface RoutedNode {
   readonly node: string
   readonly report: RoutedReport
-  /** The leader's time when a tunnel of this node last recovered. */
-  readonly reconnectedAtMs?: number
+  /** By network id, the leader's time when the node last had a broken tunnel on it. */
+  readonly reconnectedAtMs?: Readonly<Record<string, number>>
   /** The log index of a recovery from older state, which the node must confirm. */
   readonly recoveredAt?: number
 }

@@ -13,7 +13,7 @@ import type { HostSurvey, RoutedDeps } from './deps.js'
 import { publicKeyOf, WireGuardDevice } from './device.js'
 import { Endpoints } from './endpoints.js'
 import { clashesOf, ownsAddress, reportOf } from './report.js'
-import { keepaliveEveryMs, silentMs, Tunnels } from './tunnels.js'
+import { keepaliveEveryMs, removalsOf, silentMs, Tunnels } from './tunnels.js'
 
 /** Rules that a reload of the host's firewall has removed are back within this time. */
 const repairEveryMs = 4_000
@@ -149,7 +149,13 @@ export class Router {
     if (isRepairDue) this.#repairAtMs = clock.now() + repairEveryMs
     if (isKeepaliveDue) this.#keepaliveAtMs = clock.now() + keepaliveEveryMs
     if (plan.networks.length === 0) return await this.#device.remove()
-    if (isRepairDue) await this.#device.ensure(plan)
+    try {
+      if (isRepairDue) await this.#device.ensure(plan)
+    } catch (error) {
+      // A removed node must lose its access even while the rules cannot be repaired.
+      if (this.#device.exists) await this.#device.set(removalsOf(plan.peers, await this.#device.read()))
+      throw error
+    }
     // A cloned VM boots with its original's key and plan, but without containers. It must not take the original's sessions.
     if (!isCurrent && !(await this.#device.isUsed())) return
     const state = await this.#device.read()

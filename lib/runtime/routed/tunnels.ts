@@ -40,6 +40,12 @@ export function readDump(dump: string): WireGuardState {
   return { publicKey, port: Number(port) || 0, peers }
 }
 
+/** The arguments of `wg set` that remove the peers which the plan lacks. */
+export function removalsOf(peers: readonly PlannedPeer[], state: WireGuardState): readonly string[] {
+  const planned = new Set(peers.map(({ publicKey }) => publicKey))
+  return [...state.peers.keys()].flatMap((key) => (planned.has(key) ? [] : ['peer', key, 'remove']))
+}
+
 interface Tunnel {
   receivedBytes: number
   sampledMs: number
@@ -93,9 +99,8 @@ export class Tunnels {
     state: WireGuardState,
     endpointOf: (peer: PlannedPeer) => string | undefined,
   ): readonly string[] {
-    const removed = [...state.peers.keys()].filter((key) => !this.#tunnels.has(key))
     return [
-      ...removed.flatMap((key) => ['peer', key, 'remove']),
+      ...removalsOf(peers, state),
       ...peers.flatMap((peer) => [
         ...this.#settings(peer, state.peers.get(peer.publicKey), endpointOf(peer)),
         // WireGuard sends a keepalive at once when this setting is switched on.

@@ -3,6 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { Reports } from '../../../model/tasks/reports.js'
+import { isCutOff } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Gate } from '../start-condition-state.js'
@@ -42,4 +43,9 @@ export function isHeld(context: RolloutContext): boolean {
 /** True while no task of the current version may be added, not even a canary. */
 export function isStopped({ service, gate }: RolloutContext): boolean {
   return service.rollout?.phase === 'paused' || gate.state !== 'open'
+}
+
+/** True while the tasks cannot reach each other. An update could then stop the members that hold a quorum. A rollback goes on. */
+export function awaitsNetwork({ view, service }: RolloutContext): boolean {
+  return service.rollout?.phase === 'updating' && isCutOff(view, service)
 }

@@ -44,7 +44,9 @@ function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout
     return 'seems to kill the nodes that run it'
   if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
   // A task that was cut off from the others says nothing about its version. If the version is broken, the next task fails too.
-  if (task.observed !== 'rejected' && task.createdAtMs < networkOutageEndMs(view, task)) return undefined
+  // Without a next task, the slot would stay down and the rollout would go on to the others.
+  const isRetried = task.observed === 'failed' && spec.restart.when !== 'none' && spec.restart.attemptsMax === 0
+  if (isRetried && task.createdAtMs < networkOutageEndMs(view, task)) return undefined
   if (task.observed === 'failed') return `failed: ${taskText(task)}`
   const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))
   if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}` : undefined

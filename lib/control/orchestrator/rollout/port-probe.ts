@@ -6,6 +6,7 @@ import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { TaskPort } from '../../../model/traffic/port.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/index.js'
+import { isCutOff } from '../../../protocol/store/nouns/routed/tunnels.js'
 import { portWaitOf, routedPortsOf } from '../../../protocol/store/nouns/service/port-wait.js'
 import { isServing } from '../task-facts.js'
 import { isCurrent } from '../update.js'
@@ -62,7 +63,7 @@ export function opsAfterProbe(view: View, probe: PortProbe, problems: readonly (
   const op = { op: 'service.probed', id, specVersion, task: taskId(task) } as const
   if (accepting !== undefined) return [{ ...op, state: 'accepted', why: '' }]
   const [name, { progressDeadlineMs }] = [nameOf({ view, spec }, task), policyOf(view, service, spec)]
-  if (ageMs >= progressDeadlineMs && !known?.hasFailed && rollout?.phase !== 'paused') {
+  if (ageMs >= progressDeadlineMs && !isCutOff(view, service) && !known?.hasFailed && rollout?.phase !== 'paused') {
     const limit = `${progressDeadlineMs / 1000} s (${rollout?.rollback ? 'rollback' : 'update'}.progressDeadlineMs)`
     return [{ ...op, state: 'failed', why: `${name} accepted no connection within ${limit}: ${problems[0]}` }]
   }

@@ -13,7 +13,7 @@ import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { awaitedPortsOf } from './arrivals.js'
-import { isHeld, type RolloutContext } from './context.js'
+import { awaitsNetwork, isHeld, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
 import { versionForMove } from './next-version.js'
 import { movesAllowed, orderAcrossNodes, overlapMs, stopsAllowed, updatesAllowed } from './policy.js'
@@ -124,7 +124,7 @@ function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonl
  * attempt, after all other slots.
  */
 function beginUpdates(context: RolloutContext, tally: Tally, resting: Resting): Moves['begun'] {
-  const count = isHeld(context) ? 0 : updatesAllowed(context.policy, tally)
+  const count = isHeld(context) || awaitsNetwork(context) ? 0 : updatesAllowed(context.policy, tally)
   if (count === 0) return []
   const { specVersion } = context.service
   const { worthOf, busyCount } = context.standings

@@ -3,6 +3,7 @@ import { levelOf } from '../../../model/level.js'
 import { isProven, wasUnobserved } from '../../../model/tasks/rollout.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
+import { networkOutageEndMs } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { RolloutContext } from './context.js'
 
 /** A canary is recorded again after each outage, because its proxies then count its requests anew. */
@@ -38,5 +39,10 @@ function outageEndMs({ view, service, reports, canary }: RolloutContext): number
   // A container that has ended with its engine refuses connections until the proxies learn of its end.
   for (const task of canary === undefined ? [] : view.taskCounts(service.id).failures)
     if (task.specVersion >= first && hasReason(task, 'engine-lost')) ends.push(task.observedAtMs)
+  // The requests of a canary fail while it cannot reach the rest of its routed network.
+  for (const task of canary !== undefined && view.hasRoutedNetworks ? view.tasksOfService(service.id) : []) {
+    const endMs = task.specVersion >= first && task.observed === 'running' ? networkOutageEndMs(view, task) : 0
+    if (endMs > task.createdAtMs) ends.push(endMs)
+  }
   return ends.length === 0 ? undefined : ends.reduce((a, b) => Math.max(a, b))
 }

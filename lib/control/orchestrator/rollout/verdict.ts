@@ -18,6 +18,7 @@ import type { PlanStep } from '../plan.js'
 import { isLeftUnhealthy, isServing } from '../task-facts.js'
 import type { CanaryVerdict } from './canary-verdict.js'
 import type { RolloutContext } from './context.js'
+import { awaitsNetwork } from './context.js'
 import { type Failure, nameOf } from './failure.js'
 import { hasTooManyFailures } from './policy.js'
 import { confirmAfterMs, proofOf } from './proof.js'
@@ -49,7 +50,7 @@ export function verdictOn(
   if (gate.state === 'failed') return halt(context, step, gate)
   if (failure !== undefined && hasTooManyFailures(policy, failed.size, total)) return halt(context, step, failure)
   // While its tasks cannot reach each other, a version neither passes nor fails.
-  const networkProblem = networkProblemOf(view, service)
+  const networkProblem = awaitsNetwork(context) ? networkProblemOf(view, service) : undefined
   if (networkProblem !== undefined) return record(context, rollout, { ...step, reason: networkProblem })
   if (port?.hasFailed) {
     // No task has accepted, so no policy tolerates this failure.

@@ -13,6 +13,7 @@ import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { addressSpaceOf, routedNetworksOf, unconfirmedNodes } from './queries.js'
 import { blockKey, leaseKey, routedReport } from './rows.js'
+import { brokenTunnelsOf } from './tunnels.js'
 
 export const routedOps = {
   /** Existing networks keep their subnets. */
@@ -27,14 +28,10 @@ export const routedOps = {
       const { tables } = draft
       if (tables.node(node) === undefined) return
       refuseDuplicateKey(draft, node, report.publicKey)
+      noteOutages(draft, node)
       const was = tables.routedNode(node)
       // Workers are not trusted. One must not confirm a withdrawal that has yet to happen.
       writeNode(draft, { ...was, node, report: { ...report, confirmed: Math.min(report.confirmed, draft.version) } })
-      const recovered = was?.report.unreachable.filter((other) => !report.unreachable.includes(other)) ?? []
-      for (const id of recovered.length === 0 ? [] : [node, ...recovered]) {
-        const record = tables.routedNode(id)
-        if (record !== undefined) writeNode(draft, { ...record, reconnectedAtMs: draft.atMs })
-      }
       forgetRemovedNetworks(draft)
     },
   ),
@@ -107,6 +104,18 @@ function refuseDuplicateKey({ tables }: Draft, node: string, publicKey: string):
   const name = tables.node(owner.node)?.name ?? owner.node
   const message = `node ${name} already has this WireGuard key; join this node again with an empty directory`
   throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name })
+}
+
+/** Call before the node's report changes. If that ends an outage, both of its nodes then have the time of its end. */
+function noteOutages(draft: Draft, node: string): void {
+  const { tables, atMs } = draft
+  for (const { id: network } of tables.routedNetworks()) {
+    const pairs = brokenTunnelsOf(tables, network).map(({ nodes }) => nodes.map(({ id }) => id))
+    for (const id of new Set(pairs.filter((pair) => pair.includes(node)).flat())) {
+      const record = tables.routedNode(id)
+      if (record !== undefined) writeNode(draft, { ...record, reconnectedAtMs: { ...record.reconnectedAtMs, [network]: atMs } })
+    }
+  }
 }
 
 function writeNode(draft: Draft, record: RoutedNode): void {

@@ -3,7 +3,7 @@
 import type { Node } from '../../../../model/nodes/node.js'
 import { isActive, isInUse } from '../../../../model/routed/allocate.js'
 import type { Service } from '../../../../model/spec/service.js'
-import type { Task } from '../../../../model/tasks/task.js'
+import { isTerminal, type Task } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
 import { routedNetworksOf } from './queries.js'
 
@@ -25,8 +25,11 @@ export function brokenTunnelsOf(view: View, network: string, ended?: string): re
   }
   const broken = new Map<string, BrokenTunnel>()
   const blocks = view.routedBlocks(network).filter(isActive)
-  for (const id of new Set(blocks.map(({ node }) => node))) {
-    for (const otherId of view.routedNode(id)?.report.unreachable ?? []) {
+  const owners = [...new Set(blocks.map(({ node }) => node))]
+  for (const id of owners) {
+    const { obstacle, unreachable = [] } = view.routedNode(id)?.report ?? {}
+    // WireGuard may still answer on a node that cannot set up its routes.
+    for (const otherId of obstacle ? owners.filter((each) => each !== id) : unreachable) {
       const [one, other] = [member(id), member(otherId)]
       if (one === undefined || other === undefined) continue
       const nodes = one.name < other.name ? ([one, other] as const) : ([other, one] as const)
@@ -48,11 +51,24 @@ export function networkProblemOf(view: View, { id, specVersion }: Service): stri
   return undefined
 }
 
-/** The leader's time when the last outage of the task's routed networks ended. Infinite while one lasts, and 0 if there was none. */
-export function networkOutageEndMs(view: View, { node = '', addresses }: Task): number {
-  if (addresses === undefined) return 0
-  if (Object.keys(addresses).some((network) => brokenTunnelsOf(view, network, node).length > 0)) return Number.POSITIVE_INFINITY
-  return view.routedNode(node)?.reconnectedAtMs ?? 0
+/** True if one of the service's tasks is at an end of a broken tunnel. Other nodes' tunnels do not affect its rollouts. */
+export function isCutOff(view: View, service: Service): boolean {
+  if (networkProblemOf(view, service) === undefined) return false
+  return [...view.tasksOfService(service.id)].some((task) => !isTerminal(task.observed) && hasBrokenTunnel(view, task))
+}
+
+/** The leader's time when the last outage of the task's own tunnels ended. Infinite while one lasts, and 0 if there was none. */
+export function networkOutageEndMs(view: View, task: Task): number {
+  if (task.addresses === undefined) return 0
+  if (hasBrokenTunnel(view, task)) return Number.POSITIVE_INFINITY
+  const { reconnectedAtMs = {} } = view.routedNode(task.node ?? '') ?? {}
+  return Math.max(...Object.keys(task.addresses).map((network) => reconnectedAtMs[network] ?? 0))
+}
+
+function hasBrokenTunnel(view: View, { node, addresses = {} }: Task): boolean {
+  return Object.keys(addresses).some((network) =>
+    brokenTunnelsOf(view, network, node).some(({ nodes }) => nodes.some(({ id }) => id === node)),
+  )
 }
 
 function explain(view: View, nodes: BrokenTunnel['nodes']): Omit<BrokenTunnel, 'nodes'> {

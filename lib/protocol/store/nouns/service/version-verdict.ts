@@ -15,6 +15,7 @@ import {
 } from '../../../../model/tasks/rollout.js'
 import { endedByNodeDeathOrStop, wasDisplaced } from '../../../../model/tasks/task.js'
 import type { View } from '../../view.js'
+import { isCutOff } from '../routed/tunnels.js'
 import { sharesOf } from '../task/task-counts.js'
 import { portWaitOf } from './port-wait.js'
 
@@ -27,6 +28,7 @@ export function verdictOnReplaced(view: View, service: Service, atMs: number): V
   if (rollout !== undefined && rollout.failed.length > (hasEnded(rollout) ? rollout.done : 0)) return 'failed'
   if (openCanaryOf(service) !== undefined) return 'unproven'
   if (isProven(service)) return 'good'
+  if (isCutOff(view, service)) return 'unproven'
   const first = rollout?.specVersion ?? 0
   const taskCounts = view.taskCounts(id)
   if ([...sharesOf(taskCounts)].some((share) => share.specVersion < first && share.meantToRun > 0)) return 'unproven'

@@ -43,7 +43,9 @@ export class Names {
     } catch (cause) {
       await this.#set(task.id, undefined)
       // The other containers have no aliases, so this container would not even find those.
-      if (this.#joined.size > 0) throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
+      // On a routed network, a container that finds only this node's members would form a cluster of its own.
+      if (this.#joined.size > 0 || networks.some(({ address }) => address !== undefined))
+        throw new Error(`service names cannot be set up: ${messageOf(cause)}`, { cause })
       this.#report(messageOf(cause))
       return { networks }
     }

@@ -50,8 +50,8 @@ function answerContainerName(name: string, asker: Asker, catalog: Catalog): Foun
   const candidates = ofOwnStack.length > 0 ? ofOwnStack : found
   const { network } = candidates[0] as (typeof found)[number]
   const tasks = candidates.filter((each) => each.network === network).map(({ task }) => task)
-  // Another service's name wins, and so does the name of a service whose connections must pass the proxy.
-  const services = servicesNamed(name, asker, catalog)?.services ?? []
+  // The name may belong to a service of the asker's stack that has no task now, or to one that needs the proxy.
+  const services = (servicesNamed(name, asker, catalog) ?? slotNamed(name, asker, catalog))?.services ?? []
   const isOfService = services.some(({ id, isAlwaysProxied }) => isAlwaysProxied || tasks.every(({ service }) => service !== id))
   if (isOfService || network.routed?.isServiceName(name)) return undefined
   const addresses = foremost(tasks).flatMap((task) => addressOf(task, network, catalog) ?? [])
@@ -86,16 +86,21 @@ function answerTaskList(name: string, asker: Asker, catalog: Catalog): Found | u
  * starting, because a health check may need a quorum.
  */
 function answerSlotName(name: string, asker: Asker, catalog: Catalog): Found | undefined {
+  const meant = slotNamed(name, asker, catalog)
+  if (meant === undefined) return undefined
+  const { network, services, slot } = meant
+  const visible = services.flatMap(({ id }) =>
+    id === asker.task?.service ? catalog.tasksOf(id).filter(({ state }) => state !== 'draining') : catalog.ready(id),
+  )
+  const tasks = foremost(visible.filter(({ id }) => parseTaskId(id)?.slot === slot))
+  const addresses = tasks.flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
+  return { addresses, ttlSeconds: ttlSeconds.task }
+}
+
+function slotNamed(name: string, asker: Asker, catalog: Catalog) {
   for (const { 0: slot, index } of name.matchAll(/[1-9]\d*/g)) {
     const meant = servicesNamed(`${name.slice(0, index)}#${name.slice(index + slot.length)}`, asker, catalog)
-    if (meant === undefined) continue
-    const { network, services } = meant
-    const visible = services.flatMap(({ id }) =>
-      id === asker.task?.service ? catalog.tasksOf(id).filter(({ state }) => state !== 'draining') : catalog.ready(id),
-    )
-    const tasks = foremost(visible.filter(({ id }) => parseTaskId(id)?.slot === Number(slot)))
-    const addresses = tasks.flatMap(({ id }) => network.containerAddressOf(id) ?? network.virtualAddressOf(id) ?? [])
-    return { addresses, ttlSeconds: ttlSeconds.task }
+    if (meant !== undefined) return { ...meant, slot: Number(slot) }
   }
   return undefined
 }
