@@ -32,6 +32,20 @@ for (const order of ['stop-first', 'start-first'] as const) {
     })
 }
 
+t.test('the monitor period begins again after a repair', async (t) => {
+  const { world, other, unblock } = blocked('stop-first')
+  unblock()
+  world
+    .run()
+    .deploy('v3', { ...onNetwork('net'), update: { parallelism: 0, monitorMs: 30_000 } })
+    .run(10_000)
+  report(world, other, { obstacle: 'its routes cannot be set up' })
+  t.same(world.run().serving, ['v3', 'v3', 'v3', 'v3'])
+  report(world, other)
+  t.equal(world.run(20_000).rollout.phase, 'updating')
+  t.equal(world.run().rollout.phase, 'completed')
+})
+
 t.test('a node that is down is no broken tunnel', async (t) => {
   const { world, other } = blocked('stop-first')
   const problem = () => presentService(world.tables, world.web).networkProblem

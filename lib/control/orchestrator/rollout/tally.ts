@@ -4,8 +4,9 @@ import { earlier } from '../../../base/clock.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { awaitsReport, gapOf, isOpen, periodEndMs, type Reported, unobservedText } from '../../../model/tasks/reports.js'
-import { isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
+import { isProven, isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
+import { lastReconnectMs } from '../../../protocol/store/nouns/routed/tunnels.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
 import { isHomeless, lostRoomEarlier } from '../../../scheduler/index.js'
 import { drainsOutsideSlot } from '../draining.js'
@@ -79,6 +80,8 @@ export class Tally implements Counts {
   readonly #context: RolloutContext
   /** Undefined unless the rollout is under way. */
   readonly #rollout: Rollout | undefined
+  /** A version has proved nothing while it was cut off, so its monitor periods begin again after a repair. */
+  readonly #reconnectedAtMs: number
   /** The first running task that its node cannot observe. */
   #inGap: Task | undefined
 
@@ -86,6 +89,7 @@ export class Tally implements Counts {
     const { rollout } = context.service
     this.#context = context
     this.#rollout = isUnderWay(rollout) ? rollout : undefined
+    this.#reconnectedAtMs = isProven(context.service) ? Number.NEGATIVE_INFINITY : lastReconnectMs(context.view, context.service)
     this.failed = new Set(this.#rollout?.failed)
     this.failedAgain = new Set(this.#rollout?.failedAgain)
     this.total = count + newCount
@@ -189,7 +193,8 @@ export class Tally implements Counts {
 
   #addRunning(task: Reported & Pick<Task, 'observedAtMs'>, slots: number): void {
     const { service, policy, port } = this.#context
-    const [fromMs, awaitsPort] = [trialFromMs(service, task.observedAtMs), port !== undefined]
+    const fromMs = Math.max(trialFromMs(service, task.observedAtMs), this.#reconnectedAtMs)
+    const awaitsPort = port !== undefined
     // The leader's probes end that wait.
     this.isMoving ||= awaitsPort
     const isMonitored = awaitsPort || this.monitors(task, fromMs, policy.monitorMs)

@@ -65,6 +65,16 @@ export function networkOutageEndMs(view: View, task: Task): number {
   return Math.max(...Object.keys(task.addresses).map((network) => reconnectedAtMs[network] ?? 0))
 }
 
+/** The leader's time when a node with a running task of the service last had a tunnel repaired. Minus infinity if none had. */
+export function lastReconnectMs(view: View, { id, specVersion }: Service): number {
+  if (!view.hasRoutedNetworks) return Number.NEGATIVE_INFINITY
+  const nodes = [...view.runningOfService(id).keys()]
+  const times = routedNetworksOf(view, view.spec(id, specVersion)?.task).flatMap((network) =>
+    nodes.flatMap((node) => view.routedNode(node)?.reconnectedAtMs?.[network.id] ?? []),
+  )
+  return Math.max(...times)
+}
+
 function hasBrokenTunnel(view: View, { node, addresses = {} }: Task): boolean {
   return Object.keys(addresses).some((network) =>
     brokenTunnelsOf(view, network, node).some(({ nodes }) => nodes.some(({ id }) => id === node)),
