@@ -7,6 +7,7 @@ import { routedLevel } from '../../../model/routed/network.js'
 import type { Stack, StackNetwork } from '../../../model/stacks/loaded-stack.js'
 import type { Remark } from '../../../protocol/contract/waiting.js'
 import { chooseRouting, type RoutingOption } from '../routing/choose.js'
+import { type CurrentService, moveWarnings } from '../routing/moves.js'
 import { isBelowLevel, readHosts } from './read-site.js'
 
 interface NetworkPlan {
@@ -22,7 +23,12 @@ interface NetworkPlan {
  * to none.
  * @throws {SkeinError} ERR_SKEIN_NOT_FOUND if an external network is missing, ERR_SKEIN_PRECONDITION
  */
-export async function networksToMake(flow: Workflow, stack: Stack, o: RoutingOption): Promise<NetworkPlan> {
+export async function networksToMake(
+  flow: Workflow,
+  stack: Stack,
+  current: readonly CurrentService[],
+  o: RoutingOption,
+): Promise<NetworkPlan> {
   const { services } = stack
   if (o.routed) await refuseBelowLevel(flow, '--routed (the option routed)')
   else if (stack.networks.some(({ routed }) => routed)) await refuseBelowLevel(flow, 'x-skein-routed')
@@ -47,10 +53,15 @@ export async function networksToMake(flow: Workflow, stack: Stack, o: RoutingOpt
       flow.note('network', `network ${name} exists with other settings, and keeps them; to change them, give it another \`name\``)
   }
   const joined = missing.map((name) => ({ name, labels: {}, engine: { existing: name } }))
-  const routed = [...items, ...networks].flatMap((each) => (each.routed && used.has(each.name) ? each.name : []))
+  const allRouted = [...items, ...networks].flatMap((each) => (each.routed ? each.name : []))
+  const routed = allRouted.filter((name) => used.has(name))
   const text = `--routed has no effect, because ${stack.name} defines no network that may be routed; create an external one with skein network create --routed`
   const unused: Remark[] = o.routed && routed.length === 0 ? [{ type: 'warning', about: 'network', text }] : []
-  return { networks: [...networks.filter(({ name }) => !stored.has(name)), ...joined], routed, remarks: [...joinings, ...unused] }
+  return {
+    networks: [...networks.filter(({ name }) => !stored.has(name)), ...joined],
+    routed,
+    remarks: [...joinings, ...unused, ...moveWarnings(stack, current, allRouted)],
+  }
 }
 
 /** By name, the subnets that the new routed networks would get. Rejects as their creation would. */

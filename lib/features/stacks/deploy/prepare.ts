@@ -104,7 +104,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   if (isPartial && !o.isOneOff) refusePartialDuring(given.name, memory.unfinished)
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
-  const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, given, o)
+  const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, given, current, o)
   const namespace = await namespaceOfDeploy(flow, current)
   await refuseRemoteLacks(flow, build ? given : { ...given, builds: [] }, inNamespace(namespace))
   // The mounts of a service depend on the others, and must not differ between a partial deploy and a whole one.
