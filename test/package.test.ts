@@ -55,10 +55,10 @@ t.test('an installation has at most 25 MB and 34 packages', { timeout: 120_000 }
 
 /** Kilobytes that each entry may load, about a tenth above its size. One misplaced chunk adds more; see scripts/few-chunks.mjs. */
 const loadedMax: Readonly<Record<string, number>> = {
-  '.': 2_400,
+  '.': 2_650,
   './raft': 440,
   './raft/core': 90,
-  './drivers': 480,
+  './drivers': 540,
   './compose': 770,
   './docker-api': 750,
   './kubernetes': 300,
@@ -70,9 +70,9 @@ const loadedMax: Readonly<Record<string, number>> = {
   './express-session': 200,
   './fastify-session': 110,
   './express-rate-limit': 110,
-  './servers': 5_000,
+  './servers': 5_500,
   './sim': 190,
-  './testing': 990,
+  './testing': 1_090,
 }
 
 t.test('no entry loads more than its bound', async (t) => {

@@ -48,6 +48,8 @@ const coveredInCi = [
   'system/engine/exec-kills', // system/engine/docker-containers and system/engine/docker-health
   'system/engine/image-pins', // system/engine/images and features/images/pins
   'system/engine/unobserved', // virtual/unobserved and pairs/played
+  'system/overlay-namespaces', // system/packets
+  'overlay/swim/targets', // overlay/swim/field-verdicts
   'overlay/gossip/field-bugs', // overlay/gossip/gossip and overlay/gossip/comparison
   'overlay/swim/field-lifetimes', // overlay/swim/field-verdicts
 ]

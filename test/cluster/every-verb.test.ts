@@ -22,10 +22,10 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 /** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [
-    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|files\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|backups\.marker)$/,
+    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|(files|networks)\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|backups\.marker)$/,
     'no key',
   ],
-  [/^(volumes\.evacuate|blobs\.check|rebuild\.\w+)$/, 'the cluster’s admin'],
+  [/^(volumes\.evacuate|blobs\.check|networks\.setPool|rebuild\.\w+)$/, 'the cluster’s admin'],
   [/^(status|watch|access\.self|(namespaces|queues)\.(get|list))$/, keyRoles],
   [
     /^(logs|events\.list|routes\.(why|confirm)|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(addresses|stats|why))$/,

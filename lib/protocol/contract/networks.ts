@@ -219,7 +219,7 @@ export const networkVerbs = {
     effect: 'read',
     stale: 'refused',
     access: 'operators',
-    keyRole: 'viewer',
+    keyRole: 'deployer',
     level: routedLevel,
   }),
   'networks.setPool': verb({
