@@ -43,12 +43,16 @@ function copyObject(value: object, ancestors: object[], shared: readonly string[
     return types.isDate(value) ? new Date(value) : value
   }
   if (Symbol.asyncIterator in value || Symbol.iterator in value) return value
+  // A proxy without keys makes up its properties when they are read.
+  if (types.isProxy(value) && Object.keys(value).length === 0) return value
   // The spread keeps symbols, and keeps a key named __proto__ an ordinary key.
   const copy: Fields = { ...value }
   for (const key of Object.keys(copy)) {
     if (typeof copy[key] === 'function' && ancestors.length > 1) return value
     if (!shared?.includes(key)) copy[key] = copyValue(copy[key], ancestors)
   }
+  for (const key of Object.getOwnPropertyNames(value))
+    if (!Object.hasOwn(copy, key)) Object.defineProperty(copy, key, { value: Reflect.get(value, key), writable: true })
   const prototype = Object.getPrototypeOf(value)
   return prototype === Object.prototype ? copy : Object.setPrototypeOf(copy, prototype)
 }

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { type Deferred, deferred } from '../base/async/deferred.js'
-import { awaitStop } from '../base/async/handler-group.js'
+import { awaitHostStop } from '../base/async/handler-group.js'
 import { copyInput, copyResult } from '../base/copy.js'
 import { isSkeinError, messageOf, SkeinError } from '../base/errors.js'
 import { systemRandom } from '../base/system.js'
@@ -402,7 +402,7 @@ class RunningPeer extends ClusterMembers implements Peer {
   }
 
   stop(options: HostStopOptions = {}): Promise<void> {
-    return awaitStop(this.#stopOnce(options), this.#holders.handlers ?? [])
+    return awaitHostStop(this.#stopOnce(options), this.#holders.handlers ?? [])
   }
 
   #stopOnce(options: HostStopOptions): Promise<void> {

@@ -235,8 +235,8 @@ const onEachEngine = [
   ...restoreKills,
 ]
 
-/** These files run on other versions of Node too, as the pure ones do. They depend on Node's native handles and its HTTP/2. */
-export const onEachNode = ['cluster/traffic/http2', 'cluster/traffic/kept-proxy']
+/** These files run on other versions of Node too, as the pure ones do. They depend on Node's handles, HTTP/2 or stack traces. */
+export const onEachNode = ['virtual/callbacks/cases', 'cluster/traffic/http2', 'cluster/traffic/kept-proxy']
 
 /** These files judge times on a whole cluster, or need both processors, so nothing runs beside them. They run last. */
 export const solitary = [

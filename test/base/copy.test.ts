@@ -21,6 +21,12 @@ t.test('what is not data keeps its identity', async (t) => {
   for (const [key, value] of Object.entries(copyInput(input, ['logger']))) t.equal(value, Reflect.get(input, key), key)
 })
 
+t.test('options that a spread would miss are kept', async (t) => {
+  const proxy = new Proxy({}, { get: (_target, key) => (key === 'wait' ? true : undefined) })
+  for (const o of [proxy, Object.defineProperty({}, 'wait', { value: true }), Object.create({ wait: true })])
+    t.equal(copyInput(o).wait, true)
+})
+
 t.test('invalid input is left to validation', async (t) => {
   const cycle: Record<string, unknown> = {}
   Object.assign(cycle, { left: cycle, right: cycle })

@@ -7,6 +7,7 @@ import { inlineDriver, type WarningListener } from '../../lib/index.js'
 import { methodsOf } from '../cluster/calls/methods.js'
 import { lastRows, rows } from '../cluster/calls/rows.js'
 import { overwrite } from '../cluster/calls/values.js'
+import { all } from './callbacks/table.js'
 import { eventually, pass, startPeer, type Teardown } from './support.js'
 
 const specOf = (name: string, command = name) => ({ name, task: { driver: 'inline', command: [command] } })
@@ -90,13 +91,22 @@ t.test('a wait still succeeds after a crash, and a healthy service gives no warn
   t.strictSame([warned, logged], [['task-start: crash.1 failed on a: exited with code 3'], []])
 })
 
-t.test('awaiting converge waits, and a wait by name reports a rollback', async (t) => {
+t.test('converge warns if it is only awaited, and takes the options of earlier releases', async (t) => {
+  const { peer, logged } = await start(t)
+  await peer.services.create(specOf('web'))
+  const steps = await all(await Promise.resolve(peer.services.converge('web', { deadlineMs: 0 })))
+  t.same([steps.length > 1, logged], [true, []])
+  await Promise.resolve(peer.services.converge('web'))
+  await eventually('it warns', async () => logged.length > 0)
+  t.match(logged, [/does not wait/])
+  const controller = new AbortController()
+  controller.abort()
+  await t.rejects(all(peer.services.converge('web', controller)), { code: 'ERR_SKEIN_ABORTED' })
+})
+
+t.test('a wait by name reports a rollback', async (t) => {
   const { services } = (await start(t)).peer
-  await t.rejects(Promise.resolve(services.converge('web')), { code: 'ERR_SKEIN_NOT_FOUND' })
-  await services.create(specOf('web'))
-  const phases = []
-  for await (const { phase } of await Promise.resolve(services.converge('web'))) phases.push(phase)
-  t.strictSame(phases, ['converged'])
+  await services.create(specOf('web'), { wait: true })
   await t.rejects(
     services.update('web', () => specOf('web', 'crash'), { wait: true }),
     { code: 'ERR_SKEIN_ROLLED_BACK' },
@@ -108,7 +118,7 @@ t.test('every wait takes deadlineMs', async (t) => {
   const { peer, warned, onWarning } = await start(t)
   const o = { deadlineMs: 1_500 }
   await peer.services.create(specOf('typo'))
-  await t.rejects(Promise.resolve(peer.services.converge('typo', o)), { message: /after 1500 ms/ })
+  await t.rejects(all(peer.services.converge('typo', o)), { message: /after 1500 ms/ })
   const [goal, updates] = [{ type: 'converged', service: 'typo' } as const, [] as { goal: unknown }[]]
   for await (const each of peer.follow([goal], o)) updates.push(each)
   t.match(updates.at(-1), { error: { message: /after 1500 ms/ } })

@@ -5,13 +5,18 @@
  * would slow every promise of the process before Node 24. The trace ends at a promise with several consumers, so callers still
  * need their time limits.
  */
+
 import { randomUUID } from 'node:crypto'
 import { setImmediate } from '../timers.js'
+import { warnProcess } from '../user-code.js'
+import { deferred } from './deferred.js'
 
 /** The running calls of one handler. */
 export class HandlerGroup {
   /** The name of `run` in stack traces. It is random, because a bundler may load two copies of this module. */
   readonly frame = `skein_${randomUUID().slice(-12)}`
+  /** Resolves when each running call awaits the stop of its peer or client. More time would not help those calls. */
+  readonly deadlocked = deferred()
   #running = 0
   readonly #waiting: (() => void)[] = []
 
@@ -52,6 +57,20 @@ export async function awaitStop(stopping: Promise<unknown>, groups: readonly Han
   stopping.catch(() => {}) // thrown below
   const caller = await awaitingGroup(groups)
   await (caller === undefined ? stopping : Promise.race([stopping, caller.othersEnded()]))
+}
+
+/** Waits for the whole stop of a peer or client, because the app may exit next. The stop gives up on a handler that awaits it. */
+export async function awaitHostStop(stopping: Promise<unknown>, groups: readonly HandlerGroup[]): Promise<void> {
+  stopping.catch(() => {}) // thrown below
+  const caller = groups.some(({ isRunning }) => isRunning) ? await awaitingGroup(groups) : undefined
+  if (caller !== undefined) {
+    warnProcess(
+      'a handler awaits the stop of its own peer or client, so its work counts as interrupted; call stop() without await',
+    )
+    // The results of the other calls are recorded first.
+    void caller.othersEnded().then(setImmediate).then(caller.deadlocked.resolve)
+  }
+  await stopping
 }
 
 /** The outermost of these groups whose handler awaits this call. */

@@ -1,5 +1,6 @@
 /** Checks the results of an app's state machine, for both `replicate` and `skein/raft`. */
-import { dismissPromise, kindOf } from '../user-code.js'
+import { setImmediate } from '../timers.js'
+import { dismissPromise, kindOf, warnProcess } from '../user-code.js'
 
 export const unreadSnapshot =
   'restore returned without reading its snapshot, so this replica may lack confirmed commands. Read the chunks with `for await` in an async function, then restart this peer'
@@ -16,26 +17,48 @@ export function checkDecoded<C>(command: C): C {
   return command
 }
 
-/** Calls `restore`, and resolves with `unread` if there were chunks and it took none. @throws what `restore` throws */
+/**
+ * Calls `restore`, and resolves with `unread` if there were chunks and it took none. If it returns while it still reads, as after
+ * a forgotten `await`, this waits for the reader. @throws what `restore` throws
+ */
 export async function restoreFrom(
   chunks: AsyncGenerator<Uint8Array>,
   restore: (chunks: AsyncIterable<Uint8Array>) => unknown,
 ): Promise<'read' | 'unread'> {
-  const first = await chunks.next()
-  let isRead = first.done === true
+  let next = chunks.next()
+  const isEmpty = (await next).done === true
+  const reader = { hasBegun: false, hasEnded: false, steps: 0 }
   async function* all(): AsyncGenerator<Uint8Array> {
-    isRead = true
+    reader.hasBegun = true
     try {
-      if (!first.done) yield first.value
-      yield* chunks
+      for (let chunk = await next; !chunk.done; chunk = await next) {
+        reader.steps++
+        yield chunk.value
+        reader.steps++
+        next = chunks.next()
+      }
     } finally {
+      reader.hasEnded = true
       await chunks.return(undefined)
     }
   }
   try {
     await restore(all())
-    return isRead ? 'read' : 'unread'
+    if (!reader.hasBegun) return isEmpty ? 'read' : 'unread'
+    if (reader.hasEnded) return 'read'
+    const atReturn = reader.steps
+    for (let seen = -1; seen < reader.steps; ) {
+      seen = reader.steps
+      await next
+      await setImmediate()
+    }
+    // It has taken the chunks that it needs, without closing the iterator.
+    if (!reader.hasEnded && reader.steps === atReturn) return 'read'
+    warnProcess(
+      'restore returned while it was still reading its snapshot, which can lose confirmed commands; add the missing await',
+    )
+    return reader.hasEnded ? 'read' : 'unread'
   } finally {
-    if (!isRead) await chunks.return(undefined)
+    if (!reader.hasBegun) await chunks.return(undefined)
   }
 }

@@ -57,7 +57,8 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
   /** Like `follow`, and warns at once of a task that does not start. */
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {
     const reported = new Map<Goal, readonly string[]>()
-    for await (const followed of follow(caller, clock, goals, { ...o, timeoutMs: o?.timeoutMs ?? o?.deadlineMs })) {
+    const options = { ...o, ...signalOf(o), monitorMs: o?.monitorMs, timeoutMs: o?.timeoutMs ?? followDeadlineOf(o) }
+    for await (const followed of follow(caller, clock, goals, options)) {
       const [text, before] = [followed.progress?.startFailure, reported.get(followed.goal) ?? []]
       if (followed.state === 'under way' && text !== undefined && !before.includes(text) && before.length < startWarningsMax) {
         reported.set(followed.goal, [...before, text])
@@ -127,7 +128,12 @@ export const shownKeys = ['id', 'version', 'createdAt', 'updatedAt', 'stale', 's
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkFollowOptions(call: string, o: FollowOptions | undefined): void {
   refuseUnknown(call, o, ['signal', 'deadlineMs', 'timeoutMs', 'monitorMs'], sharedOptions)
-  checkLongDeadline(call, o?.deadlineMs)
+  checkLongDeadline(call, followDeadlineOf(o))
+}
+
+/** Programs for earlier releases may pass 0 or Infinity, which select the default. */
+function followDeadlineOf(o: FollowOptions | undefined): number | undefined {
+  return o?.deadlineMs === 0 || o?.deadlineMs === Number.POSITIVE_INFINITY ? undefined : o?.deadlineMs
 }
 
 /** The deadline of a wait has no upper limit. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
@@ -140,7 +146,7 @@ export function checkLongDeadline(call: string, deadlineMs: number | undefined):
 export function splitFilter<T extends Call>(given: T, o: Call | undefined) {
   const { signal, deadlineMs, requestId, onWarning, ...filter } = { ...given }
   const options = withoutUndefined({ signal, deadlineMs, requestId, onWarning })
-  return [withoutUndefined(filter), Object.keys(options).length === 0 ? o : { ...options, ...o }] as const
+  return [withoutUndefined(filter), Object.keys(options).length === 0 ? o : { ...options, ...o, ...signalOf(o) }] as const
 }
 
 /** The parameters and options of a list by name and labels. */

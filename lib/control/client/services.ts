@@ -12,7 +12,7 @@ import { headOf, refuseUnknown, sharedOptions, signalOf, withoutRequestId } from
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { SendOptions, Services } from '../../protocol/contract/services.js'
 import { byFilter, type Calls, checkFollowOptions, waiting } from './calls.js'
-import { awaitable, progressOf } from './follow/converge.js'
+import { progressOf, warnIfOnlyAwaited } from './follow/converge.js'
 import { type ChangeKind, goalUnlessStopped, kindOfWrite } from './follow/goals.js'
 import { rebalance } from './rebalance.js'
 import { changedSpec, checkChange, updateService } from './update-service.js'
@@ -187,7 +187,9 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     converge(ref, o = {}, ...extra) {
       warnings.bareNumber('services.converge', o, 'timeoutMs', extra)
       checkFollowOptions('services.converge', o)
-      return awaitable(progressOf(calls.follow([{ type: 'converged', service: refOf(ref) }], o)))
+      const steps = progressOf(calls.follow([{ type: 'converged', service: refOf(ref) }], o))
+      const warning = 'await services.converge() does not wait; iterate it with `for await`, or use services.wait()'
+      return warnIfOnlyAwaited(steps, () => warnings.ofResult(warning, 'option', o))
     },
     logs: (ref, o, ...extra) => logs('services.logs', { service: refOf(ref) }, o, extra),
     endpoints: (ref, o) => call('services.endpoints', { ref: refOf(ref) }, o),

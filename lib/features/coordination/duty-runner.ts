@@ -96,7 +96,11 @@ export class DutyRunner {
       const { claim, over } = this.#turn
       claim.yield()
       const running = this.#signal === undefined ? [] : [{ lease: claim.lease, work: claim.ticket }]
-      await this.#gracefulStop.wait(running, over, Math.min(withinMs, runStopMs))
+      await this.#gracefulStop.wait(
+        running,
+        Promise.race([over, this.handlers.deadlocked.promise]),
+        Math.min(withinMs, runStopMs),
+      )
     }
     void this.stop('this process is stopping')
   }
@@ -189,6 +193,7 @@ export class DutyRunner {
     void ended.then(result.resolve)
     let cancel: (() => void) | undefined
     const unlisten = whenAborted(aborted, () => {
+      if (this.#active?.signal.aborted !== false) void this.handlers.deadlocked.promise.then(() => result.resolve('stuck'))
       cancel = this.world.clock.after(settleMs, () => {
         this.warn(
           `the work ignores its signal: it still runs ${settleMs} ms after the abort, and another peer may take over. Make it return when the signal aborts`,

@@ -93,7 +93,7 @@ export class Worker {
     this.#stopping.abort()
     for (const session of this.#sessions) void session.close()
     const running = [...this.#sessions].flatMap(({ size, lease }) => (size === 0 ? [] : { lease, work: worker }))
-    await this.#gracefulStop.wait(running, this.#work, withinMs)
+    await this.#gracefulStop.wait(running, Promise.race([this.#work, this.handlers.deadlocked.promise]), withinMs)
     const reason = new SkeinError('ERR_SKEIN_STOPPED', 'the worker has stopped', { what: 'worker' })
     for (const session of this.#sessions) session.abort(reason, 'stop')
     await settlesWithin(this.#work, clock, graceMs + farewellMs)

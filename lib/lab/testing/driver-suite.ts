@@ -128,7 +128,7 @@ export async function testDriver(runner: SuiteTest | SuiteRunner, suite: DriverS
 
   await check('does not start after its start was cancelled', async (t, make) => {
     const unit = await make(commands.print([{ stream: 'stdout', text: 'too late' }]))
-    t.equal(await succeeds(() => unit.start(AbortSignal.abort())), false)
+    t.equal(await succeeds(() => unit.start(AbortSignal.abort())), false, 'start must reject if its signal has aborted')
     t.equal((await linesOf(unit)).length, 0)
   })
 

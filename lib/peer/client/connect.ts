@@ -1,4 +1,4 @@
-import { awaitStop } from '../../base/async/handler-group.js'
+import { awaitHostStop } from '../../base/async/handler-group.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
@@ -47,7 +47,7 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
     throw error
   }
   if (o.discover === true) void links.discoverManagers(choice)
-  const stopForApp = (): Promise<void> => awaitStop(stop(), app.handlers)
+  const stopForApp = (): Promise<void> => awaitHostStop(stop(), app.handlers)
   return { ...app.api, stop: stopForApp, [Symbol.asyncDispose]: stopForApp }
 }
 

@@ -1,6 +1,6 @@
 /** `connect` with `thread: true`, on the app's side. */
 import { whenAborted } from '../../base/async/abort.js'
-import { awaitStop } from '../../base/async/handler-group.js'
+import { awaitHostStop } from '../../base/async/handler-group.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from '../client/app-side.js'
 import { type ClientOptions, checkConnect } from '../client/connect.js'
@@ -27,6 +27,6 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
   whenAborted(o.signal, stop)
   // In a microtask, so that the signals abort with the loss of their lease.
   whenAborted(thread.ended, () => void Promise.resolve().then(stop))
-  const stopForApp = (): Promise<void> => awaitStop(stop(), app.handlers)
+  const stopForApp = (): Promise<void> => awaitHostStop(stop(), app.handlers)
   return { ...app.api, stop: stopForApp, [Symbol.asyncDispose]: stopForApp }
 }

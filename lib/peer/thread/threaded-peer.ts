@@ -1,7 +1,7 @@
 /** `createPeer` with `thread: true`, on the app's side. */
 import { hostname } from 'node:os'
 import { whenAborted } from '../../base/async/abort.js'
-import { awaitStop } from '../../base/async/handler-group.js'
+import { awaitHostStop } from '../../base/async/handler-group.js'
 import { messageOf } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { noThreadWords } from '../../features/machines/index.js'
@@ -215,7 +215,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     // No job or cron run may start from now on. The thread knows the time limit, and sends it.
     this.#app.finishWork(Number.POSITIVE_INFINITY)
     const told = this.#thread.channel.tell('stop', { drain, timeoutMs, tasks })
-    await awaitStop(
+    await awaitHostStop(
       told.then(() => this.#ended),
       this.#app.handlers,
     )

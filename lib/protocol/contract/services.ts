@@ -170,7 +170,7 @@ export interface Services extends ServiceRollouts {
   release(ref: ServiceRef, o?: Call): Promise<Hold>
   /**
    * Yields progress until every slot has run the current spec for `monitorMs` and all obsolete tasks have ended.
-   * `Cluster.follow` does the same for several services at once. Awaiting the result waits for the same end.
+   * `Cluster.follow` does the same for several services at once. To wait without iterating, use `wait`.
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_TASKS_EXHAUSTED with the failing task, ERR_SKEIN_TASK_REJECTED (a task cannot start,
    *   as with a missing image), ERR_SKEIN_PRECONDITION (the service is stopped), ERR_SKEIN_NOT_CONVERGED after `deadlineMs`,
    *   ERR_SKEIN_ABORTED

@@ -17,6 +17,8 @@ import { within } from './waits.js'
 export const messageMaxChars = 1_000
 /** Where the agent cannot wait for ever, it gives up on a unit this long after its grace period. */
 export const stopExtraMs = 5_000
+/** A slow clean-up hides the cause of a failed start for at most this long. */
+const reportCauseMs = 200
 
 const unitParts = ['start', 'wait', 'stop', 'remove', 'logs'] as const satisfies readonly (keyof Unit)[]
 
@@ -75,7 +77,8 @@ export class UnitLifecycle {
       if (signal.aborted) throw error
       own.abort(error)
       this.#warn('unit.start failed', own.signal.reason)
-      await this.#cleanUp()
+      const cause = `unit.start failed, and unit.stop has not finished: ${messageOf(own.signal.reason)}`
+      await this.#cleanUp().finally(clock.after(reportCauseMs, () => onDelay(cause)))
       throw own.signal.reason
     } finally {
       cancelLimit()

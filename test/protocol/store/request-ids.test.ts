@@ -19,6 +19,7 @@ t.test('every write has a target, or a reason to have none', async (t) => {
     'backups.resume',
     'backups.unschedule',
     'duties.evict',
+    'networks.setPool',
     'webhook.set',
     'webhook.test',
     'webhook.remove',

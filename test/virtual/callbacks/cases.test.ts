@@ -6,7 +6,7 @@ import { createCache } from '../../../lib/features/cache/index.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { isConfirmed } from '../../../lib/frontends/servers/confirm.js'
 import { MemoryFiles } from '../../../lib/raft/wal/index.js'
-import { createPeer, eventually, freshDir, pass, startPeer } from '../support.js'
+import { clock, createPeer, eventually, freshDir, pass, startPeer } from '../support.js'
 import { firstTask, toyDriver, toySpec } from './drivers.js'
 import { counter, joinBySnapshot, startRaft } from './machines.js'
 
@@ -98,6 +98,46 @@ t.test('a stop inside a handler waits for the other jobs, and a stop outside wai
   await queue.result('1000')
   await outside
   t.same(order, ['3000', '1000', '2000', 'stopped'])
+})
+
+for (const kind of ['job', 'singleton', 'cron'] as const)
+  t.test(`a peer has stopped when its stop resolves inside a ${kind}`, async (t) => {
+    const [{ said }, dir] = [setUp(t), freshDir(t)]
+    const peer = await startPeer(t, { dir })
+    const [mail, admin] = [createQueue(peer, 'mail'), createQueue(peer, 'admin')]
+    mail.work(() => pass(2_000))
+    await Promise.all([mail, admin].map((queue) => queue.add({}, { id: 'a' })))
+    await pass(200)
+    const beganMs = clock.now()
+    await new Promise((resolve) => {
+      const work = async () => resolve(await peer.stop())
+      if (kind === 'job') admin.work(work)
+      else if (kind === 'cron') peer.cron('one', '* * * * * *', work)
+      else peer.singleton('one', work)
+    })
+    t.ok(clock.now() - beganMs < 4_000, 'it does not wait for a time limit')
+    const reopened = await startPeer(t, { dir })
+    const jobs = await Promise.all(['mail', 'admin'].map((name) => createQueue(reopened, name).get('a')))
+    t.match([jobs, said()], [[{ state: 'completed' }, { state: 'waiting' }], /awaits the stop/])
+  })
+
+t.test('a stop that hangs does not hide why the start failed', async (t) => {
+  const { driver } = toyDriver(() => ({ start: () => Promise.reject(new Error('no licence')), stop: never }))
+  const peer = await startPeer(t, { drivers: [driver] })
+  await t.rejects(peer.services.create(toySpec, { wait: true, deadlineMs: 2_000 }), /no licence/)
+})
+
+t.test('a restore that forgets to await its reader is waited for', async (t) => {
+  const [world, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
+  for (const machine of [counter(), counter()]) {
+    const restore = async (chunks: unknown) => void Reflect.apply(machine.restore, machine, [chunks])
+    const raft = await startRaft(world, { files, stateMachine: { ...machine, restore } })
+    results.push(await raft.apply({}))
+    await raft.snapshot()
+    await raft.apply({})
+    await raft.stop()
+  }
+  t.match([results, world.said()], [[1, 3], /add the missing await/])
 })
 
 t.test("a failed job's stack has only the app's frames", async (t) => {

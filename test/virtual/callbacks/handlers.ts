@@ -14,8 +14,9 @@ function jobRow(stopped: 'worker' | 'peer' | 'client'): Row {
   return {
     covers: ['Queue.work(handler)'],
     variant: `on a ${stopped}`,
-    named: /the handler|job a: attempt 1 failed/,
-    outcomes: { ...awaited, stops: 'works' },
+    named: /the handler|job a: attempt 1 failed|awaits the stop/,
+    // The job of a stopped peer or client waits for another worker.
+    outcomes: { ...awaited, stops: stopped === 'worker' ? 'works' : 'stalls' },
     ...(stopped !== 'worker' && { only: ['stops'] }),
     async run({ faulty, startPeer, atEnd, logger }) {
       const leader = await startPeer()
@@ -75,7 +76,7 @@ export const handlerRows: readonly Row[] = [
   {
     covers: ['Locks.with(work)'],
     named: /lock door/,
-    outcomes: { ...awaited, stops: 'works' },
+    outcomes: { ...awaited, stops: 'warns' },
     async run({ faulty, startPeer, mistake }) {
       const peer = await startPeer()
       try {

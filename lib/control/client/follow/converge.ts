@@ -1,4 +1,5 @@
 /** The result of `services.converge`. */
+import { setImmediate } from '../../../base/timers.js'
 import type { Followed, Progress } from '../../../protocol/contract/watch.js'
 
 /** Yields the progress of one goal. @throws the error with which the goal fails */
@@ -10,22 +11,18 @@ export async function* progressOf(updates: AsyncIterable<Followed>): AsyncGenera
 }
 
 /**
- * Makes `await` wait for the end, where it would otherwise report success at once. The awaited value yields the last progress,
- * so a program that awaits first and iterates afterwards still works.
+ * Calls `warn` if the steps are awaited and then not iterated. A real `then` could wait instead, but it would also consume the
+ * steps that an async function returns.
  */
-export function awaitable(steps: AsyncGenerator<Progress>): AsyncIterable<Progress> {
-  let ended: Promise<AsyncIterable<Progress>> | undefined
-  const then: Promise<AsyncIterable<Progress>>['then'] = (resolve, reject) => {
-    ended ??= lastOf(steps)
-    return ended.then(resolve, reject)
+export function warnIfOnlyAwaited(steps: AsyncIterable<Progress>, warn: () => void): AsyncIterable<Progress> {
+  let needsWarning = true
+  async function* watched(): AsyncGenerator<Progress> {
+    needsWarning = false
+    yield* steps
   }
-  return Object.assign(steps, { then })
-}
-
-async function lastOf(steps: AsyncIterable<Progress>): Promise<AsyncIterable<Progress>> {
-  let last: Progress | undefined
-  for await (const step of steps) last = step
-  return (async function* () {
-    if (last !== undefined) yield last
-  })()
+  const check = (): void => {
+    if (needsWarning) warn()
+    needsWarning = false
+  }
+  return Object.defineProperty(watched(), 'then', { get: () => void setImmediate().then(check) })
 }
