@@ -65,6 +65,7 @@ function exampleOf(schema: Schema, ref: string, field: string): unknown {
     hash.toString('hex'),
     `sha256:${hash.toString('hex')}`,
     hash.toString('hex', 0, 6),
+    hash.toString('base64'),
   ]
   const candidates = [literal, ...texts, 1, 5_000, false, Buffer.from(ref), hash, hash.subarray(16), {}, []]
   return candidates.find((each) => each !== undefined && v.is(schema, each))
