@@ -1,6 +1,7 @@
 import t from 'tap'
 import { presentService } from '../../lib/control/manager/api/present/present.js'
 import { isProven } from '../../lib/model/tasks/rollout.js'
+import { routedMetrics } from '../../lib/peer/status/cluster-metrics.js'
 import { World } from '../control/orchestrator/rollout/world.js'
 import { createRouted, engineNode, onNetwork, report } from './support.js'
 
@@ -44,6 +45,14 @@ t.test('the monitor period begins again after a repair', async (t) => {
   report(world, other)
   t.equal(world.run(20_000).rollout.phase, 'updating')
   t.equal(world.run().rollout.phase, 'completed')
+})
+
+t.test('the metrics name a pair until it can meet', async (t) => {
+  const { world, unblock } = blocked('stop-first')
+  const series = () => routedMetrics(world.tables).skein_network_unreachable
+  t.same(series(), [{ labels: { network: 'net', node: 'n1', other_node: 'n2' }, value: 1 }])
+  unblock()
+  t.same(series(), [])
 })
 
 t.test('a node that is down is no broken tunnel', async (t) => {

@@ -8,6 +8,7 @@ import t from 'tap'
 import { parse } from 'yaml'
 import { createCache } from '../../lib/features/cache/index.js'
 import { createQueue } from '../../lib/features/queues/index.js'
+import { routedMetrics } from '../../lib/peer/status/cluster-metrics.js'
 import { volumeMetrics } from '../../lib/peer/status/workload-metrics.js'
 import { Tables } from '../../lib/protocol/store/tables.js'
 import { freshDir, startPeer } from '../cluster/support.js'
@@ -91,8 +92,8 @@ await t.test('the series tell a failed job, rollout, task and duty from a good o
 await t.test('every series that the rules, the board and the guide name is exported', { timeout: 200_000 }, async (t) => {
   const files = ['monitoring/alerts.yml', 'monitoring/grafana.json', 'docs/guides/monitoring.md']
   const named = new Set(files.flatMap((path) => read(path).match(/\bskein_\w+/g) ?? []))
-  // This cluster has no engine. The test of disks scrapes the series of volumes.
-  for (const name of Object.keys(volumeMetrics(new Tables(), 0))) named.delete(name)
+  // This cluster has no engine. The test of disks scrapes the series of volumes, and routed/rollouts checks that of tunnels.
+  for (const name of Object.keys({ ...volumeMetrics(new Tables(), 0), ...routedMetrics(new Tables()) })) named.delete(name)
   await eventually(
     'all series have appeared',
     async () => {

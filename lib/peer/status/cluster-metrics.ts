@@ -50,7 +50,7 @@ export function clusterMetrics(view: View, services: readonly Service[], certifi
   }
 }
 
-function routedMetrics(view: View): MetricValues {
+export function routedMetrics(view: View): MetricValues {
   return {
     skein_network_unreachable: view.routedNetworks().flatMap((network) =>
       brokenTunnelsOf(view, network.id).map(({ nodes: [node, other] }) => ({
