@@ -279,7 +279,7 @@ const apps: Record<string, Row> = {
   'queues.job': read('mail', 'leader', o),
   'queues.schedules': read('mail', o),
   'queue.result': { ...own({ deadlineMs: 1 }), fails: 'ERR_SKEIN_TIMEOUT' },
-  'queue.events': call({}),
+  'queue.events': call({ onGap: noop }),
   'queue.configure': call({ concurrencyMax: 5 }, o),
   'queues.configure': call('mail', { concurrencyMax: 5 }, o),
   'queue.pause': call(o),
