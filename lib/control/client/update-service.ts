@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { nanoid } from 'nanoid'
 import { copyInput } from '../../base/copy.js'
 import { isSkeinError } from '../../base/errors.js'
-import { dismissPromise } from '../../base/user-code.js'
+import { dismissPromise, kindOf } from '../../base/user-code.js'
 import { invalidOption } from '../../model/options.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { unknownOutcome } from '../../protocol/contract/control.js'
@@ -46,7 +46,7 @@ export function changedSpec(change: (spec: ServiceSpec) => ServiceSpec, spec: Se
   if (dismissPromise(changed))
     throw invalidChange('the function returned a promise; it must not be async, so await what it needs before the update')
   if (typeof changed !== 'object' || changed === null)
-    throw invalidChange(`the function returned ${changed === null ? 'null' : typeof changed}; return the new spec`)
+    throw invalidChange(`the function returned ${kindOf(changed)}; return the new spec`)
   return copyInput(changed)
 }
 

@@ -176,7 +176,7 @@ class InlineUnit implements Unit {
   #end(end: UnitEnd): void {
     if (this.#state === 'ended') return
     this.#state = 'ended'
-    // Whatever the function has tied to its signal, such as a server, must not outlive the task.
+    // Abort the signal so that servers and other resources that use it close when the task ends.
     this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', 'the task has ended', { what: this.#task.id }))
     for (const data of this.#task.secrets.values()) data.fill(0)
     void this.#log.close().then(() => {
