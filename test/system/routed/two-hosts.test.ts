@@ -34,6 +34,10 @@ t.test("an address, a host name and a reverse lookup work on the other host, whi
   t.equal(await h1.run('web', who(hostname)), `${hostname} ${caller}`)
   t.match(await h1.run('web', `nslookup ${address}`), `name = ${hostname}`)
   t.match(await h1.run('web', 'nslookup -type=a tasks.web'), address)
+  const { Networks } = (await h2.engine.docker.getContainer(hostname).inspect()).NetworkSettings
+  t.match(Networks, { net: { DriverOpts: { 'com.docker.network.endpoint.ifname': 'eth0' } } })
+  if (Number.parseInt((await h2.engine.docker.version()).Version, 10) >= 28)
+    t.match(await h2.run('web', 'ip -o -4 address show eth0'), address)
   t.equal((await h2.engine.docker.getContainer(hostname).inspect()).Config.Hostname, hostname)
   t.match((await cluster.networks.get('net')).routing, { mtu: 1420, nodes: [{ name: 'h1', tasks: 2, port: 7947 }, { tasks: 2 }] })
 })

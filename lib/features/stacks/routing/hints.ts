@@ -47,6 +47,12 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
       )
     }
   }
+  for (const spec of containers.filter(isRouted)) {
+    const known = before([spec])
+      .filter(isRouted)
+      .flatMap((each) => pitfallsOf(each, routed))
+    for (const text of pitfallsOf(spec, routed)) add('warning', `${spec.name}: ${text}`, !known.includes(text))
+  }
   const direct = containers.filter((spec) => isDnsrr(spec) && isUndecided(spec) && !warned.includes(spec))
   if (direct.length > 0) {
     const fact = "`endpoint_mode: dnsrr` gives the containers' own addresses only on a routed network"
@@ -62,6 +68,25 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
     add('note', `network ${namesOf(overlays)}: ${fact}; if your software needs them, deploy with --routed`, isNew)
   }
   return hints
+}
+
+/** What works on Swarm's overlay networks, but not for this routed service. */
+function pitfallsOf(spec: ServiceSpec, routed: readonly string[]): readonly string[] {
+  if (!maySpanNodes([spec])) return []
+  const unrouted = networksOf(spec).filter((name) => !routed.includes(name))
+  const pinned = (spec.mode === 'global' ? [] : (spec.task.mounts ?? []))
+    .filter((mount) => mount.type === 'volume')
+    .filter(({ source, readOnly, shared }) => !readOnly && !shared && source?.includes('{{') === false)
+  return [
+    ...unrouted.map(
+      (name) =>
+        `its address on ${name} works only within one node, and before Docker 28 it may be that of eth0; announce \`hostname -i\`, or route that network too`,
+    ),
+    ...pinned.map(
+      ({ source }) =>
+        `all its replicas share the volume ${source}, on one node; for one volume each, give it \`name: "${source}-{{.Task.Slot}}"\``,
+    ),
+  ]
 }
 
 /** The members of each server that has several. */

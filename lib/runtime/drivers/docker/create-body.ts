@@ -17,6 +17,8 @@ export interface Attachment {
   readonly aliases: readonly string[]
   /** The container's address on a routed network. Elsewhere the engine chooses one. */
   readonly address?: string
+  /** Such as `eth0`. Engines before Docker 28 ignore it. */
+  readonly interfaceName?: string
   /** Absent for a network that skein did not create. */
   readonly bridge?: NetworkBridge | undefined
 }
@@ -84,8 +86,13 @@ export function aliasesOf({ service, serviceName = service, spec }: NetworkUser,
   return [...names].flatMap((name) => [name, `tasks.${name}`])
 }
 
-export function endpointOf({ id, aliases, address }: Attachment): Dockerode.EndpointSettings {
-  return { NetworkID: id, Aliases: [...aliases], ...(address && { IPAMConfig: { IPv4Address: address } }) }
+export function endpointOf({ id, aliases, address, interfaceName }: Attachment): Dockerode.EndpointSettings {
+  return {
+    NetworkID: id,
+    Aliases: [...aliases],
+    ...(address && { IPAMConfig: { IPv4Address: address } }),
+    ...(interfaceName && { DriverOpts: { 'com.docker.network.endpoint.ifname': interfaceName } }),
+  }
 }
 
 export function createBody(task: Assigned, around: ContainerSetting) {

@@ -87,7 +87,9 @@ export class Networks {
       const aliases = reservedNames.includes(bridge.name) ? [] : aliasesOf(task, network.name)
       attachments.push({ ...bridge, aliases, ...(network.routed && { address: network.routed.address }) })
     }
-    return attachments
+    if (attachments.length < 2 || attachments[0]?.address === undefined) return attachments
+    // The engine numbers interfaces at random, and clustered software often announces the address of eth0.
+    return attachments.map((each, at) => ({ ...each, interfaceName: `eth${at}` }))
   }
 
   /** Ends the task's use of its networks. Returns whether one of them is now unused. */
