@@ -24,6 +24,13 @@ export interface Addition extends Weight {
 /** True for a new job, or else the state of the job that has its id. False if that is not known. */
 type Newness = boolean | QueueJobState
 
+interface Added {
+  /** One for each job. */
+  readonly news: readonly Newness[]
+  /** The index of the command, or 0 from a manager that does not report it. */
+  readonly version: number
+}
+
 interface Pending extends Weight {
   readonly addition: Addition
   readonly endMs: number
@@ -31,7 +38,7 @@ interface Pending extends Weight {
   after: readonly Promise<unknown>[]
   isAlone: boolean
   state: 'unsent' | 'sent' | 'settled'
-  settle(outcome: { readonly news: readonly Newness[] } | { readonly error: unknown }): void
+  settle(outcome: Added | { readonly error: unknown }): void
 }
 
 export class Adder {
@@ -49,8 +56,7 @@ export class Adder {
     this.#queue = queue
   }
 
-  /** Resolves with whether each job is new. */
-  add(addition: Addition): Promise<readonly Newness[]> {
+  add(addition: Addition): Promise<Added> {
     const ids = addition.jobs.map(([id]) => id)
     const after = this.#removals.size === 0 ? [] : ids.flatMap((id) => this.#removals.get(id) ?? [])
     return tracked(this.#additions, ids, this.#enqueue(addition, after))
@@ -61,7 +67,7 @@ export class Adder {
     return tracked(this.#removals, [id], this.#additions.get(id)?.then(remove, remove) ?? remove())
   }
 
-  #enqueue(addition: Addition, after: Pending['after']): Promise<readonly Newness[]> {
+  #enqueue(addition: Addition, after: Pending['after']): Promise<Added> {
     const [{ clock }, { items, bytes, isAlone, head }] = [this.#world, addition]
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined
@@ -69,7 +75,7 @@ export class Adder {
         pending.state = 'settled'
         cancel()
         unlisten?.()
-        if ('news' in outcome) resolve(outcome.news)
+        if ('news' in outcome) resolve(outcome)
         else reject(outcome.error)
       }
       const endMs = clock.now() + head.deadlineMs
@@ -179,9 +185,11 @@ function commandsOf(batch: readonly Pending[]): readonly (readonly Pending[])[] 
 /** Returns the parts to send again. When a shared command is refused, some of its parts may still fit by themselves. */
 function deliver(parts: readonly Pending[], answer: Result<'queues.add'>[number]): readonly Pending[] {
   if (!('code' in answer)) {
+    const last = answer.at(-1)
+    const version = typeof last === 'number' ? last : 0
     let at = 0
     for (const { addition, settle } of parts) {
-      settle({ news: answer.slice(at, at + addition.jobs.length) })
+      settle({ news: answer.slice(at, at + addition.jobs.length) as Newness[], version })
       at += addition.jobs.length
     }
     return []

@@ -71,11 +71,11 @@ export function createQueue<Data = unknown, Result = unknown>(
   const [{ queues }, adder, results] = [cluster, new Adder(holder.world, name), new Results(holder, name)]
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
 
-  const result = async (id: string, o?: ResultOptions): Promise<Result> => {
+  const result = async (id: string, version: number, o?: ResultOptions): Promise<Result> => {
     refuseUnknown(`${label}: result`, o, ['signal', 'deadlineMs', 'timeoutMs'], sharedOptions)
     checkLongDeadline(`${label}: result`, o?.deadlineMs)
     const timeoutMs = numberOf(`${label}: result`, 'timeoutMs', o?.timeoutMs, Math.min(o?.deadlineMs ?? 0, timerMaxMs))
-    return (await results.of(nameOf(`${label}: result`, 'id', id), o?.signal, timeoutMs)) as Result
+    return (await results.of(nameOf(`${label}: result`, 'id', id), version, o?.signal, timeoutMs)) as Result
   }
   const warned = new Set<string>()
   /** Logs once for each state, because an app may rely on this for thousands of ids. */
@@ -86,6 +86,11 @@ export function createQueue<Data = unknown, Result = unknown>(
       warned.add(state)
       holder.world.logger.warn({ queue: name, id }, words)
     }
+  }
+  const warnOfFinished = (id: string, onWarning: QueueCall['onWarning']): void => {
+    const words = `${label}: schedule ${id} has finished and adds no more jobs; to restart it, call unschedule first, or raise runsMax`
+    if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: words })
+    else holder.world.logger.warn({ queue: name, id }, words)
   }
   /** @param replaces One for each job. */
   const send = async (
@@ -102,9 +107,9 @@ export function createQueue<Data = unknown, Result = unknown>(
     if (bytes > transactionBytesMax) throw tooLarge(label, 'bytes', bytes, transactionBytesMax, remedy)
     const isAlone = keys !== undefined || o?.requestId !== undefined
     const onWarning = o?.onWarning
-    const news = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
+    const { news, version } = await adder.add({ jobs, replaces, keys, head, isAlone, items: jobs.length + weight.items, bytes })
     return jobs.map(([id], at): AddedJob<Result> => {
-      const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, o) }]
+      const [state, added] = [news[at], { id, isNew: news[at] === true, result: (o?: ResultOptions) => result(id, version, o) }]
       if (state === 'dead' || state === 'cancelled') warnOfEnded(id, state, onWarning)
       return typeof state === 'string' ? { ...added, existingState: state } : added
     })
@@ -172,7 +177,7 @@ export function createQueue<Data = unknown, Result = unknown>(
         () => ({ queue: name, namespace, jobs }),
         () => untraced.addMany(jobs, o),
       ),
-    result,
+    result: (id, o) => result(id, 0, o),
     work: (handler, o) => startWorker(holder, name, handler, o),
     status: (o) => queues.get(name, o),
     get: (id, o) => queues.job(name, id, o) as Promise<QueueJob<Data, Result> | undefined>,
@@ -188,7 +193,10 @@ export function createQueue<Data = unknown, Result = unknown>(
     async schedule(id, data, o) {
       const head = headOf(`${label}: schedule`, o, scheduleOptions)
       const request = scheduleOf(`${label}: schedule`, id, data, o ?? {}, defaults)
-      return { id, ...(await caller.call('queues.schedule', { queue: name, ...request }, head)) }
+      const { onWarning } = o
+      const stored = await caller.call('queues.schedule', { queue: name, ...request }, head)
+      if (stored.nextAt === undefined) warnOfFinished(id, onWarning)
+      return { id, ...stored }
     },
     unschedule: (id, o) => queues.unschedule(name, id, o),
     schedules: (o) => queues.schedules(name, o) as Promise<QueueSchedulePage<Data>>,

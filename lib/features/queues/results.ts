@@ -1,4 +1,7 @@
-/** Awaits the results of one queue's jobs. Waits that begin together share a stream. */
+/**
+ * Awaits the results of one queue's jobs. Waits that begin together share a stream. A wait never joins an open stream, because
+ * the result of an earlier job with its id may already be on the way.
+ */
 
 import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
@@ -10,12 +13,18 @@ import { callClockOf } from '../coordination/world.js'
 import { soon } from './batch.js'
 
 interface Wait {
+  readonly id: string
+  /** See `versions` of `queues.results`. */
+  readonly version: number
+  stream?: Stream
   resolve(result: unknown): void
   reject(error: unknown): void
 }
 
 interface Stream {
-  readonly ids: Set<string>
+  /** By id. */
+  readonly waits: Map<string, Set<Wait>>
+  size: number
   readonly over: AbortController
 }
 
@@ -25,9 +34,8 @@ const streamsMax = 32
 export class Results {
   readonly #holder: Holder
   readonly #queue: string
-  readonly #awaited = new Map<string, { readonly waits: Set<Wait>; stream?: Stream }>()
   readonly #streams = new Set<Stream>()
-  #unsent: string[] = []
+  readonly #unsent = new Set<Wait>()
 
   constructor(holder: Holder, queue: string) {
     this.#holder = holder
@@ -35,17 +43,14 @@ export class Results {
   }
 
   /** @param timeoutMs 0 for no limit. */
-  of(id: string, signal: AbortSignal | undefined, timeoutMs: number): Promise<unknown> {
+  of(id: string, version: number, signal: AbortSignal | undefined, timeoutMs: number): Promise<unknown> {
     const label = `queue ${this.#queue}: job ${id}`
     const undo: (() => void)[] = []
     return new Promise((resolve, reject) => {
-      const wait = { resolve, reject }
-      const awaited = this.#awaited.get(id) ?? { waits: new Set<Wait>() }
-      if (awaited.waits.size === 0 && this.#unsent.push(id) === 1) soon(() => this.#send())
-      awaited.waits.add(wait)
-      this.#awaited.set(id, awaited)
+      const wait: Wait = { id, version, resolve, reject }
+      if (this.#unsent.add(wait).size === 1) soon(() => this.#send())
       const giveUp = (error: SkeinError): void => {
-        if (awaited.waits.delete(wait) && awaited.waits.size === 0) this.#end(id)
+        this.#end(wait)
         reject(error)
       }
       const aborted = () =>
@@ -60,39 +65,46 @@ export class Results {
   }
 
   #send(): void {
-    const ids = new Set(this.#unsent.splice(0).filter((id) => this.#awaited.has(id)))
+    const waits = [...this.#unsent]
+    this.#unsent.clear()
     if (this.#streams.size >= streamsMax) {
-      const small = [...this.#streams].sort((a, b) => a.ids.size - b.ids.size).slice(0, streamsMax / 2)
-      for (const stream of small.filter((each) => each.ids.size < awaitedIdsMax / 2)) {
-        for (const id of stream.ids) ids.add(id)
+      const small = [...this.#streams].sort((a, b) => a.size - b.size).slice(0, streamsMax / 2)
+      for (const stream of small.filter(({ size }) => size < awaitedIdsMax / 2)) {
+        waits.push(...waitsOf(stream))
         this.#close(stream)
       }
     }
-    for (const all = [...ids]; all.length > 0; ) void this.#follow(new Set(all.splice(0, awaitedIdsMax)))
+    while (waits.length > 0) void this.#follow(waits.splice(0, awaitedIdsMax))
   }
 
-  async #follow(ids: Set<string>): Promise<void> {
+  async #follow(waits: readonly Wait[]): Promise<void> {
     const [{ world, stopped }, queue] = [this.#holder, this.#queue]
-    const stream = { ids, over: new AbortController() }
+    const stream: Stream = { waits: new Map(), size: waits.length, over: new AbortController() }
     this.#streams.add(stream)
-    for (const id of ids) Object.assign(this.#awaited.get(id) ?? {}, { stream })
+    for (const wait of waits) {
+      wait.stream = stream
+      stream.waits.set(wait.id, (stream.waits.get(wait.id) ?? new Set<Wait>()).add(wait))
+    }
     const fail = (error: unknown): void => {
-      if (this.#streams.has(stream)) for (const id of ids) for (const wait of this.#end(id)) wait.reject(error)
+      for (const wait of waitsOf(stream)) wait.reject(error)
+      this.#close(stream)
+    }
+    const open = (signal: AbortSignal) => {
+      const left = waitsOf(stream)
+      const request = { queue, ids: left.map(({ id }) => id), 'versions?': left.map(({ version }) => version) }
+      return world.caller.stream('queues.results', request, signal)
     }
     const unlisten = whenAborted(stopped, () => fail(stopped.reason))
-    await follow(
-      world,
-      stream.over.signal,
-      (signal) => world.caller.stream('queues.results', { queue, ids: [...ids] }, signal),
-      (endings) => {
-        for (const ending of endings) if (ids.has(ending.id)) this.#deliver(ending)
-      },
-    ).catch(fail)
+    await follow(world, stream.over.signal, open, (endings) => {
+      for (const ending of endings) this.#deliver(stream, ending)
+    }).catch(fail)
     unlisten()
   }
 
-  #deliver(ending: JobEnding): void {
-    for (const wait of this.#end(ending.id)) {
+  #deliver(stream: Stream, ending: JobEnding): void {
+    for (const wait of stream.waits.get(ending.id) ?? []) {
+      if (ending.version !== undefined && ending.version !== wait.version) continue
+      this.#end(wait)
       try {
         wait.resolve(resultOf(this.#queue, ending))
       } catch (error) {
@@ -101,17 +113,21 @@ export class Results {
     }
   }
 
-  #end(id: string): Iterable<Wait> {
-    const { waits = [], stream } = this.#awaited.get(id) ?? {}
-    this.#awaited.delete(id)
-    if (stream?.ids.delete(id) && stream.ids.size === 0) this.#close(stream)
-    return waits
+  #end(wait: Wait): void {
+    const { id, stream } = wait
+    this.#unsent.delete(wait)
+    if (stream?.waits.get(id)?.delete(wait) && --stream.size === 0) this.#close(stream)
   }
 
   #close(stream: Stream): void {
     this.#streams.delete(stream)
+    stream.waits.clear()
     stream.over.abort('over')
   }
+}
+
+function waitsOf({ waits }: Stream): readonly Wait[] {
+  return [...waits.values()].flatMap((ofId) => [...ofId])
 }
 
 function resultOf(queue: string, { id, state, result, error, stack }: JobEnding): unknown {

@@ -87,7 +87,10 @@ export interface AddedJob<Result = unknown> {
   readonly isNew: boolean
   /** The state of that job, if `isNew` is false. A `dead` or `cancelled` one never runs; use `replace`. Managers before 0.8.0 omit it. */
   readonly existingState?: QueueJobState
-  /** Waits until this job has finished, and resolves with what its handler returned. See `Queue.result` for the errors. */
+  /**
+   * Waits until this job has finished, and resolves with what its handler returned, even if a later job has reused its id. If the
+   * job is replaced before it finishes, waits for the replacement. See `Queue.result` for the errors.
+   */
   result(o?: ResultOptions): Promise<Result>
 }
 
@@ -276,7 +279,8 @@ export interface Queue<Data = unknown, Result = unknown> {
   configure(settings: QueueSettings, o?: Call): Promise<void>
   /**
    * Stores a schedule, which adds a job with this data at each of its times until it is removed. Repeating the call updates the
-   * schedule, and keeps its next time unless the timing has changed. Needs feature level 8.
+   * schedule, and keeps its next time unless the timing has changed. A finished schedule stays finished, with a warning.
+   * Needs feature level 8.
    * @throws ERR_SKEIN_INVALID_OPTION (such as a bad cron expression), ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA,
    *   ERR_SKEIN_PRECONDITION (below feature level 8), and the common errors listed under `Call`
    * @example

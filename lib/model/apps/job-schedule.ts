@@ -34,6 +34,8 @@ export interface JobScheduleRecord {
   readonly runsMax: number | undefined
   readonly runs: number
   readonly skipped: number
+  /** The times that it has skipped since it added `lastJob`. */
+  readonly skippedInRow?: number
   /** Undefined if the expression matches no further time. */
   readonly dueMs: number | undefined
   /** When it was last planned. A clock that shows an earlier time has been set back. */

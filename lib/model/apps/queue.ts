@@ -23,12 +23,17 @@ export interface QueueTotals {
   readonly dead: number
 }
 
+/** The level from which jobs have `addedIn`, and skipped times are counted for problems and metrics. */
+export const jobHistoryLevel = 9
+
 export const settingNames = ['concurrencyMax', 'keepCompleted', 'keepDead', 'keepMs', 'rateMax', 'rateWindowMs'] as const
 
 /** Exists while the queue has a job, a schedule or a setting. */
 export interface QueueRecord extends InNamespace, QueueTotals {
   readonly name: string
   readonly nextSeq: number
+  /** The times that its schedules have skipped. */
+  readonly skipped?: number
   readonly isPaused: boolean
   readonly settings: { readonly [Name in (typeof settingNames)[number]]?: number }
   /** The recent starts of a queue with a rate, oldest first. */
@@ -99,6 +104,11 @@ export interface JobRecord {
   readonly group: string
   readonly policy: JobPolicy
   readonly addedAtMs: number
+  /**
+   * The index of the command that added it, which tells it from other jobs with its id. The replacement of an unfinished job
+   * inherits this. 0 for a job from a backup, or from below `jobHistoryLevel`.
+   */
+  readonly addedIn: number
   readonly state: QueueJobState
   /** In the leader's time: when the job is or was due, when its attempt began, or when it finished. */
   readonly atMs: number

@@ -38,6 +38,9 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
   const ofService = (item: InNamespace & { readonly name: string }): Labels => labelsOf(item, { service: item.name })
   const ofNode = ({ name }: { readonly name: string }): Labels => ({ node: name })
   return {
+    ...seriesOf([...view.queues.all()], (queue) => labelsOf(queue, { queue: queue.name }), {
+      skein_queue_schedule_skips_total: ({ skipped = 0 }) => skipped,
+    }),
     ...seriesOf(services, ofService, {
       skein_service_ready_tasks: ({ ready, running }) => ready ?? running,
       skein_service_restarts_total: ({ id }) => restartsOf(id),

@@ -13,7 +13,7 @@ import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
 import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
-import { hasJobControl } from '../../../protocol/store/nouns/queue/queries.js'
+import { hasJobControl, jobAsOf } from '../../../protocol/store/nouns/queue/queries.js'
 import { answersOf, transactionOps } from '../../kv/handlers.js'
 import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
 import type { QueueKeeper } from './queue-keeper.js'
@@ -53,13 +53,16 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       await store.submit(ops, submissionOf(own))
       return []
     }
-    const { result: firstSeq = 0 } = await submit({ op: 'queue.add', queue, ...entry }, own)
-    const [index, seen] = [indexOf(queue, context), new Set<string>()]
-    const replacing = new Set(entry.replace)
-    return entry.jobs.map(([id], at) => {
-      const [isFirst, job] = [seen.size < seen.add(id).size, index.get(id)]
-      return (isFirst && (job?.seq ?? firstSeq) >= firstSeq) || replacing.has(at) || (job?.state ?? false)
+    const { result: firstSeq = 0, version } = await submit({ op: 'queue.add', queue, ...entry }, own)
+    const [{ queues }, key, nowMs] = [store.view(), keyIn(context.namespace, queue), store.time.peek()]
+    const [seen, replacing] = [new Set<string>(), new Set(entry.replace)]
+    const news = entry.jobs.map(([id], at) => {
+      // Later commands may already have dropped the job, or reused its id.
+      const [isFirst, job] = [seen.size < seen.add(id).size, jobAsOf(queues, key, id, version, nowMs)]
+      const isAdded = job === undefined || (job.addedIn === 0 ? job.seq >= firstSeq : job.addedIn === version)
+      return (isFirst && isAdded) || replacing.has(at) || (job?.state ?? false)
     })
+    return [...news, version]
   }
 
   /** Repeats an operation for the jobs that are in `states` now, so that jobs which keep arriving cannot prolong the call. */

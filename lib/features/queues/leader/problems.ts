@@ -1,9 +1,9 @@
-/** Finds the queues that have dead jobs, hung or blocking handlers, delayed schedules, or jobs that no worker takes. Pure. */
+/** Finds the queues that have dead jobs, hung or blocking handlers, schedules that add no jobs, or jobs that no worker takes. Pure. */
 
 import { type Answer, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { counted, type Facts, type Found } from '../../../control/manager/problem-facts.js'
 import { nameKey } from '../../../model/apps/lease.js'
-import type { QueueRecord } from '../../../model/apps/queue.js'
+import { isFinished, type QueueRecord } from '../../../model/apps/queue.js'
 import { autoscaleDefaults } from '../../../model/spec/autoscale.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
@@ -11,12 +11,14 @@ import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/
 const absentMs = 10_000
 /** Time for an aborted handler to clean up. */
 const hungMs = 30_000
+/** A schedule with a short interval skips a few times whenever one job is slow. */
+const skippingMs = 30_000
 
 export const queueProblems = { finders: [findQueues], endings: { queue: endOfQueue } }
 
 export function* findQueues(facts: Facts): Generator<Found> {
   for (const queue of facts.view.queues.all())
-    yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofDelayedSchedules, ofNoWorker].flatMap(
+    yield* [ofDeadJobs, ofHungHandlers, ofBlockedWorker, ofDelayedSchedules, ofSkippingSchedules, ofNoWorker].flatMap(
       (find) => find(facts, queue) ?? [],
     )
 }
@@ -73,6 +75,21 @@ function ofDelayedSchedules({ view }: Facts, queue: QueueRecord): Found | undefi
   }
 }
 
+function ofSkippingSchedules({ view, nowMs }: Facts, queue: QueueRecord): Found | undefined {
+  if (queue.isPaused) return undefined
+  const [key, name] = [nameKey(queue), asArgument(queue)]
+  const skipping = [...view.queues.schedules.skippingOf(key)].filter(({ lastJob = '' }) => {
+    const job = view.queues.index(key).get(lastJob)
+    return job !== undefined && (!isFinished(job) || job.hold !== undefined) && nowMs - job.addedAtMs >= skippingMs
+  })
+  if (skipping.length === 0) return undefined
+  return {
+    ...about(queue, 'skips', `keeps skipping the jobs of ${counted(skipping.length, 'schedule')}`),
+    detail: 'a schedule adds no job until its previous job has finished',
+    remedy: `skein queue jobs ${name} shows the unfinished jobs; if one hangs, run skein queue cancel ${name} ID --force, and set job.timeoutMs in its schedule`,
+  }
+}
+
 function ofNoWorker({ view, workersOf }: Facts, queue: QueueRecord): Found | undefined {
   const key = nameKey(queue)
   const waiting = view.queues.index(key).count('waiting')
@@ -100,6 +117,8 @@ function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
   if (what === 'dead') return closed('its dead jobs were retried or deleted')
   if (what === 'hung') return closed('those handlers have finished, or were abandoned')
   if (what === 'schedules') return closed('those schedules have added their jobs, or were removed')
+  if (what === 'skips')
+    return closed(queue.isPaused ? 'the queue was paused' : 'those jobs have finished, or their schedules were changed')
   if (workers === undefined) return unknown('only the leader knows the workers')
   if (what === 'blocked') return closed('no connected worker has lost its lease that way for ten minutes')
   return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')

@@ -13,7 +13,7 @@ import { inNamespace } from '../../../model/tenants/namespace.js'
 import { type EventPage, type JobEnding, queueMarkMs, type WorkerNotice } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { noLease } from '../../../protocol/store/nouns/queue/job.js'
-import { nextToDrop } from '../../../protocol/store/nouns/queue/queries.js'
+import { jobAsOf, nextToDrop } from '../../../protocol/store/nouns/queue/queries.js'
 import { moreStartsAtMs } from '../../../protocol/store/nouns/queue/rate.js'
 import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
@@ -93,7 +93,7 @@ export class QueueKeeper implements Keeper {
 
   /** The tables must include every job that was acknowledged before the call. */
   async *results(
-    { queue: name, ids }: Params<'queues.results'>,
+    { queue: name, ids, 'versions?': versions }: Params<'queues.results'>,
     namespace: string,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<JobEnding[]> {
@@ -101,12 +101,15 @@ export class QueueKeeper implements Keeper {
     this.#startMarks()
     const [{ store }, queue] = [this.#world, keyIn(namespace, name)]
     const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
-    const find = (id: string): JobRecord | undefined => {
-      const dropped = this.#queues.dropped.get(queue, id, nowMs)
+    const find = (id: string, version = 0): JobRecord | undefined => {
+      const kept = this.#queues.index(queue).get(id)
+      const job =
+        version > 0 ? jobAsOf(this.#queues, queue, id, version, nowMs) : (kept ?? this.#queues.dropped.get(queue, id, nowMs))
       // An earlier namespace of this name may have belonged to another tenant.
-      return this.#queues.index(queue).get(id) ?? (dropped !== undefined && dropped.addedAtMs >= sinceMs ? dropped : undefined)
+      return job === kept || (job !== undefined && job.addedAtMs >= sinceMs) ? job : undefined
     }
-    yield* this.#results.follow(find, queue, ids, signal)
+    const awaited = (id: string, at: number) => ({ id, version: versions?.[at], job: find(id, versions?.[at]) })
+    yield* this.#results.follow(queue, ids.map(awaited), signal)
   }
 
   async *events(name: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<EventPage> {

@@ -5,70 +5,83 @@ import type { JobEnding } from '../../../protocol/contract/apps/queues.js'
 import { Feed } from './feed.js'
 import { endingOf } from './present.js'
 
+export interface AwaitedJob {
+  readonly id: string
+  /** See `JobEnding.version`. */
+  readonly version: number | undefined
+  /** Undefined if the job is not kept. */
+  readonly job: JobRecord | undefined
+}
+
+interface Wait extends Omit<AwaitedJob, 'job'> {
+  readonly reader: Reader
+  readonly addedIn: number | undefined
+}
+
 interface Reader {
   readonly feed: Feed
-  /** By id. Undefined for a job that is not kept. */
-  readonly unsent: Map<string, JobRecord | undefined>
+  /** Undefined for a job that is not kept. */
+  readonly unsent: Map<Wait, JobRecord | undefined>
 }
 
 export class ResultFeeds {
   readonly #readers = new Set<Reader>()
   /** By `jobKey`. */
-  readonly #awaited = new Map<string, Set<Reader>>()
+  readonly #awaited = new Map<string, Set<Wait>>()
   /** The awaited jobs that the commands being applied have ended. The same command may drop a job that it finishes. */
-  readonly #ended = new Map<string, readonly [id: string, job: JobRecord | undefined]>()
+  readonly #ended = new Map<Wait, readonly [key: string, job: JobRecord | undefined]>()
 
-  /** @param find Must know every job that was acknowledged before the call. */
-  follow(
-    find: (id: string) => JobRecord | undefined,
-    queue: string,
-    ids: readonly string[],
-    signal: AbortSignal | undefined,
-  ): AsyncIterable<JobEnding[]> {
+  follow(queue: string, jobs: readonly AwaitedJob[], signal: AbortSignal | undefined): AsyncIterable<JobEnding[]> {
     const reader: Reader = { feed: new Feed(), unsent: new Map() }
-    const left = new Set(ids)
+    const waits = new Map<string, Wait>()
     this.#readers.add(reader)
-    for (const id of left) {
-      const [job, key] = [find(id), jobKey(queue, id)]
-      if (job === undefined || isFinished(job)) reader.unsent.set(id, job)
-      else this.#awaited.set(key, (this.#awaited.get(key) ?? new Set()).add(reader))
+    for (const { id, version, job } of jobs) {
+      const [wait, key, name] = [{ id, version, reader, addedIn: job?.addedIn }, jobKey(queue, id), `${version} ${id}`]
+      if (waits.has(name)) continue
+      waits.set(name, wait)
+      if (job === undefined || isFinished(job)) reader.unsent.set(wait, job)
+      else this.#awaited.set(key, (this.#awaited.get(key) ?? new Set()).add(wait))
     }
     if (reader.unsent.size > 0) reader.feed.poke()
+    let left = waits.size
     const next = (): JobEnding[] => {
       const endings = takeUnsent(reader)
-      for (const { id } of endings) left.delete(id)
-      if (left.size === 0) reader.feed.end()
+      left -= endings.length
+      if (left === 0) reader.feed.end()
       return endings
     }
     return reader.feed.read(signal, next, () => {
       this.#readers.delete(reader)
-      for (const key of [...left].map((id) => jobKey(queue, id))) {
-        const readers = this.#awaited.get(key)
-        if (readers?.delete(reader) && readers.size === 0) this.#awaited.delete(key)
-      }
+      if (left > 0) for (const wait of waits.values()) this.#forget(jobKey(queue, wait.id), wait)
     })
   }
 
   /** Called during apply. */
-  written(queue: string, id: string, job: JobRecord | undefined): void {
+  written(queue: string, id: string, record: JobRecord | undefined): void {
     if (this.#awaited.size === 0) return
     const key = jobKey(queue, id)
-    if (!this.#awaited.has(key)) return
-    // An unfinished record also comes back when a command is undone.
-    if (job !== undefined && !isFinished(job)) this.#ended.delete(key)
-    else if (job !== undefined || !this.#ended.has(key)) this.#ended.set(key, [id, job])
+    for (const wait of this.#awaited.get(key) ?? []) {
+      // Several commands are applied between two flushes, so a later job may have taken the id.
+      const job = record?.addedIn === wait.addedIn ? record : undefined
+      // An unfinished record also comes back when a command is undone.
+      if (job !== undefined && !isFinished(job)) this.#ended.delete(wait)
+      else if (job !== undefined || !this.#ended.has(wait)) this.#ended.set(wait, [key, job])
+    }
   }
 
   /** Called between commands. */
   flush(): void {
-    for (const [key, [id, job]] of this.#ended) {
-      for (const { feed, unsent } of this.#awaited.get(key) ?? []) {
-        unsent.set(id, job)
-        feed.poke()
-      }
-      this.#awaited.delete(key)
+    for (const [wait, [key, job]] of this.#ended) {
+      wait.reader.unsent.set(wait, job)
+      wait.reader.feed.poke()
+      this.#forget(key, wait)
     }
     this.#ended.clear()
+  }
+
+  #forget(key: string, wait: Wait): void {
+    const waits = this.#awaited.get(key)
+    if (waits?.delete(wait) && waits.size === 0) this.#awaited.delete(key)
   }
 
   feeds(): readonly Feed[] {
@@ -79,12 +92,13 @@ export class ResultFeeds {
 function takeUnsent({ feed, unsent }: Reader): JobEnding[] {
   const endings: JobEnding[] = []
   let bytes = 0
-  for (const [id, job] of unsent) {
+  for (const [wait, job] of unsent) {
     if (bytes >= resultBytesMax) break
+    const { id, version } = wait
     const ending = endingOf(id, job)
     bytes += id.length + (ending.result?.length ?? 0) + (ending.error?.length ?? 0) + (ending.stack?.length ?? 0) + 100
-    endings.push(ending)
-    unsent.delete(id)
+    endings.push(version === undefined ? ending : { version, ...ending })
+    unsent.delete(wait)
   }
   if (unsent.size > 0) feed.poke()
   return endings

@@ -228,6 +228,8 @@ export type WorkerNotice =
 /** `gone`: the job is not kept. A completed job with `error` has lost its result. @internal */
 export interface JobEnding {
   readonly id: string
+  /** Repeats the job's entry in the request's `versions`. */
+  readonly version?: number
   readonly state: 'completed' | 'dead' | 'cancelled' | 'gone'
   readonly result?: Uint8Array
   readonly error?: string
@@ -324,8 +326,12 @@ export const queueVerbs = {
         jobsPerCommand,
       ),
     }),
-    /** For each job: true if it is new, or else its namesake's state. Managers before 0.8.0 answer false instead. */
-    result: returns<readonly (readonly (boolean | QueueJobState)[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
+    /**
+     * For each job: true if it is new, or else its namesake's state. Managers before 0.8.0 answer false instead. Since 0.9.0, the
+     * index of the command follows the last job, where earlier clients do not look.
+     */
+    result:
+      returns<readonly (readonly (boolean | QueueJobState | number)[] | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
     effect: 'write',
     target: {
       of: ({ queue, entries }) => [
@@ -409,7 +415,16 @@ export const queueVerbs = {
   }),
   /** Ends when all the jobs have finished, or with the leader's term. An empty item is a mark. */
   'queues.results': verb({
-    params: v.strictObject({ queue: name, ids: atMost(name, awaitedIdsMax) }),
+    params: v.pipe(
+      v.strictObject({
+        queue: name,
+        ids: atMost(name, awaitedIdsMax),
+        /** For each id, the index of the caller's `queue.add` command, or 0 for the latest job with that id. */
+        versions: v.optional(atMost(count, awaitedIdsMax)),
+      }),
+      // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
+      v.transform(({ versions, ...rest }) => ({ ...rest, ...(versions && { 'versions?': versions }) })),
+    ),
     result: returns<readonly JobEnding[]>(),
     effect: 'stream',
     servedBy: 'leader',

@@ -1,5 +1,5 @@
 /**
- * The finished jobs that retention has dropped lately. A caller can ask for a result only after `add` has answered, and must ask
+ * The finished jobs that were dropped or replaced lately. A caller can ask for a result only after `add` has answered, and must ask
  * again after an election. A quick job is gone by then. Every manager keeps this in memory; no command or snapshot reads it.
  */
 import type { JobRecord } from '../../../../model/apps/queue.js'
@@ -11,8 +11,16 @@ const keptMs = 60_000
 const bytesMax = 16 * 1024 * 1024
 const bytesPerRecord = 200
 
-/** By queue, then by id. */
-type Generation = Map<string, Map<string, JobRecord>>
+interface Dropped {
+  /** Has no data. */
+  readonly job: JobRecord
+  /** The index of the last command in which the id meant this job. */
+  readonly lastIn: number
+  isReused: boolean
+}
+
+/** By queue, then by id, oldest first. */
+type Generation = Map<string, Map<string, Dropped[]>>
 
 export class DroppedJobs {
   #young: Generation = new Map()
@@ -20,7 +28,7 @@ export class DroppedJobs {
   #youngBytes = 0
   #youngSinceMs = 0
 
-  add(job: JobRecord, nowMs: number): void {
+  add(job: JobRecord, nowMs: number, lastIn: number): void {
     if (nowMs - job.atMs > keptMs) return
     if (this.#youngBytes >= bytesMax || nowMs - this.#youngSinceMs > keptMs) {
       this.#old = this.#young
@@ -29,19 +37,40 @@ export class DroppedJobs {
       this.#youngSinceMs = nowMs
     }
     const ending = job.data === '' ? job : { ...job, data: '' }
-    this.#young.set(job.queue, (this.#young.get(job.queue) ?? new Map<string, JobRecord>()).set(job.id, ending))
+    const ofQueue = this.#young.get(job.queue) ?? new Map<string, Dropped[]>()
+    const [ofId, dropped] = [ofQueue.get(job.id), { job: ending, lastIn, isReused: false }]
+    if (ofId === undefined) this.#young.set(job.queue, ofQueue.set(job.id, [dropped]))
+    else ofId.push(dropped)
     this.#youngBytes += bytesPerRecord + bytesOf(ending)
   }
 
   /** The id belongs to a kept job again. */
-  forget(queue: string, id: string): void {
-    this.#young.get(queue)?.delete(id)
-    this.#old.get(queue)?.delete(id)
+  markReused(queue: string, id: string): void {
+    const last = this.#findLast(queue, id, always)
+    if (last !== undefined) last.isReused = true
   }
 
-  /** The record has no data. */
+  /** The last job that had this id. */
   get(queue: string, id: string, nowMs: number): JobRecord | undefined {
-    const job = this.#young.get(queue)?.get(id) ?? this.#old.get(queue)?.get(id)
-    return job !== undefined && nowMs - job.atMs <= keptMs ? job : undefined
+    const last = this.#findLast(queue, id, always)
+    return last?.isReused ? undefined : unlessExpired(last, nowMs)
   }
+
+  /** The job that had this id in the command with index `version`. */
+  asOf(queue: string, id: string, version: number, nowMs: number): JobRecord | undefined {
+    const found = this.#findLast(queue, id, ({ job }) => job.addedIn <= version)
+    return found !== undefined && version <= found.lastIn ? unlessExpired(found, nowMs) : undefined
+  }
+
+  #findLast(queue: string, id: string, matches: (dropped: Dropped) => boolean): Dropped | undefined {
+    return this.#young.get(queue)?.get(id)?.findLast(matches) ?? this.#old.get(queue)?.get(id)?.findLast(matches)
+  }
+}
+
+function always(): boolean {
+  return true
+}
+
+function unlessExpired(dropped: Dropped | undefined, nowMs: number): JobRecord | undefined {
+  return dropped !== undefined && nowMs - dropped.job.atMs <= keptMs ? dropped.job : undefined
 }

@@ -16,8 +16,8 @@ export function moved(
   hold: Hold | undefined = undefined,
   result = '',
 ): JobRecord {
-  const { queue, id, seq, data, priority, group, policy, addedAtMs } = job
-  return { queue, id, seq, data, priority, group, policy, addedAtMs, state, atMs, tries, hold, result }
+  const { queue, id, seq, data, priority, group, policy, addedAtMs, addedIn } = job
+  return { queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result }
 }
 
 export function started(tries: Tries): Tries {

@@ -29,7 +29,7 @@ export function dropJob(draft: Draft, job: JobRecord): void {
 /** Drops a job that nobody asked to remove. Its caller may be just about to ask for the result. */
 export function dropFinished(draft: Draft, job: JobRecord): void {
   dropJob(draft, job)
-  draft.tables.queues.dropped.add(job, draft.atMs)
+  draft.tables.queues.dropped.add(job, draft.atMs, draft.version)
 }
 
 export function emptyQueue(name: string, namespace: string | undefined): QueueRecord {

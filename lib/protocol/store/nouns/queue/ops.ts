@@ -31,6 +31,7 @@ import { moved, noLease, shared, untried } from './job.js'
 import { changeKeys, keyChanges } from './key-changes.js'
 import { freeJobsOf, releaseAll } from './lost-jobs.js'
 import { cancel, dropJob, emptyQueue, endRevoked, entryState, settle, writeJob, writeQueue } from './moves.js'
+import { hasJobHistory } from './queries.js'
 
 export const newJob: Reader<NewJob> = (value, path) => {
   if (isNewJob(value)) return value
@@ -54,6 +55,7 @@ export const queueOps = {
     (draft, { queue: name, jobs, keys, replace, namespace }) => {
       const [{ queues }, key] = [draft.tables, keyIn(namespace, name)]
       const fresh = withoutKnown(draft, key, jobs, new Set(replace))
+      const addedIn = fresh.map(([id]) => addedInOf(draft, replace && queues.index(key).get(id)))
       if (fresh.length > 0) {
         if (keys !== undefined) changeKeys(draft, keys, namespace)
         const bytes = fresh.reduce((sum, [id, data, , , group]) => sum + id.length + data.length + group.length, 0)
@@ -63,7 +65,8 @@ export const queueOps = {
       const was = recordOf(draft, name, namespace)
       let seq = was.nextSeq
       // The index has the copy of the key that its jobs share.
-      for (const job of fresh) writeJob(draft, newRecord(draft, queues.index(key).key || key, seq++, job))
+      for (const [at, job] of fresh.entries())
+        writeJob(draft, newRecord(draft, queues.index(key).key || key, seq++, addedIn[at] ?? 0, job))
       writeQueue(draft, key, { ...was, nextSeq: seq, added: was.added + fresh.length })
       draft.result = was.nextSeq
     },
@@ -172,17 +175,30 @@ function withoutKnown({ tables }: Draft, key: string, jobs: readonly NewJob[], r
   return [...fresh.values()]
 }
 
+/** A job that is replaced before it finishes has no result, so its callers get that of the replacement. */
+export function addedInOf(draft: Draft, replaced?: JobRecord): number {
+  if (replaced !== undefined && !isFinished(replaced)) return replaced.addedIn
+  return hasJobHistory(draft.tables) ? draft.version : 0
+}
+
 /** Ends the jobs that these jobs replace. Returns the number of running ones, whose records stay to pass on their holds. */
 function clearPlaces(draft: Draft, key: string, jobs: readonly NewJob[]): number {
   const earlier = chosen(draft, key, jobStates, { ids: jobs.map(([id]) => id), count: 0 })
   for (const job of earlier) {
+    if (isFinished(job)) draft.tables.queues.dropped.add(job, draft.atMs, draft.version - 1)
     if (job.hold === undefined) dropJob(draft, job)
     else cancel(draft, { ...job, data: '', tries: untried })
   }
   return earlier.filter(({ hold }) => hold !== undefined).length
 }
 
-function newRecord(draft: Draft, queue: string, seq: number, [id, data, delayMs, priority, group, policy]: NewJob): JobRecord {
+function newRecord(
+  draft: Draft,
+  queue: string,
+  seq: number,
+  addedIn: number,
+  [id, data, delayMs, priority, group, policy]: NewJob,
+): JobRecord {
   const [addedAtMs, atMs] = [draft.atMs, draft.atMs + delayMs]
   const hold = draft.tables.queues.index(queue).get(id)?.hold
   return {
@@ -194,6 +210,7 @@ function newRecord(draft: Draft, queue: string, seq: number, [id, data, delayMs,
     group,
     policy: shared(policy),
     addedAtMs,
+    addedIn,
     state: hold === undefined ? entryState(draft, queue, group, atMs) : 'blocked',
     atMs,
     tries: untried,

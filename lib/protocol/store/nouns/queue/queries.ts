@@ -1,6 +1,6 @@
 /** What apply and the leader both ask about a queue. Pure. */
 
-import { defaultKeep, type JobRecord, jobControlLevel } from '../../../../model/apps/queue.js'
+import { defaultKeep, type JobRecord, jobControlLevel, jobHistoryLevel } from '../../../../model/apps/queue.js'
 import { levelOf } from '../../../../model/level.js'
 import type { View } from '../../view.js'
 import { startsLeft } from './rate.js'
@@ -42,4 +42,14 @@ export function nextToDrop(queues: QueueView, key: string): { readonly job: JobR
 export function backlogOf(queues: QueueView, key: string): number {
   const index = queues.index(key)
   return index.count('active') + (queues.record(key)?.isPaused ? 0 : index.count('waiting'))
+}
+
+export function hasJobHistory(view: Parameters<typeof hasJobControl>[0]): boolean {
+  return levelOf(view.cluster) >= jobHistoryLevel
+}
+
+/** The job that had this id just after the command with index `version`. Undefined if it is no longer known. */
+export function jobAsOf(queues: QueueView, queue: string, id: string, version: number, nowMs: number): JobRecord | undefined {
+  const job = queues.index(queue).get(id)
+  return job !== undefined && job.addedIn <= version ? job : queues.dropped.asOf(queue, id, version, nowMs)
 }

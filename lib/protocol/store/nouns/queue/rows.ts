@@ -56,16 +56,18 @@ const errorForm = openFields<JobError>({
 const triesForm = openFields<Tries>({ attempt: count, failures: count, losses: count, errors: list(errorForm) })
 const holdForm = maybe(openFields<Hold>({ lease: text, node: text, turn: text }))
 
-/** Written out, because a snapshot may hold a million jobs. A job that was never started has only ten fields. */
+/** Written out, because a snapshot may hold a million jobs. A job that was never started omits three fields, and `addedIn` comes last unless it is 0. */
 const jobForm: Form<JobRecord> = {
-  pack({ queue, id, seq, data, priority, group, policy, addedAtMs, state, atMs, tries, hold, result }) {
-    const parts = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
-    if (tries.attempt === 0 && tries.errors.length === 0 && hold === undefined) return parts
-    return [...parts, triesForm.pack(tries), holdForm.pack(hold), asBytes(result)]
+  pack({ queue, id, seq, data, priority, group, policy, addedAtMs, addedIn, state, atMs, tries, hold, result }) {
+    const parts: unknown[] = [queue, id, seq, asBytes(data), priority, group, policy, addedAtMs, jobStates.indexOf(state), atMs]
+    if (tries.attempt > 0 || tries.errors.length > 0 || hold !== undefined)
+      parts.push(triesForm.pack(tries), holdForm.pack(hold), asBytes(result))
+    if (addedIn > 0) parts.push(addedIn)
+    return parts
   },
   unpack(parts, path) {
     if (!Array.isArray(parts)) throw badMessage(path, 'an array of fields', parts)
-    const [state, isTried] = [jobStates[natural(parts[8], path)], parts.length > 10]
+    const [state, isTried] = [jobStates[natural(parts[8], path)], parts.length > 11]
     if (state === undefined || !isPolicy(parts[6])) throw badMessage(path, 'the state and the policy of a job', parts)
     return {
       queue: string(parts[0], path),
@@ -76,6 +78,7 @@ const jobForm: Form<JobRecord> = {
       group: string(parts[5], path),
       policy: shared(parts[6]),
       addedAtMs: number(parts[7], path),
+      addedIn: natural(parts[isTried ? 13 : 10] ?? 0, path),
       state,
       atMs: number(parts[9], path),
       tries: isTried ? triesForm.unpack(parts[10], path) : untried,
@@ -126,7 +129,8 @@ export const queues = noun({
       code: 37,
       key: string,
       form: jobForm,
-      backup: { save: unheld, restore: unchanged },
+      // A restored cluster has a new log.
+      backup: { save: unheld, restore: (job) => ({ ...job, addedIn: 0 }) },
       isFlat: true,
       keepsEveryWrite: true,
     }),

@@ -22,7 +22,7 @@ export class ScheduleIndex {
   readonly #byLatestPlan = new OrderedList(byLatestPlan)
   readonly #ofNamespaces = new Tally()
   /** By the queue's key. */
-  readonly #ofQueues = new Map<string, { count: number; readonly delayed: Set<JobScheduleRecord> }>()
+  readonly #ofQueues = new Map<string, { count: number } & Record<'delayed' | 'skipping', Set<JobScheduleRecord>>>()
 
   get counts(): TallyView {
     return this.#ofNamespaces
@@ -37,6 +37,10 @@ export class ScheduleIndex {
   /** In no fixed order. */
   delayedOf(queue: string): ReadonlySet<JobScheduleRecord> | undefined {
     return this.#ofQueues.get(queue)?.delayed
+  }
+  /** Those that have skipped at least their last two times, in no fixed order. */
+  skippingOf(queue: string): Iterable<JobScheduleRecord> {
+    return this.#ofQueues.get(queue)?.skipping ?? []
   }
   /** Ordered by id. */
   ofQueue(queue: string, after?: string): Iterable<JobScheduleRecord> {
@@ -66,11 +70,12 @@ export class ScheduleIndex {
 
   #list(schedule: JobScheduleRecord, act: 'add' | 'delete'): void {
     const by = act === 'add' ? 1 : -1
-    const ofQueue = this.#ofQueues.get(schedule.queue) ?? { count: 0, delayed: new Set() }
+    const ofQueue = this.#ofQueues.get(schedule.queue) ?? { count: 0, delayed: new Set(), skipping: new Set() }
     this.#byWake[act](schedule)
     this.#byLatestPlan[act](schedule)
     this.#ofNamespaces.add(namespaceOfKey(schedule.queue), by)
     if (schedule.delay !== undefined) ofQueue.delayed[act](schedule)
+    if ((schedule.skippedInRow ?? 0) > 1) ofQueue.skipping[act](schedule)
     ofQueue.count += by
     if (ofQueue.count === 0) this.#ofQueues.delete(schedule.queue)
     else this.#ofQueues.set(schedule.queue, ofQueue)

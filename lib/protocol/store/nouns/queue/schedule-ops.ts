@@ -19,7 +19,8 @@ import { operationInNamespace } from '../namespace/operation.js'
 import { evict, hasRoom, makeRoom } from './capacity.js'
 import { shared, untried } from './job.js'
 import { entryState, settle, writeJob, writeQueue } from './moves.js'
-import { newJob, recordOf } from './ops.js'
+import { addedInOf, newJob, recordOf } from './ops.js'
+import { hasJobHistory } from './queries.js'
 import { timing } from './rows.js'
 import { bytesOfSchedule } from './schedule-index.js'
 
@@ -133,16 +134,37 @@ function fire(
   const hasHadTurn = index.get(id) !== undefined || ('cron' in schedule.timing && spanAround(schedule.used, dueMs) !== undefined)
   const isPurging = namespace !== undefined && tables.namespace(namespace)?.isPurging
   if (hasHadTurn || isPurging || (last !== undefined && (!isFinished(last) || last.hold !== undefined)))
-    return { ...schedule, skipped: schedule.skipped + 1 }
+    return skip(draft, schedule)
   const more = { jobs: 1, bytes: id.length + group.length + data.length }
   if (!full.has(namespace)) evict(draft, namespace, more)
   const record = tables.queues.record(queue)
   if (record === undefined || !hasRoom(tables, namespace, more)) return void full.add(namespace)
   const [seq, state] = [record.nextSeq, entryState(draft, queue, group, atMs)]
   const fresh = { tries: untried, hold: undefined, result: '' }
-  writeJob(draft, { queue, id, seq, data, priority, group, policy, addedAtMs: atMs, state, atMs, ...fresh })
+  writeJob(draft, {
+    queue,
+    id,
+    seq,
+    data,
+    priority,
+    group,
+    policy,
+    addedAtMs: atMs,
+    addedIn: addedInOf(draft),
+    state,
+    atMs,
+    ...fresh,
+  })
   writeQueue(draft, queue, { ...record, nextSeq: seq + 1, added: record.added + 1 })
-  return { ...schedule, runs: schedule.runs + 1, lastJob: id }
+  const { skippedInRow: _, ...rest } = schedule
+  return { ...rest, runs: schedule.runs + 1, lastJob: id }
+}
+
+function skip(draft: Draft, schedule: JobScheduleRecord): JobScheduleRecord {
+  const [record, skipped] = [draft.tables.queues.record(schedule.queue), schedule.skipped + 1]
+  if (record === undefined || !hasJobHistory(draft.tables)) return { ...schedule, skipped }
+  writeQueue(draft, schedule.queue, { ...record, skipped: (record.skipped ?? 0) + 1 })
+  return { ...schedule, skipped, skippedInRow: (schedule.skippedInRow ?? 0) + 1 }
 }
 
 function delayed(schedule: JobScheduleRecord, dueMs: number, reason: 'full' | 'timezone'): JobScheduleRecord {

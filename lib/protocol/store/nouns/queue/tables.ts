@@ -146,7 +146,7 @@ export class QueueTables {
     if (job !== undefined) this.#hold(job, 1)
     if (was?.tries.reservation !== undefined) this.#reserve(was.tries.reservation, was, 'delete')
     if (job?.tries.reservation !== undefined) this.#reserve(job.tries.reservation, job, 'add')
-    if (was === undefined) this.dropped.forget(queue, id)
+    if (job !== undefined && job.seq !== was?.seq) this.dropped.markReused(queue, id)
     for (const observer of this.#observers) observer(queue, id, job, was)
   }
 
