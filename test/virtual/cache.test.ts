@@ -125,7 +125,7 @@ t.test('a leader that is cut off serves no old value, and acknowledges no write'
   t.strictSame([await cutOff.get('k'), old.peer.leading, clock.now() - beganMs], [undefined, true, 250])
   t.equal(await inDoubt, false, 'a set without a response is retried as a delete')
   t.strictSame([await cache.get('k'), await cache.set('k', 'newer')], [undefined, true])
-  t.strictSame(await Promise.all([1, 2].map((own) => cutOff.getOrSet('k', () => own))), [1, 2], 'no ticket, no sharing')
+  t.strictSame(await Promise.all([1, 2].map((own) => cutOff.getOrSet('k', () => own))), [1, 1], 'the load began after both calls')
   await t.rejects(cutOff.delete('other'), { code: /^ERR_SKEIN_(NO_QUORUM|OUTCOME_UNKNOWN)$/ })
   heal()
   t.equal(await eventually('a hit', () => cutOff.get('k')), 'newer')
@@ -188,4 +188,23 @@ t.test('a backup keeps cacheBytes, and no entry', async (t) => {
   await writeBackup(file, peer.backup({ passphrase }))
   await restoreBackup(file, { dir, passphrase })
   t.strictSame(await (await startPeer(t, { dir })).caches.status(), { cacheBytes: 5 * MiB, items: [] })
+})
+
+t.test('while the leader is unresponsive, callers share only a load that began after their call', async (t) => {
+  const { managers } = await startCluster(t)
+  const cache = createCache<number>(managers[1]!.peer, 'pages')
+  const heal = split([managers[1]!], [managers[0]!, managers[2]!])
+  const reads: Promise<number>[] = []
+  for (; reads.length < 50; await pass(10)) {
+    const load = async () => {
+      const callsSoFar = reads.length
+      await pass(500)
+      return callsSoFar
+    }
+    reads.push(cache.getOrSet('/', load))
+  }
+  const values = await Promise.all(reads)
+  heal()
+  t.ok(values.every((callsSoFar, call) => callsSoFar > call))
+  t.ok(new Set(values).size <= 3, `${new Set(values).size} loads`)
 })

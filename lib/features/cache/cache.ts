@@ -19,6 +19,17 @@ interface Shared {
   readonly batcher: Batcher
   /** The newest load in progress for each ticket. */
   readonly loads: Map<string, Load>
+  /** By key. */
+  readonly cohorts: Map<string, Cohort>
+}
+
+/**
+ * The callers that await the leader's response for one key. If none comes, they share one load. Nobody joins after that load has
+ * begun, so it sees every write that had resolved before any of their calls.
+ */
+interface Cohort {
+  waiting: number
+  load?: Load['done']
 }
 
 interface Load {
@@ -62,7 +73,7 @@ export function createCache<Value = unknown>(
 
 /** @internal */
 export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
-  const shared: Shared = sharedByWorld.get(world) ?? { batcher: new Batcher(world), loads: new Map() }
+  const shared: Shared = sharedByWorld.get(world) ?? { batcher: new Batcher(world), loads: new Map(), cohorts: new Map() }
   sharedByWorld.set(world, shared)
   const { batcher } = shared
   const scope = `${name}/`
@@ -107,7 +118,11 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
       if (typeof load !== 'function') throw invalidOption('load', `${call}: expected a function that loads the value`, undefined)
       const deadlineMs = o?.deadlineMs
       refuseGenerator(`${call}: load`, load)
-      const ticket = await send({ op: 'reserve', key }, patience)
+      const cohort = shared.cohorts.get(key) ?? { waiting: 0 }
+      if (cohort.waiting++ === 0) shared.cohorts.set(key, cohort)
+      const ticket = await send({ op: 'reserve', key }, patience).finally(() => {
+        if (--cohort.waiting === 0) closeCohort(shared, key, cohort)
+      })
       if (ticket !== null && typeof ticket !== 'string') return read(ticket) as Value
       const loadAndFill = async (): Promise<() => unknown> => {
         const data = await warnIfSlow('load', Promise.resolve(load()), batcher.clock, (text) =>
@@ -120,8 +135,8 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
         if (ticket !== null) await batcher.send({ op: 'fill', key, value, ticket, ...lifetime }, forFill).catch(() => undefined)
         return () => read(value)
       }
-      // A load may have read its data before a write. It is shared only if the leader has just confirmed its ticket.
-      const loaded = ticket === null ? loadAndFill() : sharedLoad(shared, ticket, loadAndFill)
+      // A load may have read its data before a write. Later callers share it only if the leader has just confirmed its ticket.
+      const loaded = ticket === null ? cohortLoad(shared, key, cohort, loadAndFill) : sharedLoad(shared, ticket, loadAndFill)
       return (await unlessAborted(loaded, patience))() as Value
     },
     async delete(key, o) {
@@ -134,6 +149,16 @@ export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetim
     },
     keys: (given = '', o = undefined) => keys(given, copyInput(o)),
   }
+}
+
+function cohortLoad(shared: Shared, key: string, cohort: Cohort, start: () => Load['done']): Load['done'] {
+  closeCohort(shared, key, cohort)
+  cohort.load ??= start()
+  return cohort.load
+}
+
+function closeCohort({ cohorts }: Shared, key: string, cohort: Cohort): void {
+  if (cohorts.get(key) === cohort) cohorts.delete(key)
 }
 
 function sharedLoad({ batcher, loads }: Shared, ticket: string, start: () => Load['done']): Load['done'] {

@@ -1,17 +1,29 @@
 /** The two places in which `skein/keyv` keeps entries. */
 
-import { isSkeinError } from '../../base/errors.js'
-import { unpackData } from '../../base/wire/app-data.js'
-import { transactionItemsMax } from '../../model/apps/kv.js'
+import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { packData, unpackData } from '../../base/wire/app-data.js'
+import { valueBytesMax } from '../../model/apps/cache.js'
+import { transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
 import type { KV } from '../../protocol/contract/apps/kv.js'
+import { invalidOption } from '../../protocol/contract/call-options.js'
 import { packed } from './input.js'
 import type { Cache, CacheCall } from './types.js'
 
+/** A `value` of undefined deletes the key. */
+export interface Entry<Value = unknown> {
+  readonly key: string
+  readonly value: Value | undefined
+  readonly ttlMs: number | undefined
+}
+
 export interface Backend {
   get(key: string): Promise<unknown>
+  getMany(keys: readonly string[]): Promise<unknown[]>
   /** False if the old value was only deleted. */
-  set(key: string, value: unknown, ttlMs: number | undefined): Promise<boolean>
+  set(entry: Entry): Promise<boolean>
+  setMany(entries: readonly Entry[]): Promise<boolean[]>
   delete(key: string): Promise<boolean>
+  deleteMany(keys: readonly string[]): Promise<boolean[]>
   clear(prefix: string): Promise<void>
   entries(prefix: string): AsyncIterable<readonly [string, unknown]>
 }
@@ -19,15 +31,32 @@ export interface Backend {
 /** The keys that an iteration reads at once. */
 const readAhead = 32
 
+/** A large batch is sent in parts, one after the other, so that it never fills the queue of this process's calls. */
+interface PartLimits {
+  readonly items: number
+  readonly bytes?: number
+}
+const cachePart = { items: 5_000, bytes: 8 * 1024 * 1024 }
+const readPart = { items: 100 }
+const transactionPart = { items: transactionItemsMax, bytes: transactionBytesMax }
+/** More than a write adds to a transaction besides its key and value. */
+const writeOverheadBytes = 64
+
 export function cacheBackend(cache: Cache, call: CacheCall): Backend {
   async function* entriesOf(keys: readonly string[]) {
     const values = await cache.getMany(keys, call)
     for (const [at, key] of keys.entries()) if (values[at] !== undefined) yield [key, values[at]] as const
   }
+  const set: Backend['set'] = ({ key, value, ttlMs }) => cache.set(key, value, { ...call, ttlMs })
+  const remove = (key: string) => cache.delete(key, call)
+  const bytesOf = ({ value }: Entry) => (typeof value === 'string' ? value : packed('keyvStore', value))?.length ?? 0
   return {
     get: (key) => cache.get(key, call),
-    set: (key, value, ttlMs) => cache.set(key, value, { ...call, ttlMs }),
-    delete: (key) => cache.delete(key, call),
+    getMany: (keys) => inParts(keys, cachePart, (part) => cache.getMany(part, call)),
+    set,
+    setMany: (entries) => inParts(entries, cachePart, (part) => Promise.all(part.map(set)), bytesOf),
+    delete: remove,
+    deleteMany: (keys) => inParts(keys, cachePart, (part) => Promise.all(part.map(remove))),
     clear: (prefix) => cache.clear(prefix, call),
     async *entries(prefix) {
       const keys: string[] = []
@@ -52,15 +81,47 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
       }
     }
   }
+  const readMany = <T>(keys: readonly string[], read: (key: string) => Promise<T>) =>
+    inParts(keys, readPart, (part) => Promise.all(part.map(read)))
+  const removeTogether = async (keys: readonly string[]): Promise<boolean[]> => {
+    const versions = await readMany(keys, async (key) => (await kv.get(scope + key, call))?.version)
+    const checks = versions.flatMap((version, at) => (version === undefined ? [] : { key: scope + keys[at], version }))
+    const writes = checks.map(({ key }) => ({ key, delete: true as const }))
+    try {
+      if (checks.length > 0) await kv.transaction(checks, writes, call)
+      return versions.map((version) => version !== undefined)
+    } catch (error) {
+      if (!isSkeinError(error, 'ERR_SKEIN_VERSION_CONFLICT')) throw error
+      // One busy key could make the whole transaction fail again and again.
+      return await readMany(keys, remove)
+    }
+  }
+  const writeTogether = async (entries: readonly Entry<Uint8Array>[]): Promise<boolean[]> => {
+    const writes = entries.map(({ key, value, ttlMs }) =>
+      value === undefined ? { key: scope + key, delete: true as const } : { key: scope + key, value, ttlMs },
+    )
+    await kv.transaction([], writes, call)
+    return entries.map(({ value }) => value !== undefined)
+  }
+  const bytesOf = ({ key, value }: Entry<Uint8Array>) =>
+    Buffer.byteLength(scope + key) + (value?.length ?? 0) + writeOverheadBytes
+  const get = async (key: string) => unpackData((await kv.get(scope + key, call))?.value)
   return {
-    get: async (key) => unpackData((await kv.get(scope + key, call))?.value),
-    async set(key, data, ttlMs) {
-      const value = packed('keyvStore', data)
-      if (value === undefined) await inOrder(key, 'set', () => kv.delete(scope + key, call))
-      else await inOrder(key, 'set', () => kv.put(scope + key, value, { ...call, ttlMs }))
+    get,
+    getMany: (keys) => readMany(keys, get),
+    async set(entry) {
+      const { key, value, ttlMs } = encoded(entry)
+      if (value === undefined) await inOrder([key], 'set', () => kv.delete(scope + key, call))
+      else await inOrder([key], 'set', () => kv.put(scope + key, value, { ...call, ttlMs }))
       return value !== undefined
     },
-    delete: (key) => inOrder(key, 'delete', () => remove(key)),
+    async setMany(given) {
+      // An invalid entry must fail the call before anything is written.
+      const [entries, keys] = [given.map(encoded), given.map(({ key }) => key)]
+      return await inOrder(keys, 'batch', () => inParts(entries, transactionPart, writeTogether, bytesOf))
+    },
+    delete: (key) => inOrder([key], 'delete', () => remove(key)),
+    deleteMany: (keys) => inOrder(keys, 'batch', () => inParts(keys, transactionPart, removeTogether)),
     async clear(prefix) {
       const writes: { readonly key: string; readonly delete: true }[] = []
       const flush = () => kv.transaction([], writes.splice(0), call)
@@ -74,24 +135,61 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
   }
 }
 
+/** @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION */
+function encoded({ key, value: data, ttlMs }: Entry): Entry<Uint8Array> {
+  const value = data === undefined ? undefined : packData(data, 'value', valueBytesMax)
+  if (value === undefined || !('words' in value)) return { key, value, ttlMs }
+  if (value.sizeBytes === undefined) throw invalidOption('value', `keyvStore: ${value.words}`, undefined)
+  const words = `keyvStore: ${value.words}; nothing was changed. Split the value across several keys`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size: value.sizeBytes, limit: valueBytesMax })
+}
+
+async function inParts<Item, Result>(
+  items: readonly Item[],
+  limits: PartLimits,
+  send: (part: readonly Item[]) => Promise<readonly Result[]>,
+  bytesOf: (item: Item) => number = () => 0,
+): Promise<Result[]> {
+  const results: Result[] = []
+  let part: Item[] = []
+  let bytes = 0
+  for (const item of items) {
+    const size = bytesOf(item)
+    if (part.length === limits.items || (part.length > 0 && bytes + size > (limits.bytes ?? Number.POSITIVE_INFINITY))) {
+      results.push(...(await send(part)))
+      part = []
+      bytes = 0
+    }
+    part.push(item)
+    bytes += size
+  }
+  if (part.length > 0) results.push(...(await send(part)))
+  return results
+}
+
 interface OpenWrites {
-  readonly kind: 'set' | 'delete'
-  /** The earlier writes of the other kind. */
-  readonly before: Promise<void> | undefined
+  readonly kind: 'set' | 'delete' | 'batch'
+  /** The earlier writes that these wait for. */
+  readonly before: Promise<unknown> | undefined
   readonly done: Promise<void>
 }
 
-/** A delete reads first, so it could remove a later set or miss an earlier one. Writes of one kind do not wait for each other. */
-function writeOrder(): <T>(key: string, kind: OpenWrites['kind'], write: () => Promise<T>) => Promise<T> {
+/**
+ * A delete reads first, and a batch takes several calls, so either could undo a later write or miss an earlier one. Single writes
+ * of one kind do not wait for each other.
+ */
+function writeOrder(): <T>(keys: readonly string[], kind: OpenWrites['kind'], write: () => Promise<T>) => Promise<T> {
   const open = new Map<string, OpenWrites>()
-  return (key, kind, write) => {
-    const last = open.get(key)
-    const before = last?.kind === kind ? last.before : last?.done
+  return (keys, kind, write) => {
+    const earlier = [...new Set(keys.flatMap((key) => open.get(key) ?? []))]
+    const awaited = earlier.flatMap((last) => (last.kind === kind && kind !== 'batch' ? last.before : last.done) ?? [])
+    const before = awaited.length > 1 ? Promise.all(awaited) : awaited[0]
     const result = before === undefined ? write() : before.then(write)
-    const done: Promise<void> = Promise.allSettled([last?.done, result]).then(() => {
-      if (open.get(key)?.done === done) open.delete(key)
+    const done: Promise<void> = Promise.allSettled([...earlier.map((last) => last.done), result]).then(() => {
+      for (const key of keys) if (open.get(key)?.done === done) open.delete(key)
     })
-    open.set(key, { kind, before, done })
+    const writes = { kind, before, done }
+    for (const key of keys) open.set(key, writes)
     return result
   }
 }

@@ -4,13 +4,14 @@
  */
 
 import { createHash } from 'node:crypto'
+import type { Logger } from '../../base/logger.js'
 import { ttlMsMax } from '../../model/apps/kv.js'
 import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { holderOf } from '../coordination/holder.js'
 import { createCache } from './cache.js'
 import { checkedName, lifetimeOf } from './input.js'
-import { type Backend, cacheBackend, durableBackend } from './keyv-backends.js'
+import { type Backend, cacheBackend, durableBackend, type Entry } from './keyv-backends.js'
 
 /** Where a store keeps its entries, and for how long. */
 export interface KeyvStoreOptions {
@@ -26,7 +27,7 @@ export interface KeyvStoreOptions {
 
 /** Keyv's interface for storage adapters. Pass it as the option `store` of one Keyv instance, which calls these members. */
 export interface KeyvStore {
-  /** Set by Keyv. Each namespace has its own keys. */
+  /** Set by Keyv. Each namespace has its own keys, and needs its own store object. */
   namespace: string | undefined
   /** Read by Keyv 5. */
   readonly opts: Record<string, unknown>
@@ -38,7 +39,7 @@ export interface KeyvStore {
   has(key: string): Promise<boolean>
   /** One result for each key. */
   hasMany(keys: readonly string[]): Promise<boolean[]>
-  /** Resolves with false if the old value was only deleted, as for a value over 1 MiB. */
+  /** For a value over 1 MiB, a durable store rejects and keeps the old value. A cache deletes it, and resolves with false. */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean>
   /** One result for each entry. */
   setMany(
@@ -69,8 +70,8 @@ const [partCharsMax, plainKeyBytesMax] = [100, 256]
  * await pages.set('/about', '<h1>About</h1>', 60_000)
  */
 export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: KeyvStoreOptions): KeyvStore {
-  if (holderOf(cluster) === undefined)
-    throw invalidOption('cluster', 'keyvStore: expected a peer or a client; await it first', undefined)
+  const holder = holderOf(cluster)
+  if (holder === undefined) throw invalidOption('cluster', 'keyvStore: expected a peer or a client; await it first', undefined)
   refuseUnknown('keyvStore', options, ['durable', 'name', 'ttlMs', 'deadlineMs'])
   if (typeof options?.durable !== 'boolean') {
     const words = 'keyvStore: durable: expected true for data that must last, such as logins, or false for a cache'
@@ -83,39 +84,75 @@ export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: Keyv
   const backend = durable
     ? durableBackend(cluster.kv, `keyv/${name}/`, call)
     : cacheBackend(createCache(cluster, `keyv:${name}`), call)
-  return storeOver(backend, lifetimeOf('keyvStore', options).ttlMs)
+  return storeOver(backend, lifetimeOf('keyvStore', options).ttlMs, namespaceSlot(name, holder.world.logger))
+}
+
+/** Keyv sets its namespace on the store, and does not pass it with a call. So a shared store cannot keep namespaces apart. */
+function namespaceSlot(name: string, logger: Pick<Logger, 'warn'>) {
+  let current: string | undefined
+  let [isInUse, hasWarned] = [false, false]
+  return {
+    get: () => current,
+    use(): string {
+      isInUse = true
+      return current ?? ''
+    },
+    set(namespace: string | undefined): void {
+      if (namespace !== current && (current !== undefined || isInUse) && !hasWarned) {
+        hasWarned = true
+        logger.warn(
+          { store: name, namespaces: [current, namespace] },
+          "keyvStore: one store was given two Keyv namespaces, which can read and clear each other's entries; call keyvStore for each",
+        )
+      }
+      current = namespace
+    },
+  }
 }
 
 /** Keys of any length must work, because they are often URLs. A long key is replaced by its digest, and stored with the value. */
-function storeOver(backend: Backend, usualTtlMs: number | undefined): KeyvStore {
+function storeOver(backend: Backend, usualTtlMs: number | undefined, slot: ReturnType<typeof namespaceSlot>): KeyvStore {
   const prefix = (): string => {
-    const namespace = store.namespace ?? ''
+    const namespace = slot.use()
     return `${namespace.length <= partCharsMax && /^[\w.:@-]*$/.test(namespace) ? namespace : digestOf(namespace)}/`
   }
   const keyOf = (key: string): string => prefix() + (isPlain(key) ? `=${key}` : digestOf(key))
+  const unwrap = (key: string, stored: unknown) => (isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1])
+  const entryOf = (key: string, value: unknown, given: number | undefined): Entry & { readonly isExpired?: true } => {
+    // Keyv 5 passes on text, such as a variable of the environment, and does not enforce it.
+    const ttlMs = Number(given) || usualTtlMs
+    if (given && Number.isNaN(Number(given))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', given)
+    if (ttlMs !== undefined && ttlMs < 0) return { key: keyOf(key), value: undefined, ttlMs: undefined, isExpired: true }
+    // Keyv itself enforces a lifetime that is too long for skein.
+    const storedTtlMs = ttlMs !== undefined && ttlMs <= ttlMsMax ? Math.ceil(ttlMs) : undefined
+    return { key: keyOf(key), value: isPlain(key) ? value : [key, value], ttlMs: storedTtlMs }
+  }
   const store: KeyvStore = {
-    namespace: undefined,
+    get namespace() {
+      return slot.get()
+    },
+    set namespace(namespace) {
+      slot.set(namespace)
+    },
     // Keyv 5 offers `iterator()` only for the dialects that it lists.
     opts: { dialect: 'etcd', url: '' },
-    async get(key) {
-      const stored = await backend.get(keyOf(key))
-      return isPlain(key) ? stored : (stored as [string, unknown] | undefined)?.[1]
+    get: async (key) => unwrap(key, await backend.get(keyOf(key))),
+    async getMany([...keys]) {
+      const stored = await backend.getMany(keys.map(keyOf))
+      return keys.map((key, at) => unwrap(key, stored[at]))
     },
-    getMany: (keys) => Promise.all(keys.map((key) => store.get(key))),
     has: async (key) => (await store.get(key)) !== undefined,
-    hasMany: (keys) => Promise.all(keys.map((key) => store.has(key))),
-    async set(key, value, given) {
-      // Keyv 5 passes on text, such as a variable of the environment, and does not enforce it.
-      const ttlMs = Number(given) || usualTtlMs
-      if (given && Number.isNaN(Number(given))) throw invalidOption('ttl', 'keyvStore: ttl: expected milliseconds', given)
-      if (ttlMs !== undefined && ttlMs < 0) return await store.delete(key).then(() => true)
-      // Keyv itself enforces a lifetime that is too long for skein.
-      const storedTtlMs = ttlMs !== undefined && ttlMs <= ttlMsMax ? ttlMs : undefined
-      return await backend.set(keyOf(key), isPlain(key) ? value : [key, value], storedTtlMs)
+    hasMany: async (keys) => (await store.getMany(keys)).map((value) => value !== undefined),
+    async set(key, value, ttl) {
+      const entry = entryOf(key, value, ttl)
+      return (await backend.set(entry)) || entry.isExpired === true
     },
-    setMany: (entries) => Promise.all(entries.map(({ key, value, ttl }) => store.set(key, value, ttl))),
+    async setMany(given) {
+      const entries = given.map(({ key, value, ttl }) => entryOf(key, value, ttl))
+      return (await backend.setMany(entries)).map((isSet, at) => isSet || entries[at]?.isExpired === true)
+    },
     delete: async (key) => await backend.delete(keyOf(key)),
-    deleteMany: async (keys) => (await Promise.all(keys.map((key) => store.delete(key)))).every(Boolean),
+    deleteMany: async (keys) => (await backend.deleteMany(keys.map(keyOf))).every(Boolean),
     clear: () => backend.clear(prefix()),
     async *iterator() {
       const own = prefix()

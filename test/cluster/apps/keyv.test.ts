@@ -7,6 +7,7 @@ import { type Cache, createCache } from 'cache-manager'
 import Keyv from 'keyv'
 import Keyv6 from 'newest-keyv'
 import t, { type Test } from 'tap'
+import { silentLogger } from '../../../lib/base/logger.js'
 import { keyvStore } from '../../../lib/features/cache/keyv.js'
 import { connect } from '../../../lib/index.js'
 import { eventually, startPeer } from '../support.js'
@@ -65,7 +66,8 @@ for (const durable of [false, true]) {
       const listed = new Map<string, unknown>()
       for await (const [key, value] of keyv.iterator?.(undefined) ?? []) listed.set(key, value)
       t.strictSame(listed, new Map(keys.map((key) => [key, { key }])))
-      t.strictSame([await keyv.set('plain', 'x'.repeat(2 ** 20)), await keyv.get('plain')], [false, undefined], 'too large')
+      const tooLarge = await keyv.set('plain', 'x'.repeat(2 ** 20)).catch((error) => error.code)
+      t.strictSame([tooLarge, await keyv.get('plain')], durable ? ['ERR_SKEIN_TOO_LARGE', { key: 'plain' }] : [false, undefined])
       t.strictSame(await keyv.set('plain', 'x'.repeat(2 ** 20 - 100), 60_000), true, 'just fits')
       t.strictSame((await Promise.all([keyv.delete('plain'), open('a').delete('plain')])).sort(), [false, true])
       await keyv.set('brief', 1, 20)
@@ -90,6 +92,19 @@ for (const durable of [false, true]) {
     await eventually('the lifetime ends', async () => !(await keyv.has('k')))
   })
 
+  await t.test(`large batches work, durable: ${durable}`, async (t) => {
+    const store = storeOf('batch')
+    const entries = Array.from({ length: 2_100 }, (_, at) => ({ key: `k${at}`, value: String(at).repeat(at < 4 ? 700_000 : 1) }))
+    const keys = entries.map(({ key }) => key)
+    const [results] = await Promise.all([store.setMany([...entries, { key: 'last', value: 'old' }]), store.set('last', 'new')])
+    t.equal(results.filter(Boolean).length, entries.length + 1)
+    t.ok((await store.getMany(keys)).every((value, at) => value === entries[at]?.value))
+    t.strictSame([await store.deleteMany(keys), await store.get('last')], [true, 'new'])
+    await store.setMany(['a', 'b'].map((value) => ({ key: 'twice', value })))
+    t.strictSame([await store.get('twice'), await store.deleteMany(['k0', 'twice', 'twice', 'last'])], ['b', false])
+    t.ok((await store.iterator().next()).done)
+  })
+
   await t.test(`cache-manager and NestJS, durable: ${durable}`, async (t) => {
     const stores = () => [new Keyv({ store: storeOf('nest'), throwOnErrors: true })]
     const app = await NestFactory.createApplicationContext(CacheModule.register({ stores: stores() }), { logger: false })
@@ -112,4 +127,35 @@ await t.test('the caller must choose, and only a durable store writes keys', asy
   const keys: string[] = []
   for await (const { key } of peer.kv.list('keyv/choice')) keys.push(key)
   t.strictSame(keys, ['keyv/choice-true//=k'])
+})
+
+await t.test('a rejected durable batch changes nothing', async (t) => {
+  await peer.namespaces.create({ name: 'small', quota: { keys: 2 } })
+  const store = keyvStore(peer.namespace('small'), { durable: true })
+  await store.set('a', 'old')
+  const cases = [
+    ['ERR_SKEIN_TOO_LARGE', [{ key: 'b', value: 'x'.repeat(2 ** 20 + 1) }]],
+    ['ERR_SKEIN_INVALID_OPTION', [{ key: 'b', value: 1n }]],
+    ['ERR_SKEIN_INVALID_OPTION', [{ key: 'b', value: 1, ttl: '1h' as never }]],
+    ['ERR_SKEIN_OVER_QUOTA', ['b', 'c'].map((key) => ({ key, value: 1 }))],
+  ] as const
+  for (const [code, entries] of cases) {
+    await t.rejects(store.setMany([{ key: 'a', value: 'new' }, ...entries]), { code })
+    t.strictSame(await store.getMany(['a', 'b']), ['old', undefined])
+  }
+})
+
+await t.test('a store that is shared between namespaces warns once', async (t) => {
+  const warnings: string[] = []
+  const app = await connect(await peer.invite('manager'), {
+    logger: { ...silentLogger, warn: (_, text) => void warnings.push(text) },
+  })
+  t.teardown(() => app.stop())
+  for (const Class of [Keyv, Keyv6 as unknown as typeof Keyv]) {
+    const store = keyvStore(app, { durable: true })
+    for (const namespace of ['a', 'a']) await new Class({ store, namespace }).get('k')
+    t.strictSame(warnings, [])
+    for (const namespace of ['b', 'c']) await new Class({ store, namespace }).get('k')
+    t.match(warnings.splice(0), { length: 1, 0: /two Keyv namespaces/ })
+  }
 })
