@@ -13,7 +13,8 @@ export const systemClock: Clock = {
   },
   wallMs: () => real.Date.now(),
   after(delayMs, act) {
-    const timer = real.setTimeout(act, delayMs)
+    // The time left until a deadline can be negative, which makes Node print a warning.
+    const timer = real.setTimeout(act, Math.max(0, delayMs))
     return () => real.clearTimeout(timer)
   },
   every(periodMs, act) {

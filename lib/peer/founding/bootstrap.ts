@@ -111,7 +111,8 @@ export class Bootstrap {
 
   /** A log line that lists present and missing participants, with reasons. */
   get progress(): string {
-    const present = this.#core.present(this.#world.clock.now())
+    // A peer that already belongs to a cluster responds without a name, and may also be listed under its name.
+    const present = this.#core.present(this.#world.clock.now()).filter(({ name }) => name !== '')
     const awaited = present.length < this.#world.expect ? [] : this.#probes.awaited(this.#world.clock.now())
     const probing = awaited.length === 0 ? '' : `; waiting up to 60 s for a cluster that may exist at ${awaited.join(', ')}`
     return this.#obstacles.describe(present) + probing
