@@ -405,8 +405,8 @@ class RunningPeer extends ClusterMembers implements Peer {
     return awaitHostStop(this.#stopOnce(options), this.#holders.handlers ?? [])
   }
 
-  #stopOnce(options: HostStopOptions): Promise<void> {
-    const { drain = false, timeoutMs = this.#state.ingress?.longestDrainMs ?? 30_000, tasks, shutdownTimeoutMs } = options
+  #stopOnce(options: HostStopOptions, defaultMs = this.#state.ingress?.longestDrainMs ?? 30_000): Promise<void> {
+    const { drain = false, timeoutMs = defaultMs, tasks, shutdownTimeoutMs } = options
     try {
       checkStop(options, this.#state.options.dir)
     } catch (error) {
@@ -415,7 +415,9 @@ class RunningPeer extends ClusterMembers implements Peer {
     if (this.#stopped === undefined && (drain || tasks !== undefined)) this.#keepsContainers = tasks === 'keep'
     if (this.#stopped === undefined && hasDownNote(this.#state.dir)) this.#keepsContainers = false
     this.#stopped ??=
-      shutdownTimeoutMs === undefined ? this.#stop(drain, timeoutMs, undefined) : this.#stopWithHost(shutdownTimeoutMs)
+      shutdownTimeoutMs === undefined
+        ? this.#stop(drain, timeoutMs, undefined, options.timeoutMs)
+        : this.#stopWithHost(shutdownTimeoutMs)
     return this.#stopped
   }
 
@@ -452,7 +454,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     }
     const leaving: { obstacle: unknown } = { obstacle: 'the stop failed' }
     this.#leaving = leaving
-    await this.#stopOnce({ drain: options.drain ?? false, timeoutMs: options.timeoutMs ?? 30_000, tasks: 'stop' })
+    await this.#stopOnce({ drain: options.drain ?? false, timeoutMs: options.timeoutMs, tasks: 'stop' }, 30_000)
     if (leaving.obstacle !== undefined) throw notRemoved(this.name, leaving.obstacle)
   }
 
@@ -512,12 +514,12 @@ class RunningPeer extends ClusterMembers implements Peer {
     this.#isUnableToWrite = true
   }
 
-  async #stop(drain: boolean, timeoutMs: number, failure: unknown): Promise<void> {
+  async #stop(drain: boolean, timeoutMs: number, failure: unknown, cronRunsMs?: number): Promise<void> {
     const untilMs = this.#state.clock.now() + timeoutMs
     this.#stopTimes = { beganMs: this.#state.clock.now(), untilMs }
     // The platform may kill this process before its jobs finish, so the vote goes first.
     const resigned = failure === undefined && this.#state.manager?.resign() ? this.#state.agent?.session : undefined
-    this.#holders.finishWork(timeoutMs)
+    this.#holders.finishWork(timeoutMs, cronRunsMs)
     await this.#undraining?.stop()
     const { signal: deserted } = this.#deserted
     const unfollow = this.#followDesertion()

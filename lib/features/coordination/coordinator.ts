@@ -21,7 +21,7 @@ import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { countdown, headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { List } from '../../protocol/contract/objects.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
-import { DutyRunner, holdForWork, type Offer } from './duty-runner.js'
+import { DutyRunner, holdForWork, type Offer, runStopMs } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import { type Holder, holderKey } from './holder.js'
 import { LeasePool } from './lease-pool.js'
@@ -50,6 +50,7 @@ export class Coordinator {
   readonly #lockBodies = new HandlerGroup()
   readonly #jobsFinished = new AbortController()
   #takesJobs = true
+  #runStopMs: number | undefined
   #leadingTerm: number | undefined
   #stopped: Promise<void> | undefined
 
@@ -181,13 +182,21 @@ export class Coordinator {
     }
   }
 
-  /** Starts no more jobs or cron runs, and aborts those that still run after `withinMs`. See `GracefulStop`. Never rejects. */
-  finishWork(withinMs: number): { readonly jobs: readonly Promise<void>[]; readonly runs: readonly Promise<void>[] } {
+  /**
+   * Starts no more jobs or cron runs, and aborts those that still run after `withinMs`. See `GracefulStop`. Never rejects.
+   * @param runsMs A further limit for cron runs. Only that of the first call counts.
+   */
+  finishWork(
+    withinMs: number,
+    runsMs = runStopMs,
+  ): { readonly jobs: readonly Promise<void>[]; readonly runs: readonly Promise<void>[] } {
     this.#takesJobs = false
+    this.#runStopMs ??= runsMs
+    const runsWithinMs = Math.min(withinMs, this.#runStopMs)
     const schedules = [...this.#runners].filter(({ offer }) => offer.wanted.kind === 'schedule')
     return {
       jobs: [...this.#workers.keys()].map((finish) => finish(withinMs)),
-      runs: schedules.map((each) => each.finish(withinMs)),
+      runs: schedules.map((each) => each.finish(runsWithinMs)),
     }
   }
 

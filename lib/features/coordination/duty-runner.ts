@@ -33,8 +33,8 @@ type Ending = 'returned' | 'interrupted' | { readonly error: unknown }
 
 /** How long a handover waits for aborted work to settle. Supervisors commonly kill a process 10 s after SIGTERM. */
 export const settleMs = 5_000
-/** How long a stop lets a scheduled run go on. With `settleMs`, this stays below those 10 s. */
-const runStopMs = 3_000
+/** How long a stop without `timeoutMs` lets a scheduled run go on. With `settleMs`, this stays below those 10 s. */
+export const runStopMs = 3_000
 const restartDelay = { firstMs: 200, maxMs: 30_000 }
 
 export class DutyRunner {
@@ -96,11 +96,7 @@ export class DutyRunner {
       const { claim, over } = this.#turn
       claim.yield()
       const running = this.#signal === undefined ? [] : [{ lease: claim.lease, work: claim.ticket }]
-      await this.#gracefulStop.wait(
-        running,
-        Promise.race([over, this.handlers.deadlocked.promise]),
-        Math.min(withinMs, runStopMs),
-      )
+      await this.#gracefulStop.wait(running, Promise.race([over, this.handlers.deadlocked.promise]), withinMs)
     }
     void this.stop('this process is stopping')
   }

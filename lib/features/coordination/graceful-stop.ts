@@ -3,7 +3,7 @@
  * quorum while the work gets its time, and a kill costs the work no attempt. The owner aborts whatever is left.
  */
 import { abortable } from '../../base/async/abort.js'
-import type { Clock } from '../../base/clock.js'
+import { type Clock, timerMaxMs } from '../../base/clock.js'
 import type { HeldLease } from './held-lease.js'
 
 export interface RunningWork {
@@ -25,7 +25,7 @@ export class GracefulStop {
   async wait(running: readonly RunningWork[], finished: Promise<unknown>, withinMs: number): Promise<void> {
     if (!this.#isAnnounced) for (const each of running) void announce(each)
     this.#isAnnounced = true
-    const cancel = this.#clock.after(withinMs, () => this.#overdue.abort())
+    const cancel = this.#clock.after(Math.min(withinMs, timerMaxMs), () => this.#overdue.abort())
     await abortable(finished, this.#overdue.signal, 'stop').catch(() => undefined) // the time is over
     cancel()
   }

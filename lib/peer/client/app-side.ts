@@ -1,6 +1,6 @@
 /** The part of a peer or client that runs the app's code: the public calls, and the holders of locks, duties and jobs. */
 
-import type { HandlerGroup } from '../../base/async/handler-group.js'
+import { awaitHostStop, type HandlerGroup } from '../../base/async/handler-group.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import { setImmediate } from '../../base/timers.js'
@@ -9,7 +9,7 @@ import { PutGatherer } from '../../control/client/connection/put-gatherer.js'
 import type { Coordinator } from '../../features/coordination/index.js'
 import { callClockOf } from '../../features/coordination/world.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
-import type { Cluster } from '../../protocol/contract/cluster.js'
+import type { Client, Cluster } from '../../protocol/contract/cluster.js'
 import { type ApiWorld, apiOver, NamespaceApis } from './namespace-apis.js'
 
 /** What a peer tells the holders of all namespaces. See `Coordinator`. */
@@ -19,7 +19,7 @@ export interface Holders {
   managerLost(): void
   /** The app's functions that a stop waits for. Absent if they run in another thread. */
   readonly handlers?: readonly HandlerGroup[]
-  finishWork(withinMs: number): void
+  finishWork(withinMs: number, runsMs?: number): void
   stop(deserted?: AbortSignal): Promise<void>
 }
 
@@ -64,8 +64,8 @@ export class AppSide implements Holders {
     return [this.#coordinator, ...this.#namespaces.coordinators()].flatMap(({ handlers }) => handlers)
   }
 
-  finishWork(withinMs: number): void {
-    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(withinMs)
+  finishWork(withinMs: number, runsMs?: number): void {
+    for (const each of [this.#coordinator, ...this.#namespaces.coordinators()]) each.finishWork(withinMs, runsMs)
   }
 
   /** Lets the calls and broadcasts under way finish. It looks between turns of the event loop, when gathered jobs have left. */
@@ -74,6 +74,16 @@ export class AppSide implements Holders {
     const endMs = this.#clock.now() + finishMs
     await setImmediate()
     while (!this.#isIdle && this.#clock.now() < endMs) await pause(this.#clock, lookEveryMs)
+  }
+
+  /** The public object of a client. @param close Stops this, and then the links. */
+  asClient(close: () => Promise<void>): Client {
+    // As a listener, `stop` receives the name of a signal or an event, which have no `timeoutMs`.
+    const stop = (o?: { readonly timeoutMs?: number | undefined }): Promise<void> => {
+      if (typeof o?.timeoutMs === 'number' && o.timeoutMs >= 0) this.finishWork(o.timeoutMs, o.timeoutMs)
+      return awaitHostStop(close(), this.handlers)
+    }
+    return { ...this.api, stop, [Symbol.asyncDispose]: stop }
   }
 
   async stop(deserted?: AbortSignal): Promise<void> {

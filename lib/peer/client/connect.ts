@@ -1,4 +1,3 @@
-import { awaitHostStop } from '../../base/async/handler-group.js'
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
 import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
@@ -47,8 +46,7 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
     throw error
   }
   if (o.discover === true) void links.discoverManagers(choice)
-  const stopForApp = (): Promise<void> => awaitHostStop(stop(), app.handlers)
-  return { ...app.api, stop: stopForApp, [Symbol.asyncDispose]: stopForApp }
+  return app.asClient(stop)
 }
 
 /** Returns the logger to use. @internal */

@@ -59,8 +59,8 @@ export class HostedPeer implements RemoteApp, Holders {
     if (this.#term !== undefined) for (const lease of this.#host.leases.values()) void lease.connectionBroke?.()
   }
 
-  finishWork(withinMs: number): void {
-    void this.#host.channel.tell('finishWork', withinMs)
+  finishWork(withinMs: number, runsMs?: number): void {
+    void this.#host.channel.tell('finishWork', { withinMs, runsMs })
   }
 
   /** Waits for the app's work, unless the app hangs. */

@@ -110,7 +110,7 @@ export interface AppCalls {
   /** Resolves when the reader has taken the item. */
   item(item: readonly [stream: number, value: unknown]): Promise<void> | undefined
   run(name: AppFunction): Promise<string | undefined>
-  finishWork(withinMs: number): void
+  finishWork(limits: { readonly withinMs: number; readonly runsMs: number | undefined }): void
   /** Resolves with whether the app has leader work. */
   stopHolders(nothing: undefined, deserted?: AbortSignal): Promise<boolean>
 }

@@ -1,6 +1,5 @@
 /** `connect` with `thread: true`, on the app's side. */
 import { whenAborted } from '../../base/async/abort.js'
-import { awaitHostStop } from '../../base/async/handler-group.js'
 import type { Client } from '../../protocol/contract/cluster.js'
 import { AppSide } from '../client/app-side.js'
 import { type ClientOptions, checkConnect } from '../client/connect.js'
@@ -27,6 +26,5 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
   whenAborted(o.signal, stop)
   // In a microtask, so that the signals abort with the loss of their lease.
   whenAborted(thread.ended, () => void Promise.resolve().then(stop))
-  const stopForApp = (): Promise<void> => awaitHostStop(stop(), app.handlers)
-  return { ...app.api, stop: stopForApp, [Symbol.asyncDispose]: stopForApp }
+  return app.asClient(stop)
 }

@@ -94,7 +94,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
       if (notice.type === 'event') this.#tell(notice.event, notice.value)
     }
     thread.channel.serve({
-      finishWork: (withinMs) => this.#app.finishWork(withinMs),
+      finishWork: ({ withinMs, runsMs }) => this.#app.finishWork(withinMs, runsMs),
       stopHolders: (_, deserted) => this.#app.stop(deserted).then(() => this.#app.hasLeaderWork),
     })
     this.#ended = this.#awaitEnd()
@@ -213,7 +213,7 @@ class ThreadedPeer extends ClusterMembers implements Peer {
     const { drain, timeoutMs, tasks } = options
     this.#isStopping = true
     // No job or cron run may start from now on. The thread knows the time limit, and sends it.
-    this.#app.finishWork(Number.POSITIVE_INFINITY)
+    this.#app.finishWork(Number.POSITIVE_INFINITY, timeoutMs)
     const told = this.#thread.channel.tell('stop', { drain, timeoutMs, tasks })
     await awaitHostStop(
       told.then(() => this.#ended),

@@ -210,6 +210,8 @@ export interface Cluster extends Topics, Coordination {
 export interface Client extends Cluster, Replication, AsyncDisposable {
   /** Closes the link, so that the process can exit. Idempotent. */
   stop(): Promise<void>
+  /** Gives running cron runs `timeoutMs` to finish, instead of 3 s. Running jobs get at most that long. */
+  stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 
 /** The verbs behind `Cluster`, and those that only peers call. @internal */
