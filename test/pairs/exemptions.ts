@@ -63,8 +63,6 @@ export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
     'machines.propose',
     'machines.remove',
     'queues.note',
-    'topics.send',
-    'topics.poll',
     'cache.batch',
     'caches.configure',
   ],

@@ -24,6 +24,8 @@ export interface ManagerFeature<Verbs = object, Offers = object, Endings = objec
   /** For work that followers do too. */
   start?(): void
   stop?(): void | Promise<void>
+  /** Resolves once the next leader has what this manager kept in memory as leader, or cannot get it. Never rejects. */
+  handedOver?(): Promise<void>
   /** Throws to refuse a spec. All checks come before any `prepareSpec`. */
   checkSpec?(write: SpecWrite): void
   /** Undefined if there is nothing to do. The features prepare at the same time, so only one of them may return a spec. */

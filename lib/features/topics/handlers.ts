@@ -1,4 +1,4 @@
-/** Relays broadcasts. The leader keeps its term's recent messages of each namespace in memory, and subscribers poll for them. */
+/** Relays broadcasts. The leader keeps the recent messages of each namespace in memory, and subscribers poll for them. */
 
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
@@ -6,6 +6,7 @@ import { fairCap } from '../../base/fair-cap.js'
 import { scan } from '../../base/wire/scan.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { LabelledBacklog } from '../../model/apps/backlog-pages.js'
 import {
   isLarge,
   largeMessages,
@@ -22,31 +23,24 @@ import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import type { Store } from '../../protocol/store/store.js'
+import type { Backlogs, Handover } from './handover.js'
 
 interface TopicWorld extends Pick<ControlWorld, 'clock' | 'term'> {
   readonly store: Pick<Store, 'view' | 'onWrite' | 'onChange'>
-  status(): { readonly term: number }
 }
 
-export function topicHandlers(world: TopicWorld): Handlers<keyof typeof topicVerbs> {
-  let current: Relays | undefined
-  const relays = (): Relays => {
-    if (current !== undefined) return current
-    world.term().addEventListener('abort', () => {
-      current?.close()
-      current = undefined
-    })
-    current = new Relays(world)
-    return current
-  }
+export function topicHandlers(
+  world: TopicWorld,
+  relays: Pick<Handover<Relays>, 'ready' | 'page'>,
+): Handlers<keyof typeof topicVerbs> {
   return {
     'topics.send': async (params, { namespace, deadlineMs }) => {
-      const ofTerm = relays()
       if (params.messages.some(isLarge)) await levelReached(world.store, [largeMessages], world.clock, { deadlineMs })
-      return ofTerm.send(namespace, params)
+      return (await relays.ready()).send(namespace, params)
     },
     'topics.poll': async (params, { namespace, signal }) =>
-      fitted(await relays().poll(namespace, params, signal), params['bytesMax?']),
+      fitted(await (await relays.ready()).poll(namespace, params, signal), params['bytesMax?']),
+    'topics.handover': (params) => relays.page(params),
   }
 }
 
@@ -58,23 +52,46 @@ function fitted(page: TopicPage, bytesMax: number): TopicPage {
   return { ...page, messages: page.messages.slice(0, at), next: { ...page.next, index }, hasGap: page.hasGap || at === 0 }
 }
 
+interface RelayLabel {
+  /** See `TopicPosition`. */
+  readonly term: number
+  readonly namespace?: NamespaceRef
+}
+
 /** The relays of one term, one for each namespace that has used a topic. */
-class Relays {
+export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
   readonly #world: TopicWorld
   readonly #term: number
-  readonly #ofDefault: TopicRelay
+  #ofDefault: TopicRelay | undefined
   readonly #ofTenants = new Map<string, { readonly namespace: NamespaceRef; readonly relay: TopicRelay }>()
   #tenantsBytes = 0
   #unwatch: (() => void) | undefined
 
-  constructor(world: TopicWorld) {
+  constructor(world: TopicWorld, term: number) {
     this.#world = world
-    this.#term = world.status().term
-    this.#ofDefault = new TopicRelay(world.clock, this.#term)
+    this.#term = term
+    world.term().addEventListener('abort', () => this.#wakeAll())
+  }
+
+  inherit(backlogs: readonly LabelledBacklog<RelayLabel, RelayedMessage>[]): void {
+    for (const { label, backlog } of backlogs) {
+      const [{ namespace }, relay] = [label, new TopicRelay(this.#world.clock, label.term, backlog)]
+      if (namespace === undefined) this.#ofDefault = relay
+      else {
+        this.#ofTenants.set(namespace.name, { namespace, relay })
+        this.#tenantsBytes += backlog.heldBytes
+      }
+    }
+  }
+
+  backlogs(): readonly LabelledBacklog<RelayLabel, RelayedMessage>[] {
+    const ofTenants = [...this.#ofTenants.values()].filter(({ namespace }) => !this.#isRemoved(namespace))
+    const all = [...(this.#ofDefault === undefined ? [] : [{ relay: this.#ofDefault }]), ...ofTenants]
+    return all.map(({ relay, ...owner }) => ({ label: { term: relay.term, ...owner }, backlog: relay.recent }))
   }
 
   send(namespace: string, params: Params<'topics.send'>): null {
-    if (namespace === defaultNamespace) return this.#ofDefault.send(params)
+    if (namespace === defaultNamespace) return this.#default().send(params)
     const view = this.#world.store.view()
     const { relay } = this.#of(namespace)
     const before = relay.recent.heldBytes
@@ -88,7 +105,7 @@ class Relays {
   }
 
   async poll(name: string, params: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
-    if (name === defaultNamespace) return await this.#ofDefault.poll(params, signal)
+    if (name === defaultNamespace) return await this.#default().poll(params, signal)
     const { namespace, relay } = this.#of(name)
     const page = await relay.poll(params, signal)
     if (this.#isRemoved(namespace)) throw namespaceRemoved(name)
@@ -97,8 +114,16 @@ class Relays {
 
   close(): void {
     this.#unwatch?.()
-    this.#ofDefault.wakeAll()
+  }
+
+  #wakeAll(): void {
+    this.#ofDefault?.wakeAll()
     for (const { relay } of this.#ofTenants.values()) relay.wakeAll()
+  }
+
+  #default(): TopicRelay {
+    this.#ofDefault ??= new TopicRelay(this.#world.clock, this.#term)
+    return this.#ofDefault
   }
 
   #of(name: string) {
@@ -137,14 +162,15 @@ class Relays {
 
 class TopicRelay {
   readonly #clock: Clock
-  readonly #term: number
-  readonly recent = new Backlog<RelayedMessage>()
+  readonly term: number
+  readonly recent: Backlog<RelayedMessage>
   /** The function that wakes each waiting poll, with the poll's topics. */
   readonly #waiting = new Map<() => void, ReadonlySet<string>>()
 
-  constructor(clock: Clock, term: number) {
+  constructor(clock: Clock, term: number, recent = new Backlog<RelayedMessage>()) {
     this.#clock = clock
-    this.#term = term
+    this.term = term
+    this.recent = recent
   }
 
   send({ sender, messages }: Params<'topics.send'>): null {
@@ -160,7 +186,7 @@ class TopicRelay {
 
   async poll({ topics, after, wait }: Params<'topics.poll'>, signal: AbortSignal | undefined): Promise<TopicPage> {
     const wanted = new Set(topics)
-    if (after !== undefined && after.term !== this.#term) return { ...this.#page(wanted, 0), hasGap: true }
+    if (after !== undefined && after.term !== this.term) return { ...this.#page(wanted, 0), hasGap: true }
     const page = this.#page(wanted, after?.index ?? this.recent.newest)
     if (!wait || page.hasGap || page.messages.length > 0 || signal?.aborted) return page
     return this.#page(wanted, await this.#wait(wanted, signal))
@@ -189,7 +215,7 @@ class TopicRelay {
     const { items, last } = this.recent.batch(after, ({ topic }) => wanted.has(topic))
     return {
       messages: items,
-      next: { term: this.#term, index: last },
+      next: { term: this.term, index: last },
       newest: this.recent.newest,
       hasGap: after < this.recent.gone,
     }

@@ -1,6 +1,6 @@
 import { backlogMax, batchBytes, batchMessagesMax } from './topic.js'
 
-interface Sized {
+export interface Sized {
   readonly data: Uint8Array
 }
 
@@ -16,6 +16,18 @@ export class Backlog<Item extends Sized> {
   readonly #items = new Map<number, Item>()
   #newest = 0
   #bytes = 0
+
+  /** A backlog that continues another's numbering. @param items Its last messages, oldest first. */
+  static endingAt<Item extends Sized>(newest: number, items: readonly Item[]): Backlog<Item> {
+    const backlog = new Backlog<Item>()
+    backlog.#newest = newest - items.length
+    for (const item of items) backlog.push(item)
+    return backlog
+  }
+
+  get(number: number): Item | undefined {
+    return this.#items.get(number)
+  }
 
   get newest(): number {
     return this.#newest

@@ -30,8 +30,12 @@ export const tenantsBacklogBytesMax = 64 * 1024 * 1024
 /** The leader answers a waiting poll after this time at the latest. */
 export const pollMs = 20_000
 
-/** Each leader numbers the messages of a namespace from 1. */
+/** The level from which a leader hands its recent messages and queue events over to its successor. */
+export const handoverLevel = 9
+
+/** A leader numbers the messages of a namespace from 1, unless it continues its predecessor's after a handover. */
 export interface TopicPosition {
+  /** The term in which the numbering began. */
   readonly term: number
   readonly index: number
 }

@@ -14,6 +14,7 @@ import { writerOf } from '../../../lib/control/manager/api/writer.js'
 import { Coordinator } from '../../../lib/features/coordination/index.js'
 import { leaseHandlers } from '../../../lib/features/coordination/leader/handlers.js'
 import { LeaseKeeper } from '../../../lib/features/coordination/leader/lease-keeper.js'
+import { JobActivity } from '../../../lib/features/queues/activity/job-activity.js'
 import { queuesClient } from '../../../lib/features/queues/client.js'
 import { queueHandlers } from '../../../lib/features/queues/leader/handlers.js'
 import { QueueKeeper } from '../../../lib/features/queues/leader/queue-keeper.js'
@@ -88,7 +89,9 @@ export class SimCluster {
     const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
     const keeper = new LeaseKeeper({ store, clock, confirm, dial, membership })
     const leaseLeftMs = (lease: string) => keeper.leftMs(lease)
-    const queues = new QueueKeeper({ store, clock, dial, membership, leaseLeftMs, logger: silentLogger })
+    const activity = new JobActivity(() => real.view(), clock, this.#term + 1)
+    activity.inherit([])
+    const queues = new QueueKeeper({ store, clock, dial, membership, leaseLeftMs, logger: silentLogger }, activity)
     const [schedules, term] = [scheduleKeeper({ store, clock, logger: silentLogger }), ++this.#term]
     schedules.start()
     keeper.start()
@@ -99,10 +102,11 @@ export class SimCluster {
       leaderWaitMs: 0,
       leading: () => true,
       linearizable: confirm,
+      handover: { ready: async () => activity, page: async () => null },
       queueKeeper: () => queues,
       status: () => ({ term }),
     })
-    const stop = (): void => void Promise.all([keeper.stop(), queues.stop(), schedules.stop()])
+    const stop = (): void => void Promise.all([keeper.stop(), queues.stop().then(() => activity.close()), schedules.stop()])
     this.leader = { keeper, queues, verbs: { ...verbs, ...ofQueues, ...scheduleHandlers({ store, clock }) }, stop }
     return this.leader
   }

@@ -118,8 +118,8 @@ t.test('events follow a job through a retry and its removal, and a refused comma
   const life = ['waiting j', 'active j', 'progress j 50', 'failed j oops', 'delayed j', 'waiting j', 'active j', 'completed j']
   t.strictSame([first.seen, second.seen], [[...life, 'removed j'], life])
   first.events[Symbol.dispose]()
-  await cluster.run(100)
-  t.equal(cluster.leader.queues.activity.events.hasReader('q'), false)
+  await cluster.run(31_000)
+  t.equal(cluster.leader.queues.activity.events.isRecording('q'), false)
 })
 
 t.test('a reader that falls behind is told of the gap, and a stop ends its loop', async (t) => {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { topicsClient } from '../../../lib/features/topics/client.js'
-import { topicHandlers } from '../../../lib/features/topics/handlers.js'
+import { Relays, topicHandlers } from '../../../lib/features/topics/handlers.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { backlogMax, messageBytesMax } from '../../../lib/model/apps/topic.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
@@ -14,7 +14,9 @@ function open({ isEarlierSubscriber = false } = {}) {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
   const store = { view: () => ({ cluster: { level: 8 }, nodes: () => [] }) } as never
-  const verbs = topicHandlers({ store, clock, term: () => leader.over.signal, status: () => leader })
+  const [world, relays] = [{ store, clock, term: () => leader.over.signal }, [] as Relays[]]
+  const ready = async () => (relays[leader.term] ??= new Relays(world, leader.term))
+  const verbs = topicHandlers(world, { ready, page: async () => null })
   const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
     if (verb === 'topics.send' && leader.isFailing) {
       await verbs[verb](params, inDefault(head))

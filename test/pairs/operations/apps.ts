@@ -52,4 +52,29 @@ export const apps = {
       if (acknowledged.size > 0) judge.finds({ promise: 'data', text: `${acknowledged.size} acknowledged puts are lost` })
     },
   },
+  broadcasts: {
+    verbs: ['topics.send', 'topics.poll'],
+    shape: 'start-first',
+    async play(world, meanwhile) {
+      const { operator, judge, terminal, time } = world
+      const [app, topic] = [clusterOver(terminal.caller, time.clock), `news${world.serial()}`]
+      const unseen = new Set(Array.from({ length: 20 }, (_, at) => at))
+      let hasGap = false
+      using messages = app.subscribe<number>(topic, { onGap: () => (hasGap = true) })
+      const read = async (): Promise<void> => {
+        for await (const message of messages) unseen.delete(message)
+      }
+      const send = async (): Promise<void> => {
+        for (const message of Array.from(unseen)) {
+          await operator.insist(() => app.broadcast(topic, message))
+          await world.sleep(200)
+        }
+      }
+      world.tell('an app broadcasts steadily')
+      void read()
+      await Promise.all([send(), meanwhile()])
+      if (!(await world.within(60_000, () => hasGap || unseen.size === 0)))
+        judge.finds({ promise: 'data', text: `${unseen.size} broadcasts are lost without a call of onGap` })
+    },
+  },
 } satisfies Record<string, Operation>

@@ -17,7 +17,7 @@ import { resignLevel } from './own-vote.js'
 import { isCaughtUp } from './roles.js'
 import { awaitsDemotion, planSuccession, type SuccessionView, successorOf } from './succession.js'
 
-export interface DepartureWorld extends Pick<FeatureWorld, 'clock' | 'logger' | 'node' | 'random'> {
+export interface DepartureWorld extends Pick<FeatureWorld, 'clock' | 'features' | 'logger' | 'node' | 'random'> {
   readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
   readonly links: Pick<RaftLinks, 'nodeOf'>
   readonly pool: Pick<LinkPool, 'link' | 'observe'>
@@ -39,7 +39,7 @@ export async function handOver(world: DepartureWorld): Promise<void> {
   for (;;) {
     const view = viewOf(world)
     const to = view && successorOf({ ...view, staying: view.staying.filter(({ raftId }) => !tried.has(raftId)) })
-    if (to === undefined) return
+    if (to === undefined) return await featuresHandedOver(world)
     tried.add(to)
     try {
       await unlessGone(world, to, raft.transferLeadership(to))
@@ -47,6 +47,10 @@ export async function handOver(world: DepartureWorld): Promise<void> {
       logger.debug({ to, error: messageOf(error) }, 'leadership was not handed over')
     }
   }
+}
+
+async function featuresHandedOver({ features }: DepartureWorld): Promise<void> {
+  for (const feature of features().all) await feature.handedOver?.()
 }
 
 /**
@@ -106,6 +110,7 @@ export async function leaveForGood(world: DepartureWorld): Promise<void> {
   })
   while (!isRemoved && clock.now() < endMs && stayingManagers(world).length > 0) {
     await installSuccessor(world, endMs)
+    await featuresHandedOver(world)
     const leader = world.leaderNode()
     if (leader !== undefined && leader !== node) {
       try {

@@ -1,81 +1,163 @@
-/** Sends the events of jobs to those who listen. The queues of a namespace share one backlog, which holds only unsent events. */
+/**
+ * Sends the events of jobs to those who listen. The queues of a namespace share one backlog of recent events, from which a reader
+ * continues after it has reconnected.
+ */
 
+import type { Clock } from '../../../base/clock.js'
+import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
 import { namespaceOfKey } from '../../../model/apps/lease.js'
 import { Backlog } from '../../../model/apps/topic-backlog.js'
-import type { EventPage } from '../../../protocol/contract/apps/queues.js'
+import type { EventPage, EventPosition } from '../../../protocol/contract/apps/queues.js'
 import { Feed } from '../leader/feed.js'
 
-interface Reader {
+export interface RecordedEvent {
   readonly queue: string
+  readonly data: Uint8Array
+}
+
+/** A channel as the next leader receives it. */
+export interface ChannelLabel {
+  readonly owner: string
+  readonly recordings: readonly Pick<Recording, 'queue' | 'id' | 'last'>[]
+}
+
+export interface EventWorld {
+  readonly clock: Clock
+  readonly term: number
+  /** The id of the namespace that has this name now. A later namespace of the same name may belong to another tenant. */
+  idOf(tenant: string): string | undefined
+  /** The limit of a tenant's backlog, given the number of namespaces that have one. */
+  bytesMaxOf(tenant: string, channels: number): number
+}
+
+interface Channel {
+  /** The id of its namespace. */
+  readonly owner: string
+  readonly backlog: Backlog<RecordedEvent>
+  /** By the queue's key. */
+  readonly recordings: Map<string, Recording>
+}
+
+/** Exists while a queue has a reader, and for `reconnectMs` afterwards. */
+interface Recording {
+  readonly queue: string
+  readonly id: string
+  /** The number of the queue's last event. */
+  last: number
+  readonly readers: Set<Reader>
+  cancelExpiry?: () => void
+}
+
+interface Reader {
   readonly feed: Feed
   /** The number of the last event that it has been sent. Undefined while it has all events of its queue. */
   after: number | undefined
 }
 
-interface Channel {
-  readonly backlog: Backlog<{ readonly queue: string; readonly data: Uint8Array }>
-  readonly readers: Set<Reader>
-}
+/** Longer than a reader takes to notice a stream that hangs. */
+const reconnectMs = 30_000
 
 export class EventFeeds {
-  readonly #channels = new Map<string | undefined, Channel>()
-  /** By the queue's key. */
-  readonly #readers = new Map<string, Set<Reader>>()
-  readonly #bytesMaxOf: (tenant: string, channels: number) => number
+  readonly #world: EventWorld
+  /** By `owner`. */
+  readonly #channels = new Map<string, Channel>()
+  #recordingCount = 0
 
-  /** @param bytesMaxOf The limit of a tenant's backlog, given the number of namespaces that have one. */
-  constructor(bytesMaxOf: (tenant: string, channels: number) => number) {
-    this.#bytesMaxOf = bytesMaxOf
+  constructor(world: EventWorld) {
+    this.#world = world
   }
 
-  hasReader(queue: string): boolean {
-    return this.#readers.has(queue)
+  isRecording(queue: string): boolean {
+    return this.#channels.size > 0 && this.#channels.get(this.#ownerOf(queue))?.recordings.has(queue) === true
   }
 
   feeds(): readonly Feed[] {
-    return [...this.#channels.values()].flatMap(({ readers }) => [...readers].map(({ feed }) => feed))
+    return this.#recordings().flatMap(({ readers }) => [...readers].map(({ feed }) => feed))
   }
 
   /** The first page comes at once, and tells the reader that it is listening. */
-  follow(queue: string, signal: AbortSignal | undefined): AsyncIterable<EventPage> {
-    const [namespace, reader]: [string | undefined, Reader] = [
-      namespaceOfKey(queue),
-      { queue, feed: new Feed(), after: undefined },
-    ]
-    const channel: Channel = this.#channels.get(namespace) ?? { backlog: new Backlog(), readers: new Set() }
-    const ofQueue = this.#readers.get(queue) ?? new Set()
-    channel.readers.add(reader)
-    this.#channels.set(namespace, channel)
-    this.#readers.set(queue, ofQueue.add(reader))
+  follow(queue: string, from: EventPosition | undefined, signal: AbortSignal | undefined): AsyncIterable<EventPage> {
+    const owner = this.#ownerOf(queue)
+    const channel: Channel = this.#channels.get(owner) ?? { owner, backlog: new Backlog(), recordings: new Map() }
+    const recording = channel.recordings.get(queue) ?? this.#newRecording(queue)
+    const isResumed = from?.recording === recording.id
+    const reader: Reader = { feed: new Feed(), after: isResumed && from.index < recording.last ? from.index : undefined }
+    this.#channels.set(owner, channel)
+    channel.recordings.set(queue, recording)
+    recording.cancelExpiry?.()
+    recording.readers.add(reader)
     reader.feed.poke()
     const release = (): void => {
-      if (ofQueue.delete(reader) && ofQueue.size === 0) this.#readers.delete(queue)
-      if (channel.readers.delete(reader) && channel.readers.size === 0) this.#channels.delete(namespace)
+      if (recording.readers.delete(reader) && recording.readers.size === 0) this.#expireLater(channel, recording)
     }
-    return reader.feed.read(signal, () => nextPage(channel, reader), release)
+    return reader.feed.read(signal, () => ({ isResumed, ...nextPage(channel, recording, reader) }), release)
   }
 
   publish(queue: string, data: Uint8Array): void {
-    const namespace = namespaceOfKey(queue)
-    const backlog = this.#channels.get(namespace)?.backlog
-    if (backlog === undefined) return
-    for (const reader of this.#readers.get(queue) ?? []) {
+    const [namespace, channel] = [namespaceOfKey(queue), this.#channels.get(this.#ownerOf(queue))]
+    const recording = channel?.recordings.get(queue)
+    if (channel === undefined || recording === undefined) return
+    const { backlog } = channel
+    for (const reader of recording.readers) {
       reader.after ??= backlog.newest
       reader.feed.poke()
     }
     backlog.push({ queue, data })
-    if (namespace !== undefined) backlog.trim(this.#bytesMaxOf(namespace, this.#channels.size))
+    recording.last = backlog.newest
+    if (namespace !== undefined) backlog.trim(this.#world.bytesMaxOf(namespace, this.#channels.size))
+  }
+
+  backlogs(): readonly LabelledBacklog<ChannelLabel, RecordedEvent>[] {
+    return Array.from(this.#channels.values(), ({ owner, backlog, recordings }) => ({
+      label: { owner, recordings: Array.from(recordings.values(), ({ queue, id, last }) => ({ queue, id, last })) },
+      backlog,
+    }))
+  }
+
+  inherit({ label: { owner, recordings }, backlog }: LabelledBacklog<ChannelLabel, RecordedEvent>): void {
+    const channel: Channel = { owner, backlog, recordings: new Map() }
+    this.#channels.set(owner, channel)
+    for (const each of recordings) {
+      const recording: Recording = { ...each, readers: new Set() }
+      channel.recordings.set(each.queue, recording)
+      this.#expireLater(channel, recording)
+    }
+  }
+
+  close(): void {
+    for (const feed of this.feeds()) feed.end()
+    for (const { cancelExpiry, readers } of this.#recordings()) {
+      cancelExpiry?.()
+      readers.clear()
+    }
+    this.#channels.clear()
+  }
+
+  #ownerOf(queue: string): string {
+    const tenant = namespaceOfKey(queue)
+    return tenant === undefined ? '' : (this.#world.idOf(tenant) ?? 'removed')
+  }
+
+  #recordings(): readonly Recording[] {
+    return [...this.#channels.values()].flatMap(({ recordings }) => [...recordings.values()])
+  }
+
+  #newRecording(queue: string): Recording {
+    return { queue, id: `${this.#world.term}.${++this.#recordingCount}`, last: 0, readers: new Set() }
+  }
+
+  #expireLater({ owner, recordings }: Channel, recording: Recording): void {
+    recording.cancelExpiry = this.#world.clock.after(reconnectMs, () => {
+      recordings.delete(recording.queue)
+      if (recordings.size === 0) this.#channels.delete(owner)
+    })
   }
 }
 
-function nextPage({ backlog, readers }: Channel, reader: Reader): EventPage {
-  if (reader.after === undefined) return { events: [], hasGap: false }
-  const hasGap = reader.after < backlog.gone
-  const { items, last } = backlog.batch(reader.after, ({ queue }) => queue === reader.queue)
-  reader.after = last < backlog.newest ? last : undefined
+function nextPage({ backlog }: Channel, recording: Recording, reader: Reader): EventPage {
+  const { after = backlog.newest } = reader
+  const { items, last } = backlog.batch(after, ({ queue }) => queue === recording.queue)
+  reader.after = last < recording.last ? last : undefined
   if (reader.after !== undefined) reader.feed.poke()
-  let sent = backlog.newest
-  for (const { after = sent } of readers) sent = Math.min(sent, after)
-  while (backlog.gone < sent) backlog.shift()
-  return { events: items.map(({ data }) => data), hasGap }
+  return { events: items.map(({ data }) => data), hasGap: after < backlog.gone, next: { recording: recording.id, index: last } }
 }

@@ -1,12 +1,12 @@
 /** An app's subscriptions to the events of a queue. Those of one peer or client share a stream. */
 import { whenAborted } from '../../../base/async/abort.js'
-import type { EventPage } from '../../../protocol/contract/apps/queues.js'
+import type { EventPage, EventPosition } from '../../../protocol/contract/apps/queues.js'
 import type { SubscribeOptions, Subscription } from '../../../protocol/contract/apps/topics.js'
 import { follow } from '../../coordination/follow.js'
 import type { Holder } from '../../coordination/holder.js'
 import { Mailbox } from '../../topics/mailbox.js'
 
-/** A stream has no positions, so every event lies after the start of every mailbox. */
+/** Every event counts as lying after the start of every mailbox. */
 const start = { term: 0, index: 0 }
 const relayed = { topic: '', sender: '', serial: 0, index: 1 }
 
@@ -26,6 +26,7 @@ class EventStream {
   readonly #mailboxes = new Set<Mailbox>()
   readonly #over = new AbortController()
   #state: 'new' | 'opening' | 'open' = 'new'
+  #position: EventPosition | undefined
 
   constructor(holder: Holder, queue: string, ended: () => void) {
     this.#holder = holder
@@ -56,16 +57,21 @@ class EventStream {
     const unlisten = whenAborted(stopped, () => close())
     const open = (signal: AbortSignal) => {
       this.#state = 'opening'
-      return world.caller.stream('queues.events', { queue: this.#queue }, signal)
+      return world.caller.stream(
+        'queues.events',
+        { queue: this.#queue, ...(this.#position && { 'after?': this.#position }) },
+        signal,
+      )
     }
     await follow(world, this.#over.signal, open, (page) => this.#take(page)).catch(close)
     unlisten()
   }
 
-  #take({ events, hasGap }: EventPage): void {
+  #take({ events, hasGap, next, isResumed }: EventPage): void {
+    this.#position = next
     for (const mailbox of this.#mailboxes) {
       // A mailbox that has not been opened yet ignores a gap.
-      if (hasGap || this.#state !== 'open') mailbox.markGap()
+      if (hasGap || (this.#state !== 'open' && !isResumed)) mailbox.markGap()
       mailbox.open(start)
       for (const data of events) mailbox.deliver({ ...relayed, data }, start.term)
     }

@@ -1,6 +1,8 @@
-/** The leader's side of progress, logs and events. None of it enters the log, so it ends with the term. */
+/** The leader's side of progress, logs and events. None of it enters the log, and only events are handed over to the next leader. */
+import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { packData, unpackData } from '../../../base/wire/app-data.js'
+import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
 import { progressBytesMax } from '../../../model/apps/job-notes.js'
 import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { keyIn } from '../../../model/apps/lease.js'
@@ -8,10 +10,11 @@ import type { JobRecord } from '../../../model/apps/queue.js'
 import { tenantsBacklogBytesMax } from '../../../model/apps/topic.js'
 import { levelOf } from '../../../model/level.js'
 import { namespaceRemoved } from '../../../model/tenants/namespace.js'
-import type { EventPage, JobNote, QueueEvent } from '../../../protocol/contract/apps/queues.js'
+import type { EventPage, EventPosition, JobNote, QueueEvent } from '../../../protocol/contract/apps/queues.js'
 import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
 import type { View } from '../../../protocol/store/view.js'
-import { EventFeeds } from './event-feeds.js'
+import type { Backlogs } from '../../topics/handover.js'
+import { type ChannelLabel, EventFeeds, type RecordedEvent } from './event-feeds.js'
 import { NoteBoard } from './note-board.js'
 
 interface Write {
@@ -23,65 +26,114 @@ interface Write {
   readonly version: number
 }
 
-export class JobActivity {
+interface ActivityLabel extends ChannelLabel {
+  /** The backlog has the events of all commands up to this index. */
+  readonly version: number
+}
+
+/** Follows the tables until it is closed. That is after its term, because commands still commit while leadership moves. */
+export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
   readonly notes = new NoteBoard()
   readonly events: EventFeeds
   readonly #view: () => View
+  readonly #observed: View
+  readonly #unobserve: () => void
   /** The writes since the last flush that have not been undone. */
   readonly #writes: Write[] = []
+  /** The events of all queues, until `inherit` tells which have readers. */
+  #early: [queue: string, event: QueueEvent, version: number][] | undefined = []
+  #inheritedVersion = 0
 
-  constructor(view: () => View) {
+  constructor(view: () => View, clock: Clock, term: number) {
     this.#view = view
-    this.events = new EventFeeds((tenant, channels) =>
-      Math.min(quotaOf(view(), tenant, 'topicBytes') ?? 0, tenantsBacklogBytesMax / channels),
-    )
+    this.events = new EventFeeds({
+      clock,
+      term,
+      idOf: (tenant) => view().namespace(tenant)?.id,
+      bytesMaxOf: (tenant, channels) => Math.min(quotaOf(view(), tenant, 'topicBytes') ?? 0, tenantsBacklogBytesMax / channels),
+    })
+    this.#observed = view()
+    this.#unobserve = view().queues.observe((queue, id, job, was) => id !== undefined && this.#written(queue, id, job, was))
+  }
+
+  inherit(backlogs: readonly LabelledBacklog<ActivityLabel, RecordedEvent>[]): void {
+    const early = this.#early ?? []
+    this.#early = undefined
+    this.#inheritedVersion = backlogs[0]?.label.version ?? 0
+    for (const each of backlogs) this.events.inherit(each)
+    for (const each of early) this.#publish(...each)
+  }
+
+  backlogs(): readonly LabelledBacklog<ActivityLabel, RecordedEvent>[] {
+    // A snapshot has replaced the tables, and skipped commands whose events are therefore missing.
+    if (this.#view() !== this.#observed) return []
+    this.#flush()
+    const version = Math.max(this.#observed.version, this.#inheritedVersion)
+    return this.events.backlogs().map(({ label, backlog }) => ({ label: { ...label, version }, backlog }))
+  }
+
+  close(): void {
+    this.#unobserve()
+    this.events.close()
   }
 
   /** Called during apply. A refused command restores the earlier records in reverse order. */
-  written(queue: string, id: string, job: JobRecord | undefined, was: JobRecord | undefined): void {
-    if (this.notes.isEmpty && !this.events.hasReader(queue)) return
+  #written(queue: string, id: string, job: JobRecord | undefined, was: JobRecord | undefined): void {
+    if (this.notes.isEmpty && !this.#isWanted(queue)) return
+    if (this.#writes.length === 0) queueMicrotask(() => this.#flush())
     const [{ version }, last] = [this.#view(), this.#writes.at(-1)]
     if (last?.version === version && last.job === was && last.was === job) this.#writes.pop()
     else this.#writes.push({ queue, id, job, was, version })
   }
 
   /** Called between commands. */
-  flush(): void {
-    for (const { queue, id, job, was } of this.#writes.splice(0)) {
+  #flush(): void {
+    for (const { queue, id, job, was, version } of this.#writes.splice(0)) {
       // A running job that is replaced keeps its row, and starts again from no attempts.
       if (job === undefined || job.tries.attempt === 0) this.notes.forget(queue, id)
-      if (this.events.hasReader(queue)) for (const event of eventsOf(id, job, was)) this.#publish(queue, event)
+      if (this.#isWanted(queue)) for (const event of eventsOf(id, job, was)) this.#publish(queue, event, version)
     }
   }
 
   /** Drops the notes of an attempt that no longer holds its job. */
   take(queue: string, lease: string, notes: readonly JobNote[]): void {
-    this.flush()
+    this.#flush()
     for (const note of notes) {
       const job = this.#view().queues.index(queue).get(note.id)
       if (job?.state !== 'active' || job.hold?.lease !== lease || job.hold.turn !== note.turn) continue
       // Bytes that do not decode are refused here, before any reader can meet them.
       const progress = unpackData(note.progress)
-      if (this.notes.write(job, note) && this.events.hasReader(queue))
-        this.#publish(queue, { type: 'progress', id: job.id, progress })
+      if (this.notes.write(job, note)) this.#publish(queue, { type: 'progress', id: job.id, progress }, Number.POSITIVE_INFINITY)
     }
   }
 
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION below the level, ERR_SKEIN_NOT_FOUND once the namespace is removed */
-  async *follow(namespace: string, name: string, signal: AbortSignal | undefined): AsyncGenerator<EventPage> {
+  async *follow(
+    namespace: string,
+    name: string,
+    from: EventPosition | undefined,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<EventPage> {
     if (levelOf(this.#view().cluster) < jobSchedulesLevel) {
       const words = `queue ${name}: events need feature level ${jobSchedulesLevel}; see skein level show`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
     }
     const id = this.#view().namespace(namespace)?.id
-    for await (const page of this.events.follow(keyIn(namespace, name), signal)) {
+    for await (const page of this.events.follow(keyIn(namespace, name), from, signal)) {
       // A later namespace of this name may belong to another tenant.
       if (this.#view().namespace(namespace)?.id !== id) throw namespaceRemoved(namespace)
       yield page
     }
   }
 
-  #publish(queue: string, event: QueueEvent): void {
+  #isWanted(queue: string): boolean {
+    return this.#early !== undefined || this.events.isRecording(queue)
+  }
+
+  /** @param version The index of the command that caused the event. */
+  #publish(queue: string, event: QueueEvent, version: number): void {
+    if (this.#early !== undefined) return void this.#early.push([queue, event, version])
+    if (version <= this.#inheritedVersion || !this.events.isRecording(queue)) return
     const data = packData(event, 'event', 2 * progressBytesMax)
     if (!('words' in data)) this.events.publish(queue, data)
   }

@@ -15,12 +15,15 @@ import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.
 import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
 import { hasJobControl, jobAsOf } from '../../../protocol/store/nouns/queue/queries.js'
 import { answersOf, transactionOps } from '../../kv/handlers.js'
+import type { Handover } from '../../topics/handover.js'
+import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
 import type { QueueKeeper } from './queue-keeper.js'
 
 export interface QueueWorld extends Pick<ControlWorld, 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   queueKeeper(): QueueKeeper
+  readonly handover: Pick<Handover<JobActivity>, 'ready' | 'page'>
   status(): { readonly term: number }
 }
 
@@ -117,10 +120,12 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       world.queueKeeper().activity.take(keyIn(namespace, queue), lease, notes)
       return world.status().term
     },
-    async *'queues.events'({ queue }, { namespace, signal }) {
+    'queues.handover': (params) => world.handover.page(params),
+    async *'queues.events'(request, { namespace, signal }) {
       // A deposed leader must not tell a reader that it is listening.
       await world.linearizable(world.leaderWaitMs)
-      yield* world.queueKeeper().events(queue, namespace, signal)
+      await world.handover.ready()
+      yield* world.queueKeeper().events(request, namespace, signal)
     },
     'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
     'queues.promote': async (which, context) => (await submit({ op: 'queue.promote', ...which }, context)).result ?? 0,

@@ -17,7 +17,7 @@ import { jobAsOf, nextToDrop } from '../../../protocol/store/nouns/queue/queries
 import { moreStartsAtMs } from '../../../protocol/store/nouns/queue/rate.js'
 import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { JobActivity } from '../activity/job-activity.js'
+import type { JobActivity } from '../activity/job-activity.js'
 import type { Feed } from './feed.js'
 import { Followers, type FollowerWorld } from './followers.js'
 import { Reservations, type ReservationWorld } from './reservations.js'
@@ -45,7 +45,7 @@ const retryMs = 500
 
 export class QueueKeeper implements Keeper {
   readonly name = 'queues'
-  readonly activity = new JobActivity(() => this.#world.store.view())
+  readonly activity: JobActivity
   readonly followers: Followers
   readonly #world: QueueKeeperWorld
   readonly #results = new ResultFeeds()
@@ -58,15 +58,15 @@ export class QueueKeeper implements Keeper {
   #cancelClockChecks: (() => void) | undefined
   #isStopped = false
 
-  constructor(world: QueueKeeperWorld) {
+  constructor(world: QueueKeeperWorld, activity: JobActivity) {
+    this.activity = activity
     this.#world = world
     this.followers = new Followers(world, (queue) => this.#lookSoon(queue))
     this.#reservations = new Reservations(world)
   }
 
   start(): void {
-    this.#unobserve = this.#queues.observe((queue, id, job, was) => {
-      if (id !== undefined) this.activity.written(queue, id, job, was)
+    this.#unobserve = this.#queues.observe((queue, id, job) => {
       if (id !== undefined) this.#results.written(queue, id, job)
       if (job !== undefined && isRevoked(job)) this.followers.notify(queue, job.hold?.lease)
       this.#lookSoon(queue)
@@ -112,10 +112,14 @@ export class QueueKeeper implements Keeper {
     yield* this.#results.follow(queue, ids.map(awaited), signal)
   }
 
-  async *events(name: string, namespace: string, signal: AbortSignal | undefined): AsyncGenerator<EventPage> {
+  async *events(
+    { queue, 'after?': after }: Params<'queues.events'>,
+    namespace: string,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<EventPage> {
     if (this.#isStopped) return
     this.#startMarks()
-    yield* this.activity.follow(namespace, name, signal)
+    yield* this.activity.follow(namespace, queue, after, signal)
   }
 
   get #queues(): QueueView {
@@ -142,7 +146,6 @@ export class QueueKeeper implements Keeper {
     this.#changed.clear()
     if (this.#isStopped) return
     this.#results.flush()
-    this.activity.flush()
     this.#reservations.watch(this.#queues.reservations())
     for (const queue of queues) {
       const nowMs = this.#world.store.time.now()

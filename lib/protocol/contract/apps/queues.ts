@@ -31,6 +31,7 @@ import { bytes, count, nothing, key as text } from '../schemas.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from './job-schedules.js'
 import { key } from './key.js'
 import { ttlSchema } from './kv.js'
+import { handoverVerb } from './topics.js'
 
 export type { QueueJobState, QueueTotals }
 
@@ -250,6 +251,16 @@ export interface JobNote {
 export interface EventPage {
   readonly events: readonly Uint8Array[]
   readonly hasGap: boolean
+  /** Where a new stream would continue. Managers before 0.9.0 omit this and `isResumed`. */
+  readonly next?: EventPosition
+  /** The stream began at the position that the reader asked for. */
+  readonly isResumed?: boolean
+}
+
+/** `recording` names an uninterrupted period in which leaders have recorded a queue's events. @internal */
+export interface EventPosition {
+  readonly recording: string
+  readonly index: number
 }
 
 /** The leader sends an item on each stream of a queue at least this often, so a reader notices a stream that hangs. @internal */
@@ -387,9 +398,14 @@ export const queueVerbs = {
     ...ofApps,
     level: jobSchedulesLevel,
   }),
+  'queues.handover': handoverVerb,
   /** Ends with the leader's term. An empty page is a mark. */
   'queues.events': verb({
-    params: v.strictObject({ queue: name }),
+    params: v.pipe(
+      v.strictObject({ queue: name, after: v.optional(v.strictObject({ recording: token, index: count })) }),
+      // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
+      v.transform(({ after, ...rest }) => ({ ...rest, ...(after && { 'after?': after }) })),
+    ),
     result: returns<EventPage>(),
     effect: 'stream',
     servedBy: 'leader',

@@ -1,7 +1,15 @@
 /** Topics. See docs/guides/kv.md. */
 
 import * as v from 'valibot'
-import { batchMessagesMax, messageBytesMax, smallMessageBytesMax, type TopicPage, topicsMax } from '../../../model/apps/topic.js'
+import type { BacklogPage } from '../../../model/apps/backlog-pages.js'
+import {
+  batchMessagesMax,
+  handoverLevel,
+  messageBytesMax,
+  smallMessageBytesMax,
+  type TopicPage,
+  topicsMax,
+} from '../../../model/apps/topic.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import { bytes, count } from '../schemas.js'
@@ -11,7 +19,7 @@ import { key } from './key.js'
 export interface SubscribeOptions {
   /** Ends the subscription. */
   readonly signal?: AbortSignal | undefined
-  /** Called during iteration, at the place where messages may be missing: the leader changed, or the reader was too slow. */
+  /** Called during iteration, at the place where messages may be missing: the leader failed, or the reader was too slow. */
   readonly onGap?: (() => void) | undefined
 }
 
@@ -48,8 +56,24 @@ export interface Topics {
 export const topicSchema = v.pipe(key, v.nonEmpty(), v.maxLength(256))
 const message = v.strictObject({ topic: topicSchema, data: v.pipe(bytes, v.maxLength(messageBytesMax)), serial: count })
 
+/**
+ * The leader of `term`, which had applied the log up to `version` when it took over, asks its predecessor for a page of its
+ * backlogs. Null if there is no such page.
+ * @internal
+ */
+export const handoverVerb = verb({
+  params: v.strictObject({ term: count, version: count, page: count }),
+  result: returns<BacklogPage | null>(),
+  effect: 'read',
+  stale: 'always',
+  access: 'managers',
+  keyRole: 'none',
+  level: handoverLevel,
+})
+
 /** @internal */
 export const topicVerbs = {
+  'topics.handover': handoverVerb,
   'topics.send': verb({
     params: v.strictObject({
       sender: v.pipe(v.string(), v.maxLength(128)),

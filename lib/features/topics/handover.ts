@@ -1,0 +1,157 @@
+/**
+ * Carries a leader's recent messages across a transfer of leadership. The new leader fetches them from its predecessor before it
+ * serves subscribers, and continues their numbering. If that fails, it starts a new numbering, so subscribers see a gap.
+ *
+ * This follows Raft directly, because a stopping manager runs no keepers, and may still receive leadership and pass it on.
+ */
+import { pause } from '../../base/pause.js'
+import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import { type BacklogPage, fromPages, type LabelledBacklog, toPages } from '../../model/apps/backlog-pages.js'
+import { handoverLevel } from '../../model/apps/topic.js'
+import type { Sized } from '../../model/apps/topic-backlog.js'
+import { levelOf } from '../../model/level.js'
+import type { Params } from '../../protocol/contract/control.js'
+
+/** What a leader keeps in memory for its subscribers. */
+export interface Backlogs<Label = unknown, Item extends Sized = Sized> {
+  /** Called once, with nothing if there was no handover. */
+  inherit(backlogs: readonly LabelledBacklog<Label, Item>[]): void
+  /** Empty if nobody has subscribed. */
+  backlogs(): readonly LabelledBacklog<Label, Item>[]
+  close(): void
+}
+
+interface OwnTerm<State> {
+  readonly term: number
+  readonly state: State
+  /** Never rejects. */
+  readonly inherited: Promise<void>
+  pages?: readonly BacklogPage[]
+  successor?: string | undefined
+  /** Set once the term is over. */
+  cancelExpiry?: () => void
+}
+
+type HandoverVerb = 'topics.handover' | 'queues.handover'
+
+/** The longest time for which a handover delays broadcasts. */
+const fetchMs = 2_000
+/** How long a former leader keeps its backlogs, and so the longest time for which a handover delays its stop. */
+const keepMs = 3_000
+const checkEveryMs = 5
+
+export class Handover<State extends Backlogs> {
+  readonly #world: FeatureWorld
+  readonly #verb: HandoverVerb
+  readonly #create: (term: number) => State
+  /** By term. Leadership can return before the successor has fetched everything. */
+  readonly #terms = new Map<number, OwnTerm<State>>()
+  #predecessor: string | undefined
+
+  constructor(world: FeatureWorld, verb: HandoverVerb, create: (term: number) => State) {
+    this.#world = world
+    this.#verb = verb
+    this.#create = create
+  }
+
+  start(): void {
+    const { raft, leaderNode } = this.#world
+    raft.observe((event) => {
+      if (event.type !== 'role') return
+      const { role, term } = event
+      for (const own of this.#terms.values()) if (role !== 'leader' || own.term !== term) this.#retire(own)
+      if (role === 'leader' && !this.#terms.has(term)) this.#begin(term)
+      // Only a transfer skips the pre-vote. Waiting for a leader that has failed would prolong the outage.
+      this.#predecessor = role === 'leader' || role === 'pre-candidate' ? undefined : (leaderNode() ?? this.#predecessor)
+    })
+    void raft.ended.then(() => {
+      for (const own of this.#terms.values()) this.#drop(own)
+    })
+  }
+
+  /** The state of the current term, which may still be waiting for its predecessor's. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  get state(): State {
+    return this.#current().state
+  }
+
+  /** Resolves once the state is ready for subscribers. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  async ready(): Promise<State> {
+    const own = this.#current()
+    await own.inherited
+    if (own !== this.#current() || !this.#world.leading()) throw this.#world.notLeader()
+    return own.state
+  }
+
+  /** Serves only the very next term. After any other, a third leader may have relayed messages. */
+  async page({ term, version, page }: Params<HandoverVerb>): Promise<BacklogPage | null> {
+    const [{ store }, own] = [this.#world, this.#terms.get(term - 1)]
+    if (own === undefined) return null
+    await own.inherited
+    const isComplete = await this.#until(() => own.cancelExpiry !== undefined && store.appliedIndex >= version)
+    if (!isComplete || !this.#terms.has(own.term)) return null
+    own.pages ??= toPages(own.state.backlogs())
+    // Asking for a page beyond the last confirms that all have arrived.
+    if (page >= own.pages.length) this.#drop(own)
+    return own.pages[page] ?? null
+  }
+
+  /** Resolves when no successor needs this manager any more. */
+  async finished(): Promise<void> {
+    const { raft, pool } = this.#world
+    for (const own of this.#terms.values()) {
+      if (!this.#hasLevel || raft.status().term === own.term) continue
+      await own.inherited
+      if (own.state.backlogs().length === 0) continue
+      await this.#until(() => !this.#terms.has(own.term) || (own.successor !== undefined && !pool.link(own.successor)))
+    }
+  }
+
+  get #hasLevel(): boolean {
+    return levelOf(this.#world.store.view().cluster) >= handoverLevel
+  }
+
+  #current(): OwnTerm<State> {
+    for (const own of this.#terms.values()) if (own.cancelExpiry === undefined) return own
+    throw this.#world.notLeader()
+  }
+
+  #begin(term: number): void {
+    const state = this.#create(term)
+    const inherited = this.#fetch(term).then((pages) => {
+      if (this.#terms.has(term)) state.inherit(fromPages(pages))
+    })
+    this.#terms.set(term, { term, state, inherited })
+  }
+
+  async #fetch(term: number): Promise<readonly BacklogPage[]> {
+    const { clock, store, forward } = this.#world
+    const [from, version, endMs] = [this.#predecessor, store.appliedIndex, clock.now() + fetchMs]
+    const pages: BacklogPage[] = []
+    if (from === undefined || !this.#hasLevel) return pages
+    while (clock.now() < endMs) {
+      const head = { requestId: `handover-${term}`, deadlineMs: Math.ceil(endMs - clock.now()) }
+      // Subscribers get a gap for whatever is missing.
+      const page = await forward(from, this.#verb, { term, version, page: pages.length }, head).catch(() => null)
+      if (page === null) break
+      pages.push(page)
+    }
+    return pages
+  }
+
+  #retire(own: OwnTerm<State>): void {
+    own.successor ??= this.#world.leaderNode()
+    own.cancelExpiry ??= this.#world.clock.after(keepMs, () => this.#drop(own))
+  }
+
+  #drop({ term, state, cancelExpiry }: OwnTerm<State>): void {
+    this.#terms.delete(term)
+    cancelExpiry?.()
+    state.close()
+  }
+
+  async #until(holds: () => boolean): Promise<boolean> {
+    const { clock } = this.#world
+    for (const endMs = clock.now() + keepMs; !holds() && clock.now() < endMs; ) await pause(clock, checkEveryMs)
+    return holds()
+  }
+}

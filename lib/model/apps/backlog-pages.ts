@@ -1,0 +1,51 @@
+/**
+ * Splits a leader's backlogs into pages for its successor. The newest messages of all backlogs go first, so a transfer that is
+ * cut short lacks only the oldest, which subscribers are least likely to need. Pure.
+ */
+import { batchBytes, batchMessagesMax } from './topic.js'
+import { Backlog, type Sized } from './topic-backlog.js'
+
+export interface LabelledBacklog<Label, Item extends Sized> {
+  readonly label: Label
+  readonly backlog: Backlog<Item>
+}
+
+export interface BacklogPage<Label = unknown, Item = Sized> {
+  /** Only the first page has these. */
+  readonly heads: readonly { readonly label: Label; readonly newest: number }[]
+  readonly items: readonly (readonly [head: number, item: Item])[]
+}
+
+export function toPages<Label, Item extends Sized>(all: readonly LabelledBacklog<Label, Item>[]): BacklogPage<Label, Item>[] {
+  let items: [number, Item][] = []
+  const pages = [{ heads: all.map(({ label, backlog }) => ({ label, newest: backlog.newest })), items }]
+  let bytes = 0
+  for (const entry of newestFirst(all.map(({ backlog }) => backlog))) {
+    if (items.length === batchMessagesMax || bytes >= batchBytes) {
+      items = []
+      bytes = 0
+      pages.push({ heads: [], items })
+    }
+    items.push(entry)
+    bytes += entry[1].data.length
+  }
+  return pages
+}
+
+/** @param pages Any number of the first pages. */
+export function fromPages<Label, Item extends Sized>(pages: readonly BacklogPage<Label, Item>[]): LabelledBacklog<Label, Item>[] {
+  const parts = (pages[0]?.heads ?? []).map((head) => ({ ...head, items: [] as Item[] }))
+  for (const { items } of pages) for (const [head, item] of items) parts[head]?.items.push(item)
+  return parts.map(({ label, newest, items }) => ({ label, backlog: Backlog.endingAt(newest, items.reverse()) }))
+}
+
+function* newestFirst<Item extends Sized>(backlogs: readonly Backlog<Item>[]): Generator<[number, Item]> {
+  const left = new Map(backlogs.entries())
+  for (let age = 0; left.size > 0; age++) {
+    for (const [at, backlog] of left) {
+      const item = backlog.get(backlog.newest - age)
+      if (item === undefined) left.delete(at)
+      else yield [at, item]
+    }
+  }
+}

@@ -1,0 +1,55 @@
+import t from 'tap'
+import { split } from '../cluster/places.js'
+import { listen, rollUnderTraffic, startTraffic } from './rolling-deploys.js'
+import { connect, eventually, pass, startCluster, startPeer } from './support.js'
+
+t.test('a rolling deploy loses no broadcast or queue event', (t) => rollUnderTraffic(t, 1))
+
+t.test('nothing is lost when the old managers of a surge deploy leave together', async (t) => {
+  const first = await startPeer(t, {})
+  const join = await first.invite('manager')
+  const others = await Promise.all(Array.from({ length: 5 }, () => startPeer(t, { join })))
+  await eventually('all vote', async () => first.status().quorum.voters === 6)
+  const check = await startTraffic(t, others[4]!, others.slice(2))
+  await pass(100)
+  await Promise.all([first, ...others.slice(0, 2)].map((peer) => peer.stop()))
+  await check()
+})
+
+t.test('nothing is lost when a leader with a large backlog is demoted', async (t) => {
+  const { managers, client } = await startCluster(t)
+  for (let count = 0; count < 4; count++) await client.broadcast('large', new Uint8Array(1_000_000))
+  const check = await startTraffic(t, client, [client, managers[1]!.peer])
+  await client.nodes.demote('m1')
+  await eventually('it is a worker', async () => managers[0]!.peer.role === 'worker')
+  await check()
+})
+
+t.test('subscribers get a gap after the leader has failed', async (t) => {
+  const { managers } = await startCluster(t)
+  const seen = await listen(managers[1]!.peer)
+  const heal = split(managers.slice(0, 1), managers.slice(1))
+  await eventually('both are told', async () => seen.messages.length > 0 && seen.events.length > 0)
+  heal()
+  t.strictSame(seen, { messages: ['gap'], events: ['gap'] })
+})
+
+t.test('the timeoutMs of a stop extends the time of a cron run', async (t) => {
+  const manager = await startPeer(t, {})
+  const join = await manager.invite('worker')
+  for (const kind of ['peer', 'client']) {
+    for (const timeoutMs of [undefined, 4_000, 20_000]) {
+      const app = kind === 'peer' ? await startPeer(t, { join }) : await connect(join)
+      const [name, steps] = [`${kind}-${timeoutMs}`, [] as string[]]
+      app.cron(name, '0 0 29 2 *', async ({ signal }) => {
+        steps.push('started')
+        await pass(6_000)
+        steps.push(signal.aborted ? 'aborted' : 'finished')
+      })
+      await eventually('it is requested', () => manager.duties.run(name).then(() => true))
+      await eventually('it runs', async () => steps.length > 0)
+      await app.stop({ timeoutMs })
+      t.strictSame(steps, ['started', timeoutMs === 20_000 ? 'finished' : 'aborted'], name)
+    }
+  }
+})
