@@ -80,3 +80,27 @@ t.test('a namespace has its own schedules and events, within its quotas, until i
   await peer.namespaces.create({ name: 'shop' })
   t.strictSame([await peer.namespaces.contents('shop'), await peer.namespace('shop').queues.schedules('q')], [[], { items: [] }])
 })
+
+t.test('a schedule that adds no jobs says so', async (t) => {
+  const peer = await startPeer(t, {})
+  const [queue, warnings] = [createQueue(peer, 'billing'), [] as string[]]
+  const set = () => queue.schedule('s', null, { everyMs: 10_000, runsMax: 2, onWarning: (text) => void warnings.push(text) })
+  const isListed = async () => (await peer.problems()).items.some(({ title }) => /billing keeps skipping/.test(title))
+  const schedule = async () => (await queue.schedules()).items[0]!
+  let runs = 0
+  queue.work(() => (++runs === 1 ? new Promise(() => {}) : undefined), { concurrency: 5 })
+  await set()
+  await pass(25_000)
+  t.notOk(await isListed(), 'one skip is no problem')
+  await set()
+  await pass(15_000)
+  await eventually('repeated skips are a problem', isListed)
+  await queue.cancel((await schedule()).lastJob!, { force: true })
+  await eventually('the remedy works', async () => runs === 2 && !(await isListed()))
+  t.strictSame(warnings, [])
+  t.strictSame(await set(), { id: 's', isNew: false })
+  t.match(warnings, [/schedule s has finished .* call unschedule first/])
+  await queue.unschedule('s')
+  await set()
+  await eventually('it has restarted', async () => runs === 3)
+})

@@ -77,3 +77,12 @@ t.test('a service without jobs sleeps, and a delayed job wakes it when it falls 
   })
   t.equal(await (await createQueue(peer, 'scaled').add(1, { delayMs: 200 })).result(), 'done')
 })
+
+t.test('a metric counts the skips of schedules, also of removed ones', async (t) => {
+  const idle = createQueue(peer, 'idle')
+  await idle.schedule('s', null, { everyMs: 1_000 })
+  await eventually('it skips', async () => (await idle.schedules()).items[0]?.skipped)
+  await idle.unschedule('s')
+  const metrics = await (await fetch(`http://${peer.monitoring?.address}/metrics`)).text()
+  t.match(metrics, /^skein_queue_schedule_skips_total{queue="idle"} [1-9]/m)
+})
