@@ -7,13 +7,8 @@ import t from 'tap'
 import { parseStack } from '../lib/features/stacks/compose/stack.js'
 import { splitWords } from '../lib/features/stacks/compose/values/words.js'
 import { buildProgram } from '../lib/frontends/cli/program.js'
-import { documents, page, read, root } from './documents.js'
+import { blocks, documents, page, read, root } from './documents.js'
 import { fakeWorld, run } from './frontends/cli/fake-world.js'
-
-/** Code blocks of a page, by language. */
-function blocks(page: string, language: string): string[] {
-  return [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\`$`, 'gm'))].map(([, code]) => code as string)
-}
 
 /** Runs a block of a page inside the package, so that it resolves by its own name, as it does for a user. */
 function runBlock(t: { teardown(act: () => void): void }, name: string, code: string) {

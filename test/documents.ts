@@ -18,3 +18,8 @@ export function read(path: string): string {
 export function page(name: string): string {
   return read(`docs/${name}.md`)
 }
+
+/** Code blocks of a page, by language. */
+export function blocks(page: string, language: string): string[] {
+  return [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([\\s\\S]*?)^\`\`\`$`, 'gm'))].map(([, code]) => code as string)
+}

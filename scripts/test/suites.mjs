@@ -31,6 +31,7 @@ const coveredInCi = [
   'cluster/apps/adapters-oldest', // cluster/apps/adapters
   'protocol/store/replay-in-memory', // protocol/store/replay
   'virtual/callbacks/all', // virtual/callbacks/sample
+  'virtual/rolling-deploys-all', // virtual/rolling-deploys
   'virtual/elections', // features/problems/failovers
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention
@@ -77,6 +78,8 @@ const named = {
     'system/dashboard-queues',
     'system/docs-site',
     'system/reports-example',
+    'system/rooms-example',
+    'system/bullmq/',
     'system/routed/faults',
     'system/routed/patroni',
     'system/server-upgrade/',

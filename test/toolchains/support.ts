@@ -1,5 +1,6 @@
 /** Installs the packed package into the projects of test/data/toolchains, and runs their tools. */
 import { execFile } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -35,4 +36,15 @@ export function run(cwd: string, [command, ...args]: readonly [string, ...string
       error ? reject(new Error(`${error.message}\n${stdout}`)) : resolve(stdout),
     )
   })
+}
+
+let archive: { readonly name: string; readonly bytes: Buffer } | undefined
+
+/** Puts the packed package into `dir`, and runs a page's shell commands there. */
+export async function runPrinted(dir: string, commands: string): Promise<void> {
+  if (archive === undefined) {
+    const name = (await run(root, ['npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', dir])).trim()
+    archive = { name, bytes: readFileSync(join(dir, name)) }
+  } else writeFileSync(join(dir, archive.name), archive.bytes)
+  await run(dir, ['sh', '-ec', commands], { npm_config_ignore_scripts: 'true', npm_config_audit: 'false' })
 }

@@ -1,0 +1,70 @@
+// A collaborative editor. Each document lives on one instance, and the others forward its requests and WebSockets there.
+import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
+import { createServer, STATUS_CODES } from 'node:http'
+import { createProxyServer } from 'httpxy'
+import { createPeer } from 'skein'
+import { WebSocketServer } from 'ws'
+import { documentBytesMax, openDocument } from './document.mjs'
+import { createOwners } from './owners.mjs'
+
+const { FIRST_DEPLOY, SKEIN_JOIN: join, SKEIN_LISTEN: listen, SKEIN_DIR: dir, HOST = '127.0.0.1', PORT = '8080' } = process.env
+if (!join) throw new Error('Set SKEIN_JOIN, as README.md shows')
+const [page, script] = await Promise.all(['index.html', 'dist/editor.js'].map((file) => readFile(new URL(file, import.meta.url))))
+const peer = await createPeer({ join, listen, dir, expect: FIRST_DEPLOY === '1' ? 3 : undefined })
+const owners = createOwners(peer, {
+  prefix: 'owners/',
+  address: `http://${HOST}:${PORT}`,
+  open: (name, lock) => openDocument(peer.kv, name, lock),
+  onError: (error) => console.error(error.message),
+})
+const proxy = createProxyServer({ headers: { 'x-room-forwarded': '1' }, proxyTimeout: 20_000 })
+const webSockets = new WebSocketServer({ noServer: true, maxPayload: documentBytesMax })
+
+/** Resolves with the local `room`, the owner's `address`, or an error `status`. */
+async function route({ url, headers }) {
+  const name = /^\/documents\/([\w-]{1,100})(\?|$)/.exec(url)?.[1]
+  if (!name) return { status: 404 }
+  const found = await owners.find(name).catch(() => ({ status: 503 }))
+  // Addresses can be stale, so a second hop could become a loop.
+  return found.address && headers['x-room-forwarded'] ? { status: 421 } : found
+}
+
+let isLeaving = false
+const server = createServer(async (request, response) => {
+  const send = (type, body) => response.writeHead(200, { 'content-type': `${type}; charset=utf-8` }).end(body)
+  const fail = (status) => (response.headersSent ? response.destroy() : response.writeHead(status).end())
+  if (request.url === '/ready') return response.writeHead(peer.ready() && !isLeaving ? 200 : 503).end()
+  if (request.url === '/editor.js') return send('text/javascript', script)
+  if (/^\/[\w-]{0,100}(\?|$)/.test(request.url)) return send('text/html', page)
+  const { room, address, status } = await route(request)
+  if (room) send('text/plain', room.text())
+  else if (address) await proxy.web(request, response, { target: address }).catch(() => fail(503))
+  else fail(status)
+})
+
+server.on('upgrade', async (request, socket, head) => {
+  const fail = (status) =>
+    socket.bytesWritten > 0 ? socket.destroy() : socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n\r\n`)
+  const limitIdleTime = () => socket.setTimeout(40_000, () => socket.destroy()) // browsers send a heartbeat every 15 s
+  socket.on('error', () => socket.destroy())
+  const { room, address, status } = await route(request)
+  if (room) webSockets.handleUpgrade(request, socket, head, (webSocket) => room.connect(webSocket))
+  else if (address) proxy.ws(request, socket, { target: address }, head).catch(() => fail(503))
+  else fail(status)
+  limitIdleTime()
+})
+
+const sockets = new Set()
+server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
+server.listen(Number(PORT), HOST)
+
+const failure = await Promise.race([peer.ended, once(process, 'SIGTERM'), once(process, 'SIGINT')])
+isLeaving = true
+await owners.drain() // saves every document while its lock still holds
+setTimeout(() => {
+  for (const socket of sockets) socket.destroy() // forwarded WebSockets would keep the server open
+}, 1000).unref()
+await new Promise((resolve) => server.close(resolve))
+await peer.stop()
+if (failure instanceof Error) throw failure

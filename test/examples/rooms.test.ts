@@ -1,0 +1,50 @@
+/** The parts of examples/rooms that need no other package. test/system/rooms-example runs the editor. */
+import t from 'tap'
+import { connect } from '../../lib/index.js'
+import { eventually, startPeer } from '../cluster/support.js'
+import { blocks, read } from '../documents.js'
+
+const example = (file: string) => import(new URL(`../../../examples/rooms/${file}`, import.meta.url).href)
+const [{ createOwners }, { load, save }] = await Promise.all([example('owners.mjs'), example('storage.mjs')])
+const peer = await startPeer(t, {})
+
+t.test('an old owner can neither save nor load once its successor has loaded', async (t) => {
+  t.ok(read('examples/rooms/storage.mjs').endsWith(blocks(read('examples/rooms/README.md'), 'js')[0]!))
+  await load(peer.kv, 'a', 9n)
+  await save(peer.kv, 'a', 9n, 'saved')
+  t.equal(String(await load(peer.kv, 'a', 10n)), 'saved')
+  await t.rejects(save(peer.kv, 'a', 9n, 'late'), { code: 'ERR_SKEIN_VERSION_CONFLICT' })
+  await t.rejects(load(peer.kv, 'a', 9n), /newer owner/)
+})
+
+t.test('a room has one owner, closes before it moves, and leaves no lock when it is idle', async (t) => {
+  const [steps, errors] = [[] as string[], [] as string[]]
+  let isBusy = true
+  const open = (key: string) => {
+    if (key === 'broken') throw new Error('cannot load')
+    steps.push('open')
+    return { isBusy: () => isBusy, close: () => peer.kv.put('saved', '1').then(() => steps.push('close')) }
+  }
+  const start = async (address: string) => {
+    const client = await connect(await peer.invite('worker'))
+    t.teardown(() => client.stop())
+    return createOwners(client, {
+      prefix: 'owners/',
+      address,
+      open,
+      onError: (error: Error) => errors.push(error.message),
+      idleMs: 20,
+    })
+  }
+  const instances = await Promise.all(['0', '1', '2'].map(start))
+  const found = await Promise.all(instances.map((each) => each.find('a')))
+  const owner = found.findIndex(({ room }) => room)
+  t.strictSame(found.toSpliced(owner, 1), [{ address: String(owner) }, { address: String(owner) }])
+  const next = instances[(owner + 1) % 3]
+  await Promise.all([instances[owner].drain(), eventually('it moves', async () => (await next.find('a')).room)])
+  await t.rejects(instances[owner].find('b'), /unavailable/)
+  await t.rejects(next.find('broken'), /cannot load/)
+  isBusy = false
+  await eventually('no lock is held', async () => (await peer.locks.list()).items.every(({ holder }) => !holder))
+  t.strictSame([steps, errors, await peer.kv.get('owners/a')], [['open', 'close', 'open', 'close'], ['cannot load'], undefined])
+})
