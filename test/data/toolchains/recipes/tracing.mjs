@@ -1,0 +1,1 @@
+// recipe job-progress: tracingChannel
