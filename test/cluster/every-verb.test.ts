@@ -22,7 +22,7 @@ const [viewer, coordinator, deployer, admin] = keyRoles
 /** The table of docs/guides/access.md, written down apart from the declarations. The first match counts. */
 const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s admin' | 'no key'])[] = [
   [
-    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|(files|networks)\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|backups\.marker)$/,
+    /^(images\.(credentials|progress)|volumes\.(admit|confirm)|(files|networks)\.report|services\.wake|blobs\.locate|access\.used|audit\.report|webhook\.alarm|(topics|queues)\.handover|backups\.marker)$/,
     'no key',
   ],
   [/^(volumes\.evacuate|blobs\.check|networks\.setPool|rebuild\.\w+)$/, 'the cluster’s admin'],

@@ -99,7 +99,9 @@ t.test('two windows converge through a kill and a rolling deploy', { ...slow, sk
   const socket = new WebSocket(urlOf(other, '/documents/notes'))
   socket.on('open', () => socket.send(Buffer.from([0, 2, 3, 255, 255, 255])))
   t.equal((await once(socket, 'close'))[0], 1007, 'an invalid update closes only its connection')
-  await windows[0]!.fill('textarea', 'long line\n'.padStart(1_000, 'word ').repeat(950))
+  // Hidden, because laying out so much text is slow.
+  await windows[0]!.evaluate(`Object.assign(document.querySelector('textarea'), { hidden: true, value: 'x'.repeat(950_000) })
+    .dispatchEvent(new Event('input'))`)
   await windows[0]!.getByText('too large').waitFor()
 
   await browser.close()

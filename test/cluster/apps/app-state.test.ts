@@ -230,7 +230,7 @@ t.test('subscriptions, expiry and events continue under the next leader', async 
   await leader.stop()
   await app.broadcast('news', { at: new Date(5) })
   t.strictSame(await until(subscription, () => true), [{ at: new Date(5) }])
-  t.equal(gaps, 1)
+  t.equal(gaps, 0)
   const { term } = await elected
   await until(worker.events({ follow: true }), ({ detail }) => detail === `term ${term}`)
   await eventually('the key expires', async () => (await app.kv.get('brief', { stale: true })) === undefined)

@@ -307,8 +307,9 @@ t.test('the outcome of a job that is not kept can be read for a minute, also fro
   t.match(await cluster.settle(Promise.allSettled(added.map((job) => job.result()))), [
     { value: 7 },
     { reason: { code: 'ERR_SKEIN_JOB_FAILED' } },
-    { reason: { code: 'ERR_SKEIN_NOT_FOUND' } },
+    { value: 8 },
   ])
+  await t.rejects(cluster.settle(queue.result('reused')), { code: 'ERR_SKEIN_NOT_FOUND' })
   t.equal(await cluster.settle(queue.get('good')), undefined)
   await cluster.run(60_000)
   await t.rejects(cluster.settle(queue.result('good')), { code: 'ERR_SKEIN_NOT_FOUND' })

@@ -47,6 +47,7 @@ export const logPhrases: readonly string[] = [
   'did not close cleanly',
   'draining at shutdown needs feature level 7',
   'gap in the assignments: asking for all of them again',
+  'keyvStore: one store was given two Keyv namespaces',
   'killed a task that was filling the disk',
   'members reported a later start of this node, so it raised its epoch: does a copy of its directory run elsewhere?',
   'no certificate for the control file yet; trying again',
