@@ -56,6 +56,7 @@ const recipes: readonly { file: string; scaffold?: string; prints: string | RegE
   },
   { file: 'nest-cache.mjs', scaffold: nest, prints: 'true page\n' },
   { file: 'progress.mjs', prints: /^50 %\n(100 %\n)?100 resized to 360,resized to 720\n$/ },
+  { file: 'node-cron.mjs', prints: 'backup,soon true\n' },
   { file: 'tracing.mjs', prints: blocks(page('guides/job-progress'), 'text')[0]! },
 ]
 
