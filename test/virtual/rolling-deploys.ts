@@ -23,6 +23,8 @@ export async function listen(app: App) {
 export async function startTraffic(t: Test, sender: App, subscribers: readonly App[]): Promise<() => Promise<void>> {
   const [queue, over, seen] = [createQueue(sender, 'q'), new AbortController(), await Promise.all(subscribers.map(listen))]
   const sent = { messages: [] as number[], events: [] as string[] }
+  // Without a rate limit, the leader may take a job early for a worker and put it back, which adds two events.
+  await queue.configure({ rateMax: 10_000 })
   const worker = queue.work(() => undefined)
   const repeat = async (act: (count: number) => Promise<unknown>, everyMs: number) => {
     for (let count = 0; !over.signal.aborted; await pass(everyMs)) await act(count++)
