@@ -2,6 +2,23 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
+  # Any listed problem alerts, although all other series look good.
+  - interval: 1m
+    input_series:
+      - { series: 'skein_problems{instance="a", severity="critical"}', values: 0x9 1x20 }
+      - { series: 'skein_problems{instance="a", severity="warning"}', values: 1x30 }
+    alert_rule_test:
+      - { eval_time: 8m, alertname: SkeinCriticalProblem, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: SkeinProblem
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: "The cluster lists a problem that needs attention. See `skein status`." }
+      - eval_time: 12m
+        alertname: SkeinCriticalProblem
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "The cluster lists a critical problem. See `skein status`." }
   # A peer or a leader that is gone alerts. One manager that is cut off does not.
   - interval: 1m
     input_series:

@@ -15,6 +15,19 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No manager knows a leader, so nothing can be changed or replaced. See `skein status`."
+      # These two cover every entry of the problem list, including those without a rule of their own.
+      - alert: SkeinCriticalProblem
+        expr: max without (instance) (skein_problems{severity="critical"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The cluster lists a critical problem. See `skein status`."
+      - alert: SkeinProblem
+        expr: max without (instance) (skein_problems{severity="warning"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster lists a problem that needs attention. See `skein status`."
       - alert: SkeinLeaderUnstable
         expr: max without (instance) (max_over_time(skein_recent_failovers[5m])) > 5
         labels: { severity: warning }

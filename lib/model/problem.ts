@@ -1,6 +1,7 @@
 /** The replicated records behind the list of problems and its webhook. They need level 5. */
 
 import type { InNamespace } from './tenants/namespace.js'
+import { allNamespaces } from './tenants/namespace.js'
 
 export const webhookId = 'webhook'
 
@@ -31,4 +32,9 @@ export interface HostCheck {
   /** When a check first found something. */
   readonly sinceMs: number
   readonly checkedAtMs: number
+}
+
+/** What a problem list leaves out. @param limitedTo See `ProblemList`. */
+export function describeScope(limitedTo: string): string {
+  return `problems of nodes and of the cluster itself${limitedTo === allNamespaces ? '' : `, and of namespaces other than ${limitedTo}`}`
 }

@@ -120,6 +120,8 @@ export class ManagerPart {
       membership,
       rows: gossip.tasks,
       load: (id) => gossip.loadOf(id),
+      diskError: (id) => gossip.diskErrorOf(id),
+      onLoad: (listener) => gossip.onLoad(listener),
       endpoints: (service) => gossip.endpoints.listAmong({ service, seesAll: true }),
       watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true, withPorts: true }, filter?.signal),
       localLogs,

@@ -199,6 +199,7 @@ class RunningPeer extends ClusterMembers implements Peer {
       isInContact: () => this.#isInContact(),
       duplicates: this.#state.duplicates,
       whyHung: () => remote?.whyHung(),
+      isDiskStalled: () => this.#state.directory?.disk.isStalled === true,
     })
     this.#parts = new Parts(this.#listParts(), options.logger)
   }
@@ -544,6 +545,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     this.#state.agent?.announceStop()
     if (failure === undefined && (this.#holders.hasLeaderWork || resigned !== undefined))
       await handOverEarly(this.#state.manager, this.#state.agent, this.#state.clock, deserted, resigned)
+    if (this.#isUnableToWrite) await this.#state.gossip?.reportDiskError(messageOf(failure))
     this.#state.stopping.abort()
     if (this.#onAbort !== undefined) this.#state.options.signal?.removeEventListener('abort', this.#onAbort)
     await this.#parts.stop()

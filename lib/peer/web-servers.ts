@@ -24,6 +24,7 @@ interface WebWorld {
   isInContact(): boolean
   readonly duplicates: Duplicates
   whyHung(): string | undefined
+  isDiskStalled(): boolean
 }
 
 export class WebServers {
@@ -87,6 +88,7 @@ export class WebServers {
         whyNotReady({
           phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
           isInContact: isInContact(),
+          isDiskStalled: this.#world.isDiskStalled(),
           status: this.#hasStarted ? peer.status() : manager()?.status(),
         }).concat(hang(), duplicates.failsReadiness ? describeDuplicates(duplicates.found).title : []),
     })

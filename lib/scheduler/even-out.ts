@@ -11,7 +11,7 @@ import { nodesOfFollowers } from './affinity.js'
 import { Filters } from './filters.js'
 import { groupKeyOf } from './groups.js'
 import { type NodeTable, status } from './node-table.js'
-import { fillPenalty } from './rank.js'
+import { fillPenalty, penaliseStalled } from './rank.js'
 import { countService, tableFor } from './scheduler.js'
 import { branchesOf, sumOver, waterFill } from './spread.js'
 
@@ -54,6 +54,7 @@ export class Mover {
     const group = { key: groupKeyOf({ service: id, specVersion }), service: id, specVersion, spec, tasks }
     new Filters(table, group).fillRoom()
     fillPenalty(table, group, taskCounts.failures, this.#nowMs)
+    penaliseStalled(table)
     for (const row of table.rows) if (table.penalty[row]! > 0 || closed?.has(table.nodes[row]!.id)) table.room[row] = 0
     const movable = new Int32Array(table.rows.length)
     for (const { node, steady } of sharesOf(taskCounts)) {

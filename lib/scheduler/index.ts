@@ -19,7 +19,7 @@ export { groupKeyOf, isHomeless, lostRoomEarlier, maySuit, nodeIsLost, type Spec
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
 export { obstacleFor, placementSteps, roomFor } from './scheduler.js'
-export { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from './staying.js'
+export { awaitsBoot, awaitsNode, isDrawnToNode, isUnresponsive, volumeGiverOf } from './staying.js'
 export { couldRun, hasRoomFor, hasRoomInPlaceOf } from './suitable.js'
 export { describeTurn, type Turn } from './turn.js'
 export { homesFor, reportKeyOf } from './volumes.js'

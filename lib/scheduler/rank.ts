@@ -17,7 +17,7 @@ export const failuresMany = 5
 export const failuresWithinMs = 5 * 60_000
 
 /** Penalties for nodes with fewer than `failuresMany` failures. Nodes with a lower penalty are tried first. */
-const penaltyOf = { failure: 1, rejection: 2, missingImage: 1_000_000 } as const
+const penaltyOf = { failure: 1, rejection: 2, missingImage: 1_000_000, stalledDisk: 2_000_000 } as const
 
 /** True if the node has the image, has rejected no task, and has seen fewer than `failuresMany` early failures. */
 export function isLightPenalty(penalty: number): boolean {
@@ -45,6 +45,11 @@ export function fillPenalty(table: NodeTable, group: Group, tasksOfService: Iter
   if (ids === undefined) return
   // A node that lacked the image at deploy is the last resort, however often the task fails elsewhere.
   for (const [row, { name }] of table.nodes.entries()) if (ids[name] === '') penalty[row]! += penaltyOf.missingImage
+}
+
+/** Ranks the nodes with a stalled disk last. A slot that has data on such a node is placed before this applies, and waits there. */
+export function penaliseStalled({ nodes, penalty }: NodeTable): void {
+  for (let row = 0; row < nodes.length; row++) if (nodes[row]!.isStalled) penalty[row]! += penaltyOf.stalledDisk
 }
 
 /** The failures of this spec version that penalise a node, newest first, back to the first long gap between failures. */

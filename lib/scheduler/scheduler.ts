@@ -18,7 +18,7 @@ import { KeptRoom, unreplacedTasks } from './kept-room.js'
 import { NodeTable, status } from './node-table.js'
 import { pendingGroups } from './pending.js'
 import { placePinned } from './pinned.js'
-import { fillPenalty } from './rank.js'
+import { fillPenalty, penaliseStalled } from './rank.js'
 import { spread } from './spread.js'
 import { placeStaying } from './staying.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
@@ -170,6 +170,7 @@ function placeAnywhere(table: NodeTable, group: Group, view: View, nowMs: number
   const placeable = Math.min(group.tasks.length, filters.fillRoom())
   if (placeable > 0) {
     fillPenalty(table, group, group.homes === undefined ? view.taskCounts(group.service).failures : [], nowMs)
+    penaliseStalled(table)
     const preferences = readSpread(group.spec.placement.spread).map((attribute) => table.valueColumn(attribute))
     spread(
       table,

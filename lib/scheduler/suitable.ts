@@ -34,7 +34,8 @@ export type Stays = (task: Task) => boolean
 /** True if some node has room for one more task of this spec. */
 export function hasRoomFor(view: View, service: Service, spec: ResolvedServiceSpec, stays: Stays): boolean {
   const rules = rulesForPlacing(view, spec)
-  for (const node of view.nodes()) if (obeys(node, rules) && hasRoom(view, node, service, spec, stays)) return true
+  for (const node of view.nodes())
+    if (!node.isStalled && obeys(node, rules) && hasRoom(view, node, service, spec, stays)) return true
   return false
 }
 

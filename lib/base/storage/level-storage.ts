@@ -24,6 +24,7 @@ export class LevelStorage implements Storage {
   /** Settles when every batch called so far has taken effect. */
   #written: Promise<void> = Promise.resolve()
   #closing = false
+  #currentWrite: readonly Write[] | undefined
 
   private constructor(dir: string, level: Bytes) {
     this.#dir = dir
@@ -127,7 +128,13 @@ export class LevelStorage implements Storage {
     await mine
   }
 
+  /** The batch that is being written, for `DiskWatch`. @internal */
+  get currentWrite(): readonly Write[] | undefined {
+    return this.#currentWrite
+  }
+
   async #write(writes: readonly Write[], sync: boolean): Promise<void> {
+    this.#currentWrite = writes
     try {
       await this.#level.batch(
         writes.map((write) =>
@@ -137,6 +144,8 @@ export class LevelStorage implements Storage {
       )
     } catch (error) {
       throw this.#failure('write', error)
+    } finally {
+      this.#currentWrite = undefined
     }
   }
 

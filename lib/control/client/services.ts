@@ -68,10 +68,15 @@ export function servicesOver(calls: Calls, loadFiles: () => Promise<SpecFiles>):
     const written = await done(o, write, goalOf)
     if (o?.wait !== true) return written
     const service = { ...(await services.get(written.id, signalOf(o))), ...(written.warnings && { warnings: written.warnings }) }
-    if (kind === 'scale' || kind === 'restart') return service
-    const warning = await unconfirmedRoutes(calls, [service], { ...signalOf(o), ...left() })
+    if (kind === 'scale') return service
+    const warning = await unconfirmedRoutes(
+      calls,
+      [service],
+      { ...signalOf(o), ...left() },
+      kind === 'restart' ? 'tasks' : 'routes',
+    )
     if (warning !== undefined) warnings.ofResult(warning, 'network', o)
-    if (service.rollout?.phase !== 'pending') return service
+    if (kind === 'restart' || service.rollout?.phase !== 'pending') return service
     // A version that no task had tried may have got its first task meanwhile, and failed.
     const { desired } = await services.get(written.id, signalOf(o))
     if (desired > 0) await done({ ...o, ...left() }, async () => written, goalOf)

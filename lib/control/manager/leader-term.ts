@@ -13,6 +13,7 @@ import type { Keeper } from './keepers/leadership.js'
 import { levelKeeper } from './keepers/level-keeper.js'
 import { PortWatch } from './keepers/port-watch.js'
 import { rootKeeper } from './keepers/root-keeper.js'
+import { stallKeeper } from './keepers/stall-keeper.js'
 import { roleKeeper } from './members/role-keeper.js'
 import { VoterKeeper } from './members/voter-keeper.js'
 import type { ManagerOptions } from './options.js'
@@ -53,6 +54,7 @@ export class LeaderTerm {
       () => levelKeeper(world, options.expect),
       () => rootKeeper(world, join),
       () => keyringKeeper(world, join),
+      () => stallKeeper(world, options),
       () => ephemeralKeeper({ ...world, silence: (node) => this.dispatcher.silentMs(node) }),
       ...world.features().all.flatMap(({ keepers = [] }) => keepers.map((make) => () => make(shared))),
     ])

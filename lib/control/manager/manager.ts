@@ -3,6 +3,7 @@ import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { levelOf } from '../../model/level.js'
 import type { NodeRole } from '../../model/nodes/node.js'
+import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { isTerminal, type Task as TaskRecord } from '../../model/tasks/task.js'
 import type { ManagerAddress, SessionApi } from '../../protocol/contract/peers/session.js'
 import type { Status } from '../../protocol/contract/status.js'
@@ -398,7 +399,8 @@ export class Manager<Offers extends Hooks = Hooks> {
 
   #quorumView(): QuorumView {
     const { node: leader, votersWanted } = this.#o
-    return { leader, conf: this.raft.status().conf, reachable: this.#reachable(), votersWanted }
+    const working = [...this.#reachable()].filter((id) => !isStalled(this.#o.load(this.voters([id])[0] ?? '')))
+    return { leader, conf: this.raft.status().conf, reachable: new Set(working), votersWanted }
   }
 
   /** The reachable voters. The leader counts those that responded recently, and a follower those with a live link. */

@@ -71,6 +71,10 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   readonly watchEndpoints?: Endpoints['watch']
   /** A node's reported load. Undefined without a recent report. */
   load(node: string): NodeLoad | undefined
+  /** The failed write after which the node's peer exited, if this manager has heard of one. */
+  diskError?(node: string): string | undefined
+  /** Calls the listener when a node has reported its load. Returns a function that unsubscribes. */
+  onLoad(listener: (node: string) => void): () => void
   /** Reads the logs of a task on this peer. */
   localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
   /** Connects to an address and hangs up; never rejects. */

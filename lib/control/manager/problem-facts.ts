@@ -30,6 +30,8 @@ export interface Facts {
   /** The snapshot that this manager is sending to another one. */
   snapshotTo?(node: Node): { readonly doneBytes: number; readonly sizeBytes: number } | undefined
   load(node: string): ReportedLoad | undefined
+  /** The failed write after which the node's peer exited, if this manager has heard of one. */
+  diskError?(node: string): string | undefined
   /** A failed dial of the node, or else a good one. Undefined if its address is untried. */
   dialOf(node: string): Dial | undefined
   /** Why a task has no node, or has not been started. Only the leader knows. */
@@ -89,6 +91,7 @@ export type Topic =
   | 'switch'
   | 'proxy'
   | 'takeover'
+  | 'spread'
   | 'listener'
   | 'blobs'
   | 'unsaved'

@@ -16,12 +16,16 @@ import type { View } from '../../protocol/store/view.js'
 import { maySuit, type SpecReader, specReader } from '../../scheduler/index.js'
 import { fencesItself } from './fencing.js'
 import { nothing, type PlanStep } from './plan.js'
+import { movableFromStalled } from './stalled-nodes.js'
 import { isMeantToRun, isMigrating, isServing, movesWithinBudget } from './task-facts.js'
 
 /** Plans every ready and active node, one per step. */
 export function* planEnforcement(view: View): Generator<PlanStep, void> {
   const specOf = specReader(view)
   for (const node of [...view.nodes()]) {
+    // Their replacements wait until the node confirms the stop, which needs no disk.
+    const unstarted = movableFromStalled(view, node).map(({ handle }) => handle)
+    if (unstarted.length > 0) yield { ops: [{ op: 'tasks.desire', tasks: unstarted, desired: 'shutdown' }], wakeAtMs: undefined }
     if (node.state !== 'ready' || node.availability !== 'active') continue
     if (isInOrder(view, node, specOf)) {
       yield nothing

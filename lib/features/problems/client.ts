@@ -47,6 +47,7 @@ function unreachable(error: unknown, since: Date): Problem {
     id: 'unreachable',
     kind: 'unreachable',
     severity: 'critical',
+    outage: true,
     title: 'No manager is responding',
     detail: `nothing is known about the cluster: ${messageOf(error)}`,
     remedy: 'start the managers, or check the network between here and them',

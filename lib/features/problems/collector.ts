@@ -7,6 +7,7 @@ import type { End } from '../../control/manager/problem-answer.js'
 import type { Facts } from '../../control/manager/problem-facts.js'
 import type { Node } from '../../model/nodes/node.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
+import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { ProblemList } from '../../protocol/contract/insight/problems.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 import { type Audience, type Dated, findAll, listFor } from './list.js'
@@ -103,6 +104,7 @@ export class ProblemCollector {
       items: all.slice(0, itemsMax),
       omitted: Math.max(0, all.length - itemsMax),
       stale: lost !== undefined,
+      ...(!audience.seesCluster && { limitedTo: audience.namespace ?? allNamespaces }),
       ...(unchecked.length > 0 && { unchecked }),
       ...(asOfMs !== undefined && { asOf: new Date(asOfMs) }),
     }
@@ -138,6 +140,7 @@ export class ProblemCollector {
       snapshotTo: ({ raftId }) =>
         this.#world.snapshotTransfers().find(({ peer, direction }) => peer === raftId && direction === 'out'),
       load,
+      diskError: (id) => this.#world.diskError?.(id),
       waitsFor: (task) => {
         if (task.observed !== 'pending') return waitsFor(task)
         const reason = pendingReason(task)

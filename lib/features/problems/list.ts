@@ -74,7 +74,7 @@ export function listFor(all: readonly Dated[], { namespace, seesCluster }: Audie
     .sort(
       ([a, ofA], [b, ofB]) => Number(b.id === 'quorum') - Number(a.id === 'quorum') || byWeight(worstOf(a, ofA), worstOf(b, ofB)),
     )
-    .map(([root, its]) => present(worstOf(root, its), its.sort(byWeight), isStale))
+    .map(([root, its]) => present(root, its.sort(byWeight), isStale))
 }
 
 function rootOf(problem: Dated, byId: ReadonlyMap<string, Dated>): Dated {
@@ -105,7 +105,7 @@ function byWeight(a: Dated, b: Dated): number {
 }
 
 function present(root: Dated, effects: readonly Dated[], isStale: boolean): Problem {
-  const { id, kind, severity, title, scope, service, node, checkedAt } = root
+  const { id, kind, severity, title, scope, service, node, checkedAt } = worstOf(root, effects)
   const unknown = root.unknown ?? (isStale && !root.isLive && 'without a leader, the records may be out of date')
   const crash = root.crash ?? effects.find((each) => each.service === service && each.crash)?.crash
   // The title of the quorum's entry names the silent managers already.
@@ -126,6 +126,7 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
     id,
     kind,
     severity,
+    ...([root, ...effects].some(isOutage) && { outage: true }),
     title: shortened(title, textCharsMax),
     detail: shortened(detail, textCharsMax),
     remedy: shortened(withFlag(root.remedy, root), textCharsMax),
@@ -138,6 +139,11 @@ function present(root: Dated, effects: readonly Dated[], isStale: boolean): Prob
     ...(checkedAt && { checkedAt }),
     ...(unknown && { stale: true, unknown }),
   }
+}
+
+/** A critical problem of a workload fails its clients. A problem of the cluster itself says whether it does. */
+function isOutage({ outage, severity, scope, unknown }: Dated): boolean {
+  return !unknown && (outage ?? (severity === 'critical' && scope !== undefined))
 }
 
 function withFlag(text: string, { scope }: Dated): string {

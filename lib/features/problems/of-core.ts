@@ -11,6 +11,7 @@ import { endOfHost, endOfReleases, findHosts, findNodes, findQuorum, findRelease
 import { endOfLag, findElections, findLag } from './of-overload.js'
 import { endOfListener, endOfPorts, endOfReach, findPorts } from './of-ports.js'
 import { endOfJob, endOfRollout, findServices } from './of-services.js'
+import { endOfLostSpread, findLostSpread } from './of-spread.js'
 import { endOfTakeover, findTakeovers } from './of-takeovers.js'
 import { endOfTasks } from './of-tasks.js'
 import { endOfErrors } from './of-traffic.js'
@@ -28,6 +29,7 @@ export const coreProblems = {
     findDials,
     findBrokenTunnels,
     findTakeovers,
+    findLostSpread,
     findReleases,
     findKeepers,
     findWebhook,
@@ -41,7 +43,8 @@ export const coreProblems = {
     webhook: () => recovered,
     memory: () => recovered,
     accessKey: endOfExpiringKey,
-    node: (facts: Facts, id: string) => askNode(facts, id, () => recovered),
+    node: (facts: Facts, id: string) =>
+      askNode(facts, id, ({ name, isStalled }) => (isStalled ? unknown(`${name} has not reported a finished write`) : recovered)),
     duplicate: () => closed('the other side no longer responds at the join addresses'),
     clone: () => closed('no second machine has claimed the node lately'),
     host: endOfHost,
@@ -49,6 +52,7 @@ export const coreProblems = {
     dial: endOfDial,
     tunnel: endOfTunnel,
     takeover: endOfTakeover,
+    spread: endOfLostSpread,
     ports: endOfPorts,
     releases: endOfReleases,
     tasks: endOfTasks,

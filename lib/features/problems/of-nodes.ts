@@ -9,6 +9,7 @@ import { type HostMeasure, hostMeasures, isPast, listOf, span } from '../../mode
 import { lockedOutRemedy, type Node, returnsUntilMs } from '../../model/nodes/node.js'
 import { nodeText } from '../../model/nodes/node-status.js'
 import { isLagging } from '../../model/nodes/overload.js'
+import { describeDiskError, isStalled, stallRemedy } from '../../model/nodes/stalled-disk.js'
 import { ifLagging } from './of-overload.js'
 
 /** A new leader needs a moment to hear from every node. */
@@ -34,6 +35,7 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
   const isSilent = facts.isSilent(node)
   const isUnheard = state === 'unknown' && facts.nowMs - stateAtMs < newLeaderMs
   if ((state === 'ready' || isUnheard) && !isSilent) {
+    if (isStalled(facts.load(id))) return { ...common, ...ofStall(facts, node) }
     const detail = driverTroubles(node)
     const remedy = `fix the cause on ${name}; skein doctor --host ${name} checks it again`
     const isWarning = Object.values(node.description?.driverStatus ?? {}).some(({ warning }) => warning === detail)
@@ -59,13 +61,18 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
   const isLast = isManager && facts.leaderlessSinceMs === undefined && reachable < voters && 2 * (reachable - 1) <= voters
   const hasRecord = state !== 'ready' && !isUnheard
   const isShutDown = state === 'down' && node.shutdownAtMs !== undefined
+  const diskError = facts.diskError?.(id)
   const bringBack = isShutDown ? `wait for ${name} to boot and start its peer, or power it on` : `start the peer on ${name} again`
   return {
     ...common,
     ...(isLast && { severity: 'critical' }),
     title: `${subject} ${state === 'down' ? 'is down' : 'is unresponsive'}`,
     detail: joined(
-      isShutDown ? 'its host was rebooted or powered off' : hasRecord && nodeText(node),
+      isShutDown
+        ? 'its host was rebooted or powered off'
+        : diskError
+          ? describeDiskError(diskError)
+          : hasRecord && nodeText(node),
       !hasRecord && facts.leaderlessSinceMs !== undefined && 'it may still respond to the other managers',
       isLast && 'the loss of one more manager stops all changes',
     ),
@@ -73,11 +80,32 @@ function ofNode(facts: Facts, node: Node): Found | undefined {
       state === 'down'
         ? `${bringBack}; if the host is permanently lost, run skein node rm ${name}`
         : `check the peer, the host and the network of ${name}`,
+    ...(diskError && {
+      remedy: `free disk space on ${name} or repair its disk, and then start its peer; its data is still there`,
+    }),
     ...(hasRecord ? { sinceMs: stateAtMs } : { graceMs: facts.leaderlessSinceMs === undefined ? newLeaderMs : 0 }),
     ...(isManager && isSilent && { causes: ['quorum'] }),
     isOnlyCause: isRetired(node),
     isLive: isSilent,
   }
+}
+
+function ofStall({ view, load, quorum, voterIds = [], isSilent }: Facts, node: Node) {
+  const votes = ({ raftId = 0 }: Node): boolean => voterIds.includes(raftId)
+  const stalled = [...view.nodes()].filter((each) => votes(each) && !isSilent(each) && isStalled(load(each.id)))
+  const spare = quorum.reachable - stalled.length - (Math.floor(quorum.voters / 2) + 1)
+  const isCritical = votes(node) && spare <= 0
+  return {
+    severity: isCritical ? 'critical' : 'warning',
+    outage: votes(node) && spare < 0,
+    title: `The disk of ${node.name} takes no writes`,
+    detail: joined(
+      `a write has waited for ${span(load(node.id)?.writeAgeMs ?? 0)}; no task can start there, and running ones may hang`,
+      isCritical && (spare < 0 ? 'nothing in the cluster can be changed' : 'the loss of one more manager stops all changes'),
+    ),
+    remedy: stallRemedy,
+    isLive: true,
+  } as const
 }
 
 export function findQuorum(facts: Facts): readonly Found[] {
@@ -103,6 +131,7 @@ export function findQuorum(facts: Facts): readonly Found[] {
       id: 'quorum',
       kind: 'quorum',
       severity: 'critical',
+      outage: true,
       title: `${state}${who}`,
       detail: `${own} reaches ${quorum.reachable} of ${quorum.voters} managers, and needs ${needed}; ${doubt}running tasks continue, but nothing can be changed or replaced${hasSleepers ? ', and sleeping services cannot wake' : ''}`,
       remedy: isLost

@@ -166,7 +166,7 @@ function explain(facts: Facts, service: string, { kind, task }: SlotTrouble) {
   if (kind === 'failing' || kind === 'looping')
     return {
       reason: `${name} ${task.observed === 'rejected' ? 'was rejected' : task.observed === 'complete' ? 'stopped' : 'failed'}${where}: ${task.observed === 'complete' ? `${taskText(task)} with code 0, but should keep running` : taskText(task)}`,
-      remedy: logs,
+      remedy: task.observed === 'rejected' ? `it never ran, so fix this cause; skein task why ${name} shows details` : logs,
       ways: '',
     }
   if (kind === 'unhealthy') return { reason: `${name}${where}: ${taskText(task)}`, remedy: logs, ways: '' }

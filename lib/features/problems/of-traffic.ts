@@ -35,6 +35,11 @@ export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled:
   const hosts = [...new Set(spec.routes?.flatMap(({ host }) => host ?? []))]
   const numbers = `${Math.round(100 * share)} % of ${requests} recent requests`
   const nodes = troubled.size === 0 ? [] : [...view.runningOfService(id).keys()].filter((node) => troubled.has(node))
+  const isCut = (node: string, from = ''): boolean => view.runningOfService(id).has(node) || view.runningOfService(id).has(from)
+  const undialled = [...view.nodes()].flatMap((node) => {
+    const dial = facts.dialOf(node.id)
+    return dial?.fault !== undefined && isCut(node.id, dial.from) ? node.id : []
+  })
   return {
     id: `route/${id}`,
     kind: 'route',
@@ -44,7 +49,7 @@ export function ofErrors(facts: Facts, service: Service, shown: Shown, troubled:
     remedy: `read its output with skein service logs ${spec.name}; skein why URL checks each step to a task`,
     scope: namespaceOf(service),
     service: id,
-    causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId)],
+    causes: [tasksProblemId(id), ...nodes.sort().map(nodeProblemId), ...undialled.sort().map((node) => `dial/${node}`)],
     asEffect: `${qualifiedName(service, spec.name)} failed ${numbers}`,
     isLive: true,
     ...(agoMs >= silentMs && { unknown: `no request has come for ${span(agoMs)}; send a few to find out` }),

@@ -20,6 +20,7 @@ export function findBrokenTunnels({ view }: Facts): readonly Found[] {
     id: `tunnel/${pair}`,
     kind: 'host',
     severity: 'critical',
+    outage: true,
     title: `Containers on ${nodes[0].name} and ${nodes[1].name} cannot reach each other`,
     detail: `${why}; this affects ${listOf(networks)}`,
     remedy,

@@ -65,6 +65,7 @@ function* findRebuild({ view }: Facts): Generator<Found> {
       id: 'rebuild/data',
       kind: 'volume',
       severity: isAwaited ? 'critical' : 'warning',
+      outage: isAwaited,
       title: `Data has not been restored yet from the backup: ${listOf([...new Set(lost)])}`,
       detail: isAwaited ? 'tasks that mount this data wait' : 'it belonged to removed slots, and new backups do not include it',
       remedy: 'the command with --restore says why; if it has exited, repeat it',

@@ -2,8 +2,11 @@
 
 import { pause, settlesWithin } from '../../base/pause.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
+import { isRetired } from '../../control/manager/problem-answer.js'
 import { listProblems, type NodeAnswer } from '../../control/manager/proxies.js'
+import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
+import { hasNodeReason } from '../../model/nodes/node-status.js'
 import { routesDigest } from '../../model/traffic/routes-digest.js'
 
 export type ConfirmWorld = Pick<ControlWorld, 'clock' | 'catalogEntry'> & {
@@ -44,7 +47,14 @@ export async function confirmRoutes(
   }
 }
 
-/** A node that is down gets no requests, and the proxy of an earlier release does not know the question. */
+/** True if the node's peer has exited, and its containers may keep its proxy running. */
+export function mayServeWithoutPeer(node: Node): boolean {
+  if (node.state !== 'down' || node.shutdownAtMs !== undefined || isRetired(node) || engineDriverOf(node) === undefined)
+    return false
+  return hasNodeReason(node, 'stopped-keeping-tasks', 'died', 'died-earlier', 'left')
+}
+
+/** A node that is down cannot be asked, and the proxy of an earlier release does not know the question. */
 function canConfirm({ state, description }: Node): boolean {
   return state !== 'down' && (description?.software?.level ?? 0) >= 8
 }

@@ -11,7 +11,7 @@ import type { routeVerbs } from '../../protocol/contract/routes.js'
 import { findService } from '../../protocol/store/index.js'
 import { within } from '../../protocol/store/within.js'
 import { certificateWorld } from './certificates.js'
-import { confirmRoutes } from './confirm.js'
+import { confirmRoutes, mayServeWithoutPeer } from './confirm.js'
 
 export function routeHandlers(
   world: ControlWorld,
@@ -40,7 +40,9 @@ export function routeHandlers(
       const routed = services.filter((id) => within(view, context).service(id) !== undefined && world.catalogEntry(id)?.routes)
       const nodes = routed.length === 0 ? [] : [...view.nodes()]
       const node = (id: string) => store.view().node(id)
-      return { problems: await confirmRoutes({ ...world, node }, nodes, { services: routed, withinMs }) }
+      const problems = await confirmRoutes({ ...world, node }, nodes, { services: routed, withinMs })
+      const withoutPeer = [...view.nodes()].filter(mayServeWithoutPeer).map(({ name }) => name)
+      return { problems, ...(withoutPeer.length > 0 && { withoutPeer }) }
     },
     'routes.why': async ({ url, addresses }, given) => {
       // A URL names no namespace, so the cluster's admin follows it into any.

@@ -50,6 +50,7 @@ export async function listServers(given: SshOptions & { readonly context: Server
     if (o.context.targets.length === 0) throw error
     trouble = messageOf(error)
   }
+  const exits = new Map(await Promise.all(opened.servers.map(async (each) => [each.facts, await lastErrorOf(each)] as const)))
   const row = (
     target: string | undefined,
     node: Node | undefined,
@@ -64,13 +65,22 @@ export async function listServers(given: SshOptions & { readonly context: Server
     version: facts?.current === undefined ? node?.description?.software?.version : skeinIn(facts.current),
     nodeVersion: facts && installedNode(facts)?.version,
     address: node?.address ?? facts?.identity?.address,
-    why: why || trouble || remarkOn(node, facts),
+    why: why || (facts && exits.get(facts)) || trouble || remarkOn(node, facts),
   })
   const rows = recordsOf(o.context, opened.servers, nodes).map(({ target, node, facts }) =>
     row(target, node, facts, facts === undefined ? messageOf(opened.failures.get(target)) : ''),
   )
   const others = nodes.filter((node) => !rows.some(({ name }) => name === node.name))
   return [...rows, ...others.map((node) => row(undefined, node, undefined, ''))]
+}
+
+/** The last output of a peer that has failed and does not run. Empty for any other. */
+async function lastErrorOf({ shell, facts: { unit } }: Server): Promise<string> {
+  if (unit === undefined || unit.isActive) return ''
+  const script = `[ "$(systemctl show -P Result "$1")" != success ] || [ "$(systemctl show -P NRestarts "$1")" != 0 ] || exit 0
+    journalctl -q -b -n 1 -o cat "_SYSTEMD_UNIT=$(systemctl show -P Id "$1")"`
+  const line = (await shell.run(script, { args: [unit.name] }).catch(() => '')).trim()
+  return line && `its peer has failed: ${line}`
 }
 
 function remarkOn(node: Node | undefined, facts: Server['facts'] | undefined): string {

@@ -1,6 +1,7 @@
 /** Reads a peer's systemd unit, and writes the files that start the peer. Pure. @see systemd.syntax(7), systemd.exec(5) */
 import { commandText } from '../../base/text/command-text.js'
 import { ownMark } from '../../model/legacy-text/markers.js'
+import { peerOomScore } from '../../runtime/drivers/process/oom-score.js'
 
 export const paths = {
   /** Holds a folder for each version, the link `current`, and `node_modules/acme-client` for all of them. */
@@ -187,6 +188,8 @@ RestartPreventExitStatus=2 78
 # With --keep-tasks the proxy outlives the peer, so only the peer is signalled.
 KillMode=process
 TimeoutStopSec=90
+# When memory runs out, the kernel ends tasks before the peer and its proxy.
+OOMScoreAdjust=${peerOomScore}
 
 [Install]
 WantedBy=multi-user.target

@@ -2,6 +2,7 @@
 import { holdLabel } from '../../model/level.js'
 import { type Dial, judgePairs, spareVoters } from '../../model/nodes/dials.js'
 import { type Load, overloadRemedy } from '../../model/nodes/overload.js'
+import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { qualifiedName } from '../../model/tenants/namespace.js'
 import type { Finding } from '../../protocol/contract/insight/doctor.js'
 import type { Node } from '../../protocol/contract/nodes.js'
@@ -41,7 +42,9 @@ export function gateObstacles({ next, nodes, status: { quorum, stale }, findings
   const found = findings.filter(counts).map(({ check, text, remedy }) => `${check}: ${text}: ${remedy}`)
   if (!isVoter(next) || quorum.voters < 3) return found
   const nameOf = (id: string) => nodes.find((node) => node.id === id)?.name
-  const staying = nodes.filter((node) => node.id !== next.id && isVoter(node) && node.state === 'ready').map(({ id }) => id)
+  const staying = nodes
+    .filter((node) => node.id !== next.id && isVoter(node) && node.state === 'ready' && !isStalled(node.load))
+    .map(({ id }) => id)
   const pairs = Object.values(judgePairs(staying, dials)).flat()
   const cut = pairs.map((pair) => pair.map(nameOf).join(' and ')).join(', ')
   const remedy = overloadRemedy(nodes.filter(({ id }) => pairs.flat().includes(id))) ?? "open the peers' port there"

@@ -1,5 +1,6 @@
 /** The figures that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
 
+import { stalledAfterMs } from '../../base/storage/disk-watch.js'
 import { memory } from '../../base/text/size-text.js'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
@@ -38,6 +39,7 @@ export const limits = {
 interface Figures {
   readonly diskFreeBytes?: number
   readonly syncMs?: number
+  readonly writeAgeMs?: number
   readonly certificateEnds?: Date
   readonly clockAheadMs?: number
 }
@@ -70,7 +72,8 @@ export const hostMeasures = {
   log: {
     limits: limits.syncMs,
     badness: 'high',
-    value: ({ syncMs }) => syncMs,
+    // The average of a stalled disk is out of date, and must not forbid the restart that may repair it.
+    value: ({ syncMs, writeAgeMs = 0 }) => (writeAgeMs < stalledAfterMs ? syncMs : undefined),
     words: (ms) => `takes ${span(ms)} to write and sync`,
     remedy: 'give it a faster disk, or one that nothing else keeps busy',
   },

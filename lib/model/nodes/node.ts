@@ -100,6 +100,8 @@ export interface Node {
   readonly isOwnAvailability?: boolean | undefined
   /** The manager has begun to stop, and gets no vote until it restarts. Recorded from level 7 on. */
   readonly isStopping?: true
+  /** The node's disk takes no writes, so no task can start there. Recorded from level 9 on. */
+  readonly isStalled?: true
   /**
    * When the node's host began to shut down. Until the peer's next start, the node gets no tasks and its stateless tasks move.
    * It is independent of `availability`, which stays the operator's. Recorded from level 7 on.

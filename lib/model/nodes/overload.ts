@@ -15,6 +15,7 @@ export interface Load {
   readonly cpu?: number
   readonly sustainedLagMs?: number
   readonly syncMs?: number | undefined
+  readonly writeAgeMs?: number
 }
 
 interface LoadedNode {

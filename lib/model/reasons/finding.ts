@@ -1,6 +1,7 @@
 /** What `doctor` can find. Pure. */
 
 import { listOf } from '../nodes/host-measures.js'
+import { describeStall } from '../nodes/stalled-disk.js'
 import type { HostReason } from './host.js'
 
 /**
@@ -53,6 +54,7 @@ export type NodeFindingCode =
   | 'certificates-expired'
   | 'clocks-uncompared'
   | 'datagrams-blocked'
+  | 'disks-stalled'
   | 'no-manager-reachable'
 
 export function describeFindingReason(reason: FindingReason): string {
@@ -89,6 +91,8 @@ export function describeFindingReason(reason: FindingReason): string {
       return `not compared yet with ${listOf(reason.nodes)}`
     case 'datagrams-blocked':
       return `blocked at ${listOf(reason.nodes)}`
+    case 'disks-stalled':
+      return describeStall(reason.nodes)
     case 'no-manager-reachable':
       return `${listOf(reason.nodes)} cannot open a new connection to any manager`
     case 'single-manager-reachable':

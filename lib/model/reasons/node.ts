@@ -22,7 +22,7 @@ export type NodeReasonCode =
 /** Why a node is in its state. Test `code`. Later releases may add codes, which this release reports as `unknown`. */
 export type NodeReason =
   | { readonly code: NodeReasonCode; readonly detail?: undefined }
-  | { readonly code: 'driver-problem' | 'unknown'; readonly detail: string }
+  | { readonly code: 'driver-problem' | 'disk-error' | 'unknown'; readonly detail: string }
 
 const sentences: Readonly<Record<NodeReasonCode, string>> = {
   ready: 'ready',
@@ -50,5 +50,5 @@ export function describeNodeReason(reason: NodeReason): string {
 /** A code that this release does not know becomes `unknown`, with the text that came with it. */
 export function readNodeReason({ code }: { readonly code: string }, text: string): NodeReason {
   if (Object.hasOwn(sentences, code)) return { code: code as NodeReasonCode }
-  return { code: code === 'driver-problem' ? code : 'unknown', detail: text }
+  return { code: code === 'driver-problem' || code === 'disk-error' ? code : 'unknown', detail: text }
 }

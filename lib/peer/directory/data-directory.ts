@@ -1,4 +1,6 @@
+import { open } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
+import { DiskWatch } from '../../base/storage/disk-watch.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
 import { DirGuard } from './dir-guard.js'
 import { ignoreInGit } from './git-ignore.js'
@@ -9,7 +11,9 @@ export class OwnDirectory {
   /** Undefined for an in-memory peer. */
   readonly dir: StateDir | undefined
   readonly storage: Storage
+  readonly disk = new DiskWatch()
   readonly #guard: DirGuard | undefined
+  #stopDiskWatch: (() => void) | undefined
 
   private constructor(dir: StateDir | undefined, storage: Storage, guard: DirGuard | undefined) {
     this.dir = dir
@@ -30,7 +34,18 @@ export class OwnDirectory {
     await ignoreInGit(path)
     const guard = await DirGuard.open(path)
     guard?.watch(clock, lost)
-    return new OwnDirectory(dir, storage, guard)
+    const directory = new OwnDirectory(dir, storage, guard)
+    directory.disk.follow(() => storage.currentWrite)
+    return directory
+  }
+
+  /** @param log A manager's Raft log. Only a manager needs synced writes, so only its test writes are synced. */
+  watchDisk(clock: Clock, log: () => { readonly writingSinceMs: number | undefined } | undefined): void {
+    const { dir } = this
+    if (dir === undefined) return
+    this.disk.follow(() => log()?.writingSinceMs)
+    // A disk that refuses a write does not hang.
+    this.#stopDiskWatch = this.disk.start(clock, () => touch(dir.db, { sync: log() !== undefined }).catch(() => {}))
   }
 
   /**
@@ -42,7 +57,20 @@ export class OwnDirectory {
   }
 
   async close(): Promise<void> {
+    this.#stopDiskWatch?.()
     await this.#guard?.close()
     await this.storage.close()
+  }
+}
+
+/** A write that needs no free space and leaves no file. */
+async function touch(path: string, { sync }: { readonly sync: boolean }): Promise<void> {
+  const handle = await open(path, 'r')
+  try {
+    const { atime, mtime } = await handle.stat()
+    await handle.utimes(atime, mtime)
+    if (sync) await handle.sync()
+  } finally {
+    await handle.close()
   }
 }

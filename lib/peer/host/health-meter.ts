@@ -1,6 +1,7 @@
 /** Samples this peer's health: free disk space, log sync time, datagram connectivity and certificate expiry. */
 
 import { isLagging, turnsPerSync } from '../../model/nodes/overload.js'
+import { isStalled } from '../../model/nodes/stalled-disk.js'
 import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
 import type { Lag } from './lag-meter.js'
@@ -10,6 +11,8 @@ export interface HealthMeterWorld {
   diskFreeBytes(): Promise<number | undefined>
   /** Sync durations of the Raft log since it was opened; undefined on a worker. */
   syncSeconds(): Summary | undefined
+  /** See `DiskWatch`. */
+  writeAgeMs(): number
   /** Whether datagrams get through; undefined if they are disabled. */
   datagrams(): boolean | undefined
   certificate(): { readonly notAfterMs: number } | undefined
@@ -25,6 +28,7 @@ export class HealthMeter {
   #diskFreeBytes: number | undefined
   #isLooking = false
   #samples = 0
+  #wasStalled = false
   #syncs: Summary | undefined
   /** Only writes change these averages. `diskMs` excludes lag, so that the disk does not look slow after an overload. */
   #sync: { readonly totalMs: number; readonly diskMs: number } | undefined
@@ -37,6 +41,10 @@ export class HealthMeter {
   sample(lag: Lag = { latestMs: 0, sustainedMs: 0 }): OwnHealth {
     const { datagrams, certificate } = this.#world
     if (this.#samples++ % diskEverySamples === 0) this.#lookAtDisk()
+    const writeAgeMs = this.#world.writeAgeMs()
+    // A stall has its own report. In the average it would make the disk look slow long after it has recovered.
+    if (this.#wasStalled || isStalled({ writeAgeMs })) this.#syncs = this.#world.syncSeconds()
+    this.#wasStalled = isStalled({ writeAgeMs })
     this.#meterSyncs(Math.max(lag.latestMs, lag.sustainedMs))
     const { totalMs, diskMs } = this.#sync ?? {}
     const syncMs = isLagging({ sustainedLagMs: lag.sustainedMs, syncMs: totalMs }) ? totalMs : diskMs
@@ -44,14 +52,18 @@ export class HealthMeter {
     return {
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
       ...(syncMs !== undefined && { syncMs: Math.ceil(syncMs) }),
+      ...(writeAgeMs > 0 && { writeAgeMs }),
       ...(passes !== undefined && { datagrams: passes }),
       ...(ends !== undefined && { certificateEndsMs: ends }),
     }
   }
 
-  /** One query at a time, so that a hung network disk blocks only one thread. */
+  /** One query at a time, so that a hung network disk blocks only one thread. Its last result is no longer reported. */
   #lookAtDisk(): void {
-    if (this.#isLooking) return
+    if (this.#isLooking) {
+      this.#diskFreeBytes = undefined
+      return
+    }
     this.#isLooking = true
     void this.#world.diskFreeBytes().then((bytes) => {
       this.#diskFreeBytes = bytes

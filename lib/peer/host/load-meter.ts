@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.js'
 import { isLagging } from '../../model/nodes/overload.js'
+import { isStalled } from '../../model/nodes/stalled-disk.js'
 import { type LoadRow, loadPeriodMs, type OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import { type Lag, LagMeter } from './lag-meter.js'
 
@@ -94,6 +95,7 @@ function isReportDue(told: LoadRow, now: LoadRow, sinceMs: number): boolean {
     return true
   if (told.isReplaced !== now.isReplaced || told.certificateEndsMs !== now.certificateEndsMs) return true
   if (told.untrustedProxies?.length !== now.untrustedProxies?.length) return true
+  if (isStalled(told) !== isStalled(now)) return true
   return sinceMs >= pauseMs && differs(told, now)
 }
 
@@ -109,6 +111,7 @@ function differs(a: LoadRow, b: LoadRow): boolean {
     Math.abs(a.cpu - b.cpu) > difference ||
     Math.abs(a.lagMs - b.lagMs) > lagDifferenceMs ||
     isLagging(a) !== isLagging(b) ||
+    a.writeAgeMs !== b.writeAgeMs ||
     moved(a.memoryFreeBytes, b.memoryFreeBytes)
   )
 }

@@ -1,6 +1,7 @@
 /** Connects gossip to a peer's manager links and to the node states in the store. */
 
 import type { Clock } from '../../base/clock.js'
+import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import { freshLoad } from '../../control/dispatcher/index.js'
 import { Refusals } from '../../model/cluster.js'
@@ -49,6 +50,9 @@ export interface PeerGossipOptions {
 /** Polling interval for changes of the manager list that cause no link event. A leader also retracts stray rows then. */
 const lookMs = { manager: 1_000, worker: 2_000 } as const
 
+/** Two of gossip's flush periods. */
+const lastReportMs = 200
+
 /** Managers hold the rows of all nodes. A worker sends its own rows to every linked manager. */
 export class PeerGossip implements AsyncDisposable {
   readonly networks: NetworkGossip
@@ -62,6 +66,8 @@ export class PeerGossip implements AsyncDisposable {
   readonly #load: Table<LoadRow>
   readonly #loadAges = new LoadAges()
   readonly #clocks = new ClockDifferences()
+  /** Kept apart from the rows, which are hidden once a node is down. */
+  readonly #diskErrors = new Map<string, string>()
   #role: NodeRole
   #undo: (() => void)[] = []
   #cancelLooks: (() => void) | undefined
@@ -102,6 +108,8 @@ export class PeerGossip implements AsyncDisposable {
       const row = this.#load.get(owner, '')
       this.#loadAges.saw(owner, row, clock.now())
       this.#clocks.saw(owner, row, clock.wallMs())
+      if (row?.diskError !== undefined) this.#diskErrors.set(owner, row.diskError)
+      else if (row !== undefined) this.#diskErrors.delete(owner)
     })
   }
 
@@ -170,7 +178,7 @@ export class PeerGossip implements AsyncDisposable {
         }
       },
       health,
-      tell: (load) => this.#load.set('', load),
+      tell: (load) => this.#diskErrors.has(this.#o.node) || this.#load.set('', load),
     })
     meter.start()
     this.#undo.push(() => meter.stop())
@@ -196,6 +204,23 @@ export class PeerGossip implements AsyncDisposable {
     return this.#rowsOf(this.#tasks)
   }
 
+  /** Tells the managers why this peer is about to exit. Resolves once gossip has had time to send it. */
+  async reportDiskError(diskError: string): Promise<void> {
+    const { node, clock } = this.#o
+    const last = this.#load.get(node, '')
+    if (last === undefined) return
+    this.#load.set('', { ...last, diskError })
+    await pause(clock, lastReportMs)
+  }
+
+  diskErrorOf(node: string): string | undefined {
+    return this.#diskErrors.get(node)
+  }
+
+  onLoad(listener: (node: string) => void): () => void {
+    return this.#load.observe(({ owner }) => listener(owner))
+  }
+
   /** The load that a node reports; undefined without a recent load report, even if its other rows are fresh. */
   loadOf(node: string): ReportedLoad | undefined {
     const said = freshLoad(this.#load.get(node, ''), this.#loadAges.ageMs(node, this.#o.clock.now()))
@@ -209,6 +234,7 @@ export class PeerGossip implements AsyncDisposable {
       ...(said.sustainedLagMs !== undefined && { sustainedLagMs: said.sustainedLagMs }),
       ...(diskFreeBytes !== undefined && { diskFreeBytes }),
       ...(syncMs !== undefined && { syncMs }),
+      ...(said.writeAgeMs !== undefined && { writeAgeMs: said.writeAgeMs }),
       ...(datagrams !== undefined && { datagrams }),
       ...(certificateEndsMs !== undefined && { certificateEnds: new Date(certificateEndsMs) }),
       ...(closedPorts && { closedPorts }),
@@ -239,6 +265,7 @@ export class PeerGossip implements AsyncDisposable {
       for (const id of refusals.since(store.view().cluster)) {
         states.delete(id)
         this.#loadAges.forget(id)
+        this.#diskErrors.delete(id)
         this.#clocks.forget(id)
         this.#gossip.setOwnerState(id, 'removed', managersScope)
       }

@@ -4,6 +4,7 @@ interface Condition {
   readonly phase: 'starting' | 'running' | 'stopping'
   /** The answer of `peer.ready()`. */
   readonly isInContact: boolean
+  readonly isDiskStalled?: boolean
   /** Undefined until the peer knows its cluster. */
   readonly status: Pick<Status, 'role' | 'leader' | 'quorum' | 'commitIndex' | 'appliedIndex'> | undefined
 }
@@ -12,13 +13,14 @@ interface Condition {
 const unappliedMax = 10_000
 
 /** The reasons that /readyz reports. Empty if the peer is ready. */
-export function whyNotReady({ phase, isInContact, status }: Condition): string[] {
+export function whyNotReady({ phase, isInContact, isDiskStalled, status }: Condition): string[] {
   const reasons = phase === 'running' ? [] : [`the peer is ${phase}`]
   if (status === undefined || phase === 'stopping') return reasons
   if (!isInContact) {
     const what = status.role === 'manager' && status.leader === undefined ? 'no leader is known' : 'no session with a leader'
     reasons.push(`${what}; connected to ${status.quorum.reachable} of ${status.quorum.voters} managers`)
   }
+  if (isDiskStalled) reasons.push('its disk takes no writes')
   const unapplied = status.commitIndex - status.appliedIndex
   if (unapplied > unappliedMax) reasons.push(`${unapplied} committed entries are not applied yet`)
   return reasons

@@ -75,6 +75,7 @@ export function workloadMetrics({ view, wallMs, services, nodes, usage, problems
       value: 1,
     })),
     ...seriesOf(nodes, ofNode, {
+      skein_node_disk_write_age_seconds: ({ load }) => load && (load.writeAgeMs ?? 0) / 1_000,
       skein_node_certificate_end_seconds: ({ load }) => secondsOf(load?.certificateEnds),
       skein_node_disk_free_bytes: ({ load }) => load?.diskFreeBytes,
       skein_node_event_loop_lag_seconds: ({ load }) => load?.sustainedLagMs && load.sustainedLagMs / 1_000,

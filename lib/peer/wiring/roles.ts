@@ -131,6 +131,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
       data: dataHost(caller, peer.id, peer.bulk),
     })
   const reportFiles = filesReporter(caller, peer.id)
+  const { disk } = peer.theDirectory()
   peer.agent = new Agent({
     node: peer.id,
     description: (probeTroubles) =>
@@ -148,6 +149,7 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
     folders: new TaskFolders({ dir: peer.dir && join(peer.dir.tasks, 'code'), logger: peer.options.logger, blobs, reportFiles }),
     logs: { ...peer.options.logs, dir: peer.dir && join(peer.dir.tasks, 'logs') },
     storage: peer.dir && shared(peer.theDirectory().storage),
+    disk,
     clock: peer.clock,
     random: systemRandom,
     logger: peer.options.logger,
@@ -168,7 +170,9 @@ export async function startAgent(peer: PeerState, caller: ControlCaller, fail: (
   throwIfStopping(peer.stopping.signal)
   peer.ingress?.recovered(new Set(peer.agent.tasks().map(({ id }) => id)))
   const platform = platformReader(peer.clock)
+  peer.theDirectory().watchDisk(peer.clock, () => peer.manager?.raft)
   const health = new HealthMeter({
+    writeAgeMs: () => disk.writeAgeMs,
     diskFreeBytes: async () => (peer.dir === undefined ? undefined : await freeDiskBytes(peer.dir.path)),
     syncSeconds: () => peer.manager?.raft.metrics().fsyncSeconds,
     datagrams: () => (peer.options.datagrams ? peer.membership?.hasDatagrams : undefined),

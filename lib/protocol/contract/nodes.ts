@@ -73,6 +73,12 @@ export interface NodeLoad {
   readonly diskFreeBytes?: number
   /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
   readonly syncMs?: number
+  /**
+   * How long the oldest unfinished write to the data directory has waited, in steps of 2,000 ms. Absent if none waits. From
+   * 10,000 on, the disk counts as stalled.
+   * @since 0.9.0
+   */
+  readonly writeAgeMs?: number
   /** The mean event loop lag of the last 30 s in milliseconds, ignoring isolated stalls. Absent before release 0.7.0. */
   readonly sustainedLagMs?: number
   /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */

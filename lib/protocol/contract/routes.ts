@@ -113,7 +113,7 @@ export const routeVerbs = {
       services: v.pipe(v.array(short), v.maxLength(confirmedServicesMax)),
       withinMs: v.pipe(v.number(), v.minValue(0), v.maxValue(routesWaitMs)),
     }),
-    result: returns<{ readonly problems: string }>(),
+    result: returns<{ readonly problems: string; readonly withoutPeer?: readonly string[] }>(),
     effect: 'read',
     stale: 'refused',
     access: 'operators',

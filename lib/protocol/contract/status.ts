@@ -34,7 +34,7 @@ export interface Status {
     readonly reachable: number
     /** How many more voting managers can fail before the cluster loses quorum. */
     readonly mayLose: number
-    /** Names the managers that cannot connect to each other, which lowers `mayLose`. */
+    /** Names the managers whose disks are stalled or that cannot connect to each other, which lowers `mayLose`. */
     readonly why?: string
     /** Set while `mayLose` assumes connections between managers that have not been tested. */
     readonly unknown?: boolean

@@ -130,6 +130,11 @@ export interface TaskRest {
   readonly state: TaskState
   /** True if a drain has not told the task to stop, because it awaits its replacement or is a migration. */
   readonly isKept?: boolean
+  /**
+   * Why its node cannot stop it, such as an engine that does not respond.
+   * @since 0.9.0
+   */
+  readonly obstacle?: string
 }
 
 /** What `follow` waits for. */

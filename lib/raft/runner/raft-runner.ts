@@ -391,6 +391,11 @@ export class RaftRunner implements AsyncDisposable {
     return this.#contacts.quorum(this.#options.id, this.#applier.conf, this.#options.electionTicks)
   }
 
+  /** When the log's unfinished write began. Undefined while there is none. @internal */
+  get writingSinceMs(): number | undefined {
+    return this.#appender.writingSinceMs
+  }
+
   /** This peer's role, term, indexes and members. */
   status(): RaftRunnerStatus {
     const transfers = [...this.#outgoing.transfers, ...this.#incoming.transfers]

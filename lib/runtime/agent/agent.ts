@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import type { Random } from '../../base/random.js'
+import type { DiskWatch } from '../../base/storage/disk-watch.js'
 import type { Storage } from '../../base/storage/storage.js'
 import { notify } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
@@ -62,6 +63,7 @@ export interface AgentOptions {
   readonly blobs?: TaskBlobs
   /** The agent owns the storage and closes it when it stops. Keys begin with 'agent'. Undefined without a directory. */
   readonly storage: Storage | undefined
+  readonly disk?: DiskWatch
   readonly clock: Clock
   readonly random: Random
   readonly logger?: Logger
@@ -150,6 +152,7 @@ export class Agent implements AsyncDisposable {
       generic: options.generic,
       drivers: this.#registry,
       db: this.#db,
+      disk: options.disk,
       reporter: this.#reporter,
       witness: options.witness,
       traffic: options.traffic,
@@ -212,6 +215,8 @@ export class Agent implements AsyncDisposable {
     await this.#worker.open()
     if (this.#stopped !== undefined) return
     const { signal } = this.#stopping
+    // The leader moves unstarted tasks away during a stall. The next session's assignment says which ones are left.
+    this.#options.disk?.onChange((isStalled) => (isStalled ? this.#worker.writes.holdStarts() : this.#statusChanged()))
     // A disk fault ends the sessions: a node that cannot store task states must not be given work.
     const failed = this.#fault.promise.then((error) => {
       this.#stopping.abort()

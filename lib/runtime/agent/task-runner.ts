@@ -12,7 +12,7 @@ import { invoke } from '../../base/user-code.js'
 import { abilitiesOf, unmetNeed } from '../../model/nodes/driver-abilities.js'
 import type { TaskReason } from '../../model/reasons/task.js'
 import { changesHealth, effectiveHealth, type HealthCheck, startingReason } from '../../model/spec/health.js'
-import { type DesiredState, isTerminal } from '../../model/tasks/task.js'
+import { type DesiredState, isTerminal, rank } from '../../model/tasks/task.js'
 import type { LogOptions, UnitLogLine } from '../../model/tasks/task-io.js'
 import { taskReason, taskStatus, withStatus } from '../../model/tasks/task-status.js'
 import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
@@ -589,7 +589,7 @@ export class TaskRunner {
     // A driver's message may have any length. An oversized message would block all other reports or make the row unreadable.
     this.#report = { id: this.#report.id, ...observation, ...taskStatus(reason, messageMaxChars) }
     const recorded = this.#options.record(this.#report)
-    if (this.#report.state !== 'running') return await recorded
+    if (isTerminal(this.#report.state) || rank(this.#report.state) < rank('ready')) return await recorded
     // A slow disk must not delay stopping the task.
     const { signal } = this.#stopWanted
     await abortable(recorded, signal, 'record').catch((error: unknown) => {

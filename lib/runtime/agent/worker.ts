@@ -3,17 +3,17 @@ import { messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import type { Moment } from '../../base/moment.js'
 import type { Random } from '../../base/random.js'
+import type { DiskWatch } from '../../base/storage/disk-watch.js'
 import { invoke } from '../../base/user-code.js'
 import type { GenericIds } from '../../model/nodes/generic.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
-import { effectiveHealth, isFailing } from '../../model/spec/health.js'
+import { isFailing } from '../../model/spec/health.js'
 import type { Resources } from '../../model/spec/resources.js'
 import { outlivesPeer } from '../../model/tasks/outliving.js'
-import { isOtherTask, isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
-import { taskStatus } from '../../model/tasks/task-status.js'
+import { isOtherTask, isTerminal, rank } from '../../model/tasks/task.js'
 import { emptyCatalog } from '../../model/traffic/catalog.js'
-import { type AssignedTask, type Assignments, reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
-import type { KeptLog, RuntimeDriver, Unit } from '../drivers/driver.js'
+import type { AssignedTask, Assignments, TaskReport } from '../../protocol/contract/peers/session.js'
+import type { KeptLog, Unit } from '../drivers/driver.js'
 import type { DriverRegistry } from '../drivers/registry.js'
 import { byTask, callDriver, type DriverCaller } from './driver-calls.js'
 import { Fence, type FencedTask } from './fence.js'
@@ -23,14 +23,16 @@ import { Observer } from './observer.js'
 import { PayloadVault } from './payload-vault.js'
 import { isPredecessor, writtenData } from './predecessors.js'
 import type { ProbeTroubles } from './probe-troubles.js'
+import { afterRestart, mayRun, newReport, recoverWith } from './recovery.js'
 import type { Reporter } from './reporter.js'
 import { canContinue, isAsAssigned } from './same-task.js'
 import type { TaskRow, TaskRows } from './task-db.js'
 import type { TaskFolders } from './task-folders.js'
-import { assignedOf, cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
+import { cleanupQuietMs, type TaskPayloads, TaskRunner } from './task-runner.js'
 import { type HaltReason, isStopWanted } from './task-states.js'
 import type { TaskRoutes, TaskTraffic } from './task-traffic.js'
 import type { TaskWitness } from './task-witness.js'
+import { TaskWrites } from './task-writes.js'
 import { inTurns } from './turns.js'
 import { within } from './waits.js'
 
@@ -40,6 +42,7 @@ export interface WorkerOptions {
   readonly drivers: DriverRegistry
   readonly generic?: GenericIds | undefined
   readonly db: TaskRows
+  readonly disk?: Pick<DiskWatch, 'isStalled'> | undefined
   readonly reporter: Reporter
   readonly witness?: TaskWitness | undefined
   readonly traffic?: TaskTraffic | undefined
@@ -61,14 +64,13 @@ export interface Reserved extends Resources {
 
 const removalMaxMs = 10_000
 
-const reportable: ReadonlySet<TaskState> = new Set(reportedStates)
-
 /**
  * Reconciles the tasks running on this node with its assignments. Tasks keep running while no manager is reachable, except
  * self-fencing tasks (see `Fence`).
  */
 export class Worker {
   readonly observer: Observer
+  readonly writes: TaskWrites
   readonly #options: WorkerOptions
   readonly #runners = new Map<string, TaskRunner>()
   /** The self-fencing runners. They have their own map because every assignment scans them. */
@@ -90,6 +92,7 @@ export class Worker {
 
   constructor(options: WorkerOptions) {
     this.#options = options
+    this.writes = new TaskWrites(options)
     this.observer = new Observer({
       clock: options.clock,
       drivers: () => options.drivers.all(),
@@ -105,7 +108,8 @@ export class Worker {
 
   /**
    * Restores the stored tasks. Running units are adopted. A task whose unit is gone is reported as ended, so that it is replaced.
-   * A task that had not started continues. Self-fencing tasks are stopped, because the time without a manager is unknown.
+   * A task that had not started continues once the leader has confirmed it. Self-fencing tasks are stopped, because
+   * the time without a manager is unknown.
    * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_BAD_MESSAGE, and what a driver's `recover` throws
    */
   async open(): Promise<void> {
@@ -121,6 +125,7 @@ export class Worker {
     const found = rows.map((row) => ({ task: row.task, report: afterRestart(row, units.get(row.task.id)) }))
     for (const { task, report } of found) if (!isTerminal(report.state)) this.#generic.restore(task)
     await db.write({ put: found.filter(({ report }, index) => report !== rows[index]?.report) })
+    if (found.some(({ report }) => rank(report.state) < rank('starting'))) this.writes.holdStarts()
     await inTurns(found, async (some) => {
       for (const { task, report } of this.#closing ? [] : some) {
         this.#report(task, report)
@@ -168,7 +173,7 @@ export class Worker {
   }
 
   /**
-   * Applies assignments and resolves when they are stored. Tasks start and stop in the background.
+   * Applies assignments and resolves when they are stored, or the disk is late. Tasks start and stop in the background.
    * @throws {SkeinError} ERR_SKEIN_STORAGE
    */
   async apply(assignments: Assignments): Promise<void> {
@@ -189,7 +194,7 @@ export class Worker {
       // A first start that failed also leaves an empty table, but such a node has no tasks to lose.
       if (db.hasForgotten && set.length > 0)
         logger.warn({ tasks: set.length }, 'the task table in db/ was damaged; tasks that may have started are replaced')
-      await this.#remembered(db.filled())
+      await this.writes.awaitBriefly(db.filled())
       this.#dropKept()
       this.#options.folders?.sweep()
     }
@@ -199,6 +204,7 @@ export class Worker {
       unwanted.filter((id) => !wanted.has(id)),
       async (some) => this.forget(some),
     )
+    if (type === 'complete' && !this.#options.disk?.isStalled) this.writes.releaseStarts()
   }
 
   /** Removes the tasks that cannot serve as the ones assigned under their ids. `#assign` then queues those behind them. */
@@ -236,7 +242,7 @@ export class Worker {
         this.#saw(runner)
       }
     }
-    await this.#remembered(db.write({ put }))
+    if (put.length > 0) await this.writes.awaitBriefly(db.write({ put }))
     for (const { task, report } of continued) this.#report(task, report)
     for (const { task, report } of put) {
       if (this.#runners.has(task.id)) continue
@@ -245,16 +251,6 @@ export class Worker {
       this.#begin(task, report, undefined)
     }
     if (put.length > 0) this.#fence.look()
-  }
-
-  async #remembered(written: Promise<void>): Promise<void> {
-    try {
-      await written
-    } catch (error) {
-      // A failed write is fatal: after a restart this node would not know which tasks it runs.
-      this.#options.onFault(error)
-      throw error
-    }
   }
 
   /** Without a session no manager withdraws secrets and configs. Keep only those that active tasks use. */
@@ -452,7 +448,7 @@ export class Worker {
       record: (report) => {
         this.#noteMeasurable(runner)
         noteServing(runner)
-        return this.#record(runner.task, report)
+        return this.#record(runner, report)
       },
       clock,
       random,
@@ -488,14 +484,20 @@ export class Worker {
       .map((other) => this.#guarded(other.run()))
   }
 
-  async #record(task: AssignedTask, report: TaskReport): Promise<void> {
+  async #record(runner: TaskRunner, report: TaskReport): Promise<void> {
+    const { task } = runner
     const { db, reporter, logger, clock } = this.#options
     logger.debug({ task: report.id, state: report.state, why: report.message }, 'task')
     if (isTerminal(report.state)) this.#reserve(task, -1)
     // Heartbeats continue while the disk is stalled, and would vouch for a task that has crashed.
     const cancel = report.state === 'failed' ? clock.after(cleanupQuietMs, () => reporter.exited(report.id)) : undefined
     // Until a task is prepared, its stored assignment says all that a restart needs.
-    if (rank(report.state) >= rank('ready')) await db.write({ put: [{ task, report }] }).finally(cancel)
+    if (report.state === 'ready' || report.state === 'starting') {
+      const isCurrent = (): boolean => runner.report.state === report.state && !runner.isStopping
+      await this.writes.putBeforeStart({ task, report }, isCurrent)
+      if (!isCurrent()) return
+    } else if (rank(report.state) > rank('starting'))
+      await this.writes.awaitBriefly(db.write({ put: [{ task, report }] })).finally(cancel)
     if (isTerminal(report.state)) this.#generic.release(report.id)
     // Use the current desired state, which may have changed during the write.
     const current = this.#runners.get(report.id)?.task ?? task
@@ -515,7 +517,7 @@ export class Worker {
     await runner.remove()
     // The task was left running. Keep its row for the next start.
     if (!isTerminal(runner.report.state)) return
-    await this.#options.db.write({ remove: [id] })
+    await this.writes.awaitBriefly(this.#options.db.write({ remove: [id] }))
     this.#runners.delete(id)
     this.#fenced.delete(id)
     this.#options.witness?.gone(id)
@@ -524,7 +526,7 @@ export class Worker {
     this.#leaving.delete(id)
     if (again === undefined || this.#closing) return
     const report = newReport(again)
-    await this.#options.db.write({ put: [{ task: again, report }] })
+    await this.writes.awaitBriefly(this.#options.db.write({ put: [{ task: again, report }] }))
     this.#begin(again, report, undefined)
     this.#fence.look()
   }
@@ -543,54 +545,6 @@ export class Worker {
       this.#options.onFault(error)
     }
   }
-}
-
-/**
- * The first report of a newly assigned task. The task must not run if the cluster knows that it has ended, or if it may have
- * started before this node lost its rows.
- */
-function newReport({ id, ended }: AssignedTask, hasForgotten = false): TaskReport {
-  if (ended === undefined && hasForgotten) return { id, state: 'failed', ...taskStatus({ code: 'peer-restarted' }) }
-  if (ended === undefined) return { id, state: 'assigned', ...taskStatus({ code: 'assigned' }) }
-  return { id, state: reportableState(ended), ...taskStatus({ code: 'other', detail: 'ended before' }) }
-}
-
-/**
- * Maps states that only managers may set, such as `orphaned`, to `shutdown`. A manager would refuse a worker's whole message for
- * one such state.
- */
-function reportableState(state: TaskState): TaskState {
-  return reportable.has(state) ? state : 'shutdown'
-}
-
-/** Asks the driver for the units of tasks that may still run. Without `recover`, no unit outlives the peer. */
-async function recoverWith(
-  driver: RuntimeDriver,
-  rows: readonly TaskRow[],
-  node: string,
-  caller: DriverCaller,
-): Promise<ReadonlyMap<string, Unit>> {
-  const tasks = rows
-    .filter((row) => row.task.spec.driver === driver.name && mayRun(row.report))
-    .map(({ task }) => assignedOf(structuredClone(task), node))
-  return await callDriver(driver, 'recover', async () => byTask('recover', await driver.recover?.(tasks)), caller)
-}
-
-function mayRun({ state }: TaskReport): boolean {
-  return rank(state) >= rank('starting') && !isTerminal(state)
-}
-
-/**
- * A task's report after a restart; the same object if nothing changed. A task that ran and is gone counts as a failed attempt,
- * because it may have crashed the peer.
- */
-function afterRestart({ task, report }: TaskRow, unit: Unit | undefined): TaskReport {
-  if (!reportable.has(report.state)) return { ...report, state: reportableState(report.state) }
-  if (!mayRun(report)) return report
-  // A recovered task that was never healthy must still pass its checks.
-  if (unit && (task.spec.ready ?? effectiveHealth(task.spec.health, unit.imageHealth))) return report
-  if (unit) return report.state === 'running' ? report : { id: report.id, state: 'running', ...taskStatus({ code: 'adopted' }) }
-  return { id: report.id, state: isStopWanted(task.desired) ? 'shutdown' : 'failed', ...taskStatus({ code: 'peer-restarted' }) }
 }
 
 function noteServing({ unit, report, isStopping }: TaskRunner): void {

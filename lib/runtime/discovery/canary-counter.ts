@@ -5,6 +5,9 @@ import { type Outcome, verdictOf } from './request-outcome.js'
 type Count = { -readonly [Key in keyof RequestCount]: RequestCount[Key] }
 type Counts = Pick<CanaryReport, 'period'> & Record<'canary' | 'old', Count>
 
+/** Just below the shortest timeout that clients commonly use. */
+const shortTimeoutMs = 900
+
 /** Counts one proxy's requests by version, for the services that have a canary. The counts only grow, so any leader can ask for them. */
 export class CanaryCounter {
   readonly #catalog: Catalog
@@ -36,6 +39,8 @@ export class CanaryCounter {
   /** Counts a request that has ended. @param task The task that was chosen for it. */
   answered(task: string, outcome: Outcome): void {
     const verdict = verdictOf(outcome)
+    // Such a request is no error, but it stays unanswered. Otherwise a hung canary with impatient clients would be promoted.
+    if (verdict === 'abandoned' && (outcome.durationMs ?? 0) >= shortTimeoutMs) this.sent(task)
     const count = verdict === 'abandoned' ? undefined : this.#countOf(task)
     if (count === undefined) return
     count.requests++

@@ -22,10 +22,23 @@ export class Directory {
   }
 
   /** The directory as one process sees it. A write takes effect after `writeMs` on that process's clock. */
-  open(clock: Clock, writeMs: number, isFull: () => boolean): { readonly files: WalFiles; readonly storage: Storage } {
+  open(
+    clock: Clock,
+    writeMs: number,
+    isFull: () => boolean,
+    isHung: () => boolean,
+  ): { readonly files: WalFiles; readonly storage: Storage } {
     const [files, storage] = [this.files, this.#storage]
+    // Writes that wait for the same promise keep their order.
+    let hung: Promise<void> | undefined
+    const untilRepaired = async (): Promise<void> => {
+      while (isHung()) await pause(clock, 100)
+      hung = undefined
+    }
     const write = async (act: () => Promise<void>): Promise<void> => {
       await pause(clock, writeMs)
+      if (isHung()) hung ??= untilRepaired()
+      if (hung !== undefined) await hung
       if (isFull()) throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' })
       await act()
     }

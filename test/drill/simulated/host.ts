@@ -14,6 +14,7 @@ export class Host {
   readonly name: HostName
   readonly address: string
   readonly writeMs: number
+  isHung = false
   readonly #world: Site
   /** Whether the peer runs with `--keep-tasks`, which decides what a failing peer does. */
   readonly usualStop: Tasks

@@ -2,6 +2,7 @@
 import type { Clock } from '../../../lib/base/clock.js'
 import type { DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
+import type { NodeLoad } from '../../../lib/protocol/contract/nodes.js'
 import { Link, type LinkWorld } from './link.js'
 import type { Time } from './time.js'
 
@@ -19,6 +20,9 @@ export interface Socket<Far> {
 const silentAfterMs = 8_000
 
 export class Network<Far> {
+  /** Gossip takes no part, so a node reports its load only when its disk stalls or recovers. */
+  readonly loads = new Map<string, NodeLoad>()
+  readonly loadListeners = new Set<(node: string) => void>()
   readonly #time: Time
   readonly #latencyMs: number
   readonly #sockets = new Set<Socket<Far>>()
@@ -135,5 +139,10 @@ export class Network<Far> {
         this.#linkSoon(500)
       },
     }
+  }
+
+  reportDisk(node: string, writeAgeMs: number): void {
+    this.loads.set(node, { cpu: 0, memoryFreeBytes: 0, lagMs: 0, writeAgeMs })
+    for (const listener of this.loadListeners) listener(node)
   }
 }

@@ -84,7 +84,6 @@ export class PeerLinks implements Socket<Far> {
       askPeerReport: () => Promise.reject(unreachable('report')),
       askBlobStore: () => Promise.reject(unreachable('shelf')),
       rows: { rows: () => [], watch: noRows, ageMs: nothing },
-      load: nothing,
       endpoints: () => [],
       async *localLogs() {},
       async *remoteLogs() {},

@@ -2,7 +2,8 @@
 
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { Manager } from '../../../lib/control/manager/index.js'
+import { DiskWatch } from '../../../lib/base/storage/disk-watch.js'
+import { Manager, type ManagerOptions } from '../../../lib/control/manager/index.js'
 import { managerFeatures } from '../../../lib/features/manager-list.js'
 import { ownSoftware } from '../../../lib/model/level.js'
 import type { NodeDescription } from '../../../lib/model/nodes/node.js'
@@ -138,9 +139,34 @@ export class Peer {
     return this.#agent.access.ask(...call)
   }
 
+  readonly #disk = new DiskWatch()
+
+  /** Watches the disk until the returned function is called. */
+  watchDisk(): () => void {
+    this.#disk.follow(() => this.#host.isHung || undefined)
+    this.#disk.onChange(() => this.#world.network.reportDisk(this.node, this.#disk.writeAgeMs))
+    return this.#disk.start(this.#clock, async () => {})
+  }
+
+  #diskReports(): Pick<ManagerOptions, 'load' | 'onLoad'> {
+    const { loads, loadListeners } = this.#world.network
+    return {
+      load: (node) => loads.get(node),
+      onLoad: (listener) => {
+        loadListeners.add(listener)
+        return () => loadListeners.delete(listener)
+      },
+    }
+  }
+
   async #start(): Promise<void> {
     const [{ time, network, pace, figures }, host, clock] = [this.#world, this.#host, this.#clock]
-    const { files, storage } = this.#directory.open(clock, host.writeMs, () => host.isFull)
+    const { files, storage } = this.#directory.open(
+      clock,
+      host.writeMs,
+      () => host.isFull,
+      () => host.isHung,
+    )
     const logger = this.#world.loggerOf(host.name)
     const common = { clock, random: time.random, storage, logger }
     const options = {
@@ -150,6 +176,7 @@ export class Peer {
       tickMs: pace.tickMs,
       electionTicks: 3,
       ...this.links.managerOptions(),
+      ...this.#diskReports(),
       raftDir,
       raftFiles: files,
       membership: this.#membership,
@@ -181,6 +208,7 @@ export class Peer {
       ...common,
       clock: this.workerClock,
       node: this.node,
+      disk: this.#disk,
       description: async () => ({ ...this.#description(), software }),
       address: () => host.address,
       drivers: [this.#driver],

@@ -18,6 +18,9 @@ export const faults = {
   'restart-peer': faultOf({ kind: 'restart-peer', host: 'db', tasks: 'stop-tasks' }),
   'restart-engine': faultOf({ kind: 'restart-engine', host: 'db' }),
   'power-cut': faultOf({ kind: 'power-cut', host: 'db', seconds: 12 }),
+  'hang-leader-disk': hungDisk((world) => world.leader),
+  'hang-follower-disk': hungDisk((world) => world.hosts.find((host) => host !== world.leader)),
+  'hang-task-disk': hungDisk((world) => world.firstHost),
   'long-power-cut': {
     verbs: [],
     async play(world, meanwhile) {
@@ -72,6 +75,41 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
         await world.sleep(watchMs)
       }
       await Promise.all([suffer(), world.sleep(world.time.between(0, 3_000)).then(meanwhile)])
+    },
+  }
+}
+
+/** Of the 30 s in which the disk must be named, a real peer may need 10 for its test write. */
+function hungDisk(choose: (world: World) => World['leader']): Operation {
+  return {
+    verbs: [],
+    async play(world, meanwhile) {
+      const host = choose(world) ?? world.firstHost
+      const { peer } = host
+      // The list names the host in another way if a second fault has taken it or the quorum.
+      const isNamed = async (): Promise<boolean> => {
+        const { items, stale } = await world.cluster.problems()
+        return stale || host.peer !== peer || items.some(({ node }) => node === peer?.node)
+      }
+      const suffer = async (): Promise<void> => {
+        if (peer === undefined) return
+        world.tell(`FAULT hung disk ${host.name}`)
+        const [end, unwatch] = [world.outages.begin(host.name, 'fault'), peer.watchDisk()]
+        host.isHung = true
+        await world.sleep(20_000)
+        if (!(await isNamed()))
+          world.judge.finds({ promise: 'candour', text: `the hung disk of ${host.name} is not named after 20 s` })
+        host.isHung = false
+        await awaitRecovery(world)
+        unwatch()
+        // A new process of that host does not watch its disk.
+        if (host.peer !== peer) world.network.reportDisk(peer.node, 0)
+        else if (world.leader?.peer?.manager.store.view().node(peer.node)?.isStalled)
+          world.judge.finds({ promise: 'settling', text: `the repaired disk of ${host.name} still counts as stalled` })
+        end()
+        await world.sleep(watchMs)
+      }
+      await Promise.all([suffer(), world.sleep(world.time.between(0, 15_000)).then(meanwhile)])
     },
   }
 }

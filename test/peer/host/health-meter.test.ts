@@ -6,6 +6,7 @@ import { freeDiskBytes } from '../../../lib/peer/host/system-world.js'
 t.test('the meter reports recent log sync times only while there is a log', async (t) => {
   let syncs: { count: number; sum: number; max: number } | undefined = { count: 0, sum: 0, max: 0 }
   const health = new HealthMeter({
+    writeAgeMs: () => 0,
     diskFreeBytes: async () => undefined,
     syncSeconds: () => syncs,
     datagrams: () => undefined,
@@ -26,6 +27,7 @@ t.test('the meter reports recent log sync times only while there is a log', asyn
 t.test('a hung disk is queried once and blocks nothing', async (t) => {
   const looks: Deferred<number | undefined>[] = []
   const health = new HealthMeter({
+    writeAgeMs: () => 0,
     diskFreeBytes: () => {
       const look = deferred<number | undefined>()
       looks.push(look)

@@ -27,7 +27,13 @@ t.test('a blocked thread lags even if its timer is punctual', async (t) => {
 t.test('syncs that waited for the event loop do not count against the disk before or after an overload', async (t) => {
   let syncs = { count: 1, sum: 0.6, max: 0.6 }
   const none = () => undefined
-  const health = new HealthMeter({ diskFreeBytes: async () => 1, syncSeconds: () => syncs, datagrams: none, certificate: none })
+  const health = new HealthMeter({
+    writeAgeMs: () => 0,
+    diskFreeBytes: async () => 1,
+    syncSeconds: () => syncs,
+    datagrams: none,
+    certificate: none,
+  })
   t.equal(health.sample({ latestMs: 200, sustainedMs: 0 }).syncMs, 1)
   t.equal(health.sample({ latestMs: 200, sustainedMs: 200 }).syncMs, 600, 'elections are at risk all the same')
   t.equal(health.sample({ latestMs: 1, sustainedMs: 1 }).syncMs, 1, 'without another write')

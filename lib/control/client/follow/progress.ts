@@ -156,7 +156,7 @@ export function restsText(ending: readonly TaskRest[]): string {
   const [first] = ending
   if (first === undefined) return 'nothing runs any more'
   const more = ending.length > 1 ? ` (and ${ending.length - 1} more)` : ''
-  return `${first.name} on ${first.node} has not stopped yet${more}`
+  return `${first.name} on ${first.node} has not stopped yet${more}${first.obstacle === undefined ? '' : `: ${first.obstacle}`}`
 }
 
 /** The newest task of each slot decides what the slot shows; a slot that is to be removed is not shown. */
@@ -194,8 +194,15 @@ function restsOf(tasks: readonly Task[]): Pick<Progress, 'ending' | 'away'> {
   return { ...(ending.length > 0 && { ending }), ...(away.length > 0 && { away }) }
 }
 
-function restOf({ id, name, node = '', nodeName = node, observed, desired }: Task): TaskRest {
-  return { task: id, name, node: nodeName, state: observed, ...(desired === 'running' && { isKept: true }) }
+function restOf({ id, name, node = '', nodeName = node, observed, desired, reason }: Task): TaskRest {
+  return {
+    task: id,
+    name,
+    node: nodeName,
+    state: observed,
+    ...(desired === 'running' && { isKept: true }),
+    ...(reason?.code === 'node-unfit' && { obstacle: reason.detail }),
+  }
 }
 
 /** A slot whose newest attempt failed and that will not be tried again. */

@@ -8,38 +8,53 @@ import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Calls } from '../calls.js'
 import type { Workflow } from '../workflow.js'
 
+/** A restart changes only tasks, so it has no routes to wait for. */
+type Changed = 'routes' | 'tasks'
+
 /** The time for the leader's response, after its own wait. */
 const responseMs = 1_000
 const namesShownMax = 3
 
 /** Never rejects, because the deploy has succeeded. */
-export async function awaitRoutes(flow: Workflow, services: readonly Service[]): Promise<void> {
-  const warning = await unconfirmedRoutes(flow.calls, services, flow.call)
+export async function awaitRoutes(flow: Workflow, services: readonly Service[], changed?: Changed): Promise<void> {
+  const warning = await unconfirmedRoutes(flow.calls, services, flow.call, changed)
   if (warning !== undefined) flow.warn('network', warning)
 }
 
-/** Resolves with a warning unless the proxies have confirmed the routes in time. Never rejects. */
+/** Resolves with a warning unless the proxies have confirmed the routes in time, and all have their peers. Never rejects. */
 export async function unconfirmedRoutes(
   { call }: Pick<Calls, 'call'>,
   services: readonly Service[],
   o: Call,
+  changed: Changed = 'routes',
 ): Promise<string | undefined> {
-  const routed = services.filter(({ spec }) => spec.routes?.length)
-  if (routed.length === 0) return undefined
+  const exposed = services.filter(
+    ({ spec, ports }) => spec.routes?.length || ports?.some(({ mode, published }) => mode === 'ingress' && published),
+  )
+  if (exposed.length === 0) return undefined
+  const routed = exposed.filter(({ spec }) => changed === 'routes' && spec.routes?.length)
   const withinMs = Math.min(routesWaitMs, o.deadlineMs ?? routesWaitMs)
   const params = { services: routed.map(({ id }) => id), withinMs }
-  const problems = await call('routes.confirm', params, { ...signalOf(o), deadlineMs: withinMs + responseMs }).then(
-    (answer) => answer.problems,
-    (error: unknown) => (isTooOld(error) ? '' : messageOf(error)),
-  )
-  if (problems === '') return undefined
-  const more = routed.length - namesShownMax
-  const names =
-    routed
-      .slice(0, namesShownMax)
-      .map(({ name }) => name)
-      .join(', ') + (more > 0 ? ` and ${more} more` : '')
-  return `not every proxy has confirmed the routes of ${names}, so requests may fail: ${problems}; see skein why URL`
+  const { problems, withoutPeer } = await call('routes.confirm', params, {
+    ...signalOf(o),
+    deadlineMs: withinMs + responseMs,
+  }).catch((error: unknown) => ({
+    problems: isTooOld(error) || routed.length === 0 ? '' : messageOf(error),
+    withoutPeer: undefined,
+  }))
+  const warnings = [
+    problems &&
+      `not every proxy has confirmed the routes of ${namesOf(routed)}, so requests may fail: ${problems}; see skein why URL`,
+    withoutPeer &&
+      `the peer is down on ${withoutPeer.join(', ')}, so requests there cannot reach the new tasks of ${namesOf(exposed)}; start that peer, or take its address out of DNS`,
+  ]
+  return warnings.filter(Boolean).join('; ') || undefined
+}
+
+function namesOf(services: readonly Service[]): string {
+  const more = services.length - namesShownMax
+  const names = services.slice(0, namesShownMax).map(({ name }) => name)
+  return names.join(', ') + (more > 0 ? ` and ${more} more` : '')
 }
 
 function isTooOld(error: unknown): boolean {

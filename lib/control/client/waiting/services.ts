@@ -42,7 +42,7 @@ export async function waitForServices(
     else {
       // A failed remark must neither replace the error that it may explain, nor fail a finished change.
       await outcomes.wait(goalOf).finally(() => noteUnreachableNames(flow, changed).catch(() => undefined))
-      if (after !== 'scale' && after !== 'restart') await awaitRoutes(flow, outcomes.services)
+      if (after !== 'scale') await awaitRoutes(flow, outcomes.services, after === 'restart' ? 'tasks' : 'routes')
       await warnOfLocalSnapshots(flow, outcomes.services).catch(() => undefined)
       await warnOfKeptFiles(flow, outcomes.services).catch(() => undefined)
       await warnOfImageVolumes(flow, outcomes.services).catch(() => undefined)

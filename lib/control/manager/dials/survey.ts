@@ -15,9 +15,11 @@ import {
   spareVoters,
 } from '../../../model/nodes/dials.js'
 import type { Node } from '../../../model/nodes/node.js'
+import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import type { Params, Result, Verb } from '../../../protocol/contract/control.js'
+import type { NodeLoad } from '../../../protocol/contract/nodes.js'
 import {
   type AskDial,
   type DialAnswer,
@@ -27,6 +29,7 @@ import {
 } from '../../../protocol/contract/peers/dials.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Store } from '../../../protocol/store/index.js'
+import { joined } from '../problem-facts.js'
 import { DialBook } from './book.js'
 
 export interface SurveyWorld {
@@ -40,6 +43,7 @@ export interface SurveyWorld {
   /** Node ids. */
   voters(): readonly string[]
   answering(): readonly string[]
+  load(node: string): NodeLoad | undefined
 }
 
 const lookMs = 1_000
@@ -103,21 +107,30 @@ export class Survey {
     const [voters, answering] = [this.#world.voters(), this.#world.answering()]
     // Every status asks, so this does not wait for the book to follow the records.
     const { cut, unknown } = judgePairs(voters, this.#book.notable)
-    const mayLose = Math.max(0, spareVoters(voters.length, answering, cut))
+    const working = this.#working()
+    const mayLose = Math.max(0, spareVoters(voters.length, working, cut))
+    const nameOf = (id: string): string => this.#world.store.view().node(id)?.name ?? id
+    const stalled = answering.filter((id) => !working.includes(id)).map(nameOf)
+    const why = joined(stalled.length > 0 && describeStall(stalled), cut.length > 0 && describeCut(cut, nameOf))
     return {
       voters: voters.length,
       reachable: answering.length,
       mayLose,
-      ...(cut.length > 0 && { why: describeCut(cut, (id) => this.#world.store.view().node(id)?.name ?? id) }),
-      ...(mayLose > 0 && spareVoters(voters.length, answering, [...cut, ...unknown]) < mayLose && { unknown: true }),
+      ...(why !== '' && { why }),
+      ...(mayLose > 0 && spareVoters(voters.length, working, [...cut, ...unknown]) < mayLose && { unknown: true }),
     }
+  }
+
+  /** The voters that can commit. One with a stalled disk still answers heartbeats. */
+  #working(): readonly string[] {
+    return this.#world.answering().filter((id) => !isStalled(this.#world.load(id)))
   }
 
   /** The cut pairs, if they would cost the quorum once this node has lost its vote. */
   fatalCuts(node: string): readonly Pair[] {
     const { voters, answering } = this.#world
     if (!answering().includes(node)) return []
-    const staying = answering().filter((id) => id !== node)
+    const staying = this.#working().filter((id) => id !== node)
     const { cut } = judgePairs(staying, this.book.notable)
     return spareVoters(voters().length - 1, staying, cut) < 0 ? cut : []
   }
@@ -144,7 +157,7 @@ export class Survey {
       head.deadlineMs * shareOfDeadline,
     )
     const dials = this.book.notable.filter(({ from, fault }) => fault !== undefined || !late.has(from))
-    return { answering: answering(), dials, untried: [...new Set([...late, ...book.untried()])] }
+    return { answering: this.#working(), dials, untried: [...new Set([...late, ...book.untried()])] }
   }
 
   /** Has the node dial the hubs, and dials the node unless it is a hub. Never rejects. */

@@ -39,6 +39,8 @@ export async function checkHosts(
   )
   const ops = reports.flatMap(({ node, problems }): Op[] => {
     const findings = problems.filter(({ text }) => hostReasonOf(text).code !== 'unchecked')
+    // An engine that does not respond is listed while that lasts. A recorded finding would outlive the repair.
+    if (findings.some(({ check, text }) => check === 'rights' && hostReasonOf(text).code === 'other')) return []
     const isNews = findings.length > 0 || (problems.length === 0 && store.view().hostCheck(node) !== undefined)
     return isNews ? [{ op: 'host.checked', node, findings }] : []
   })

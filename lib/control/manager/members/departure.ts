@@ -169,9 +169,9 @@ function viewOf(world: DepartureWorld): SuccessionView | undefined {
  * membership protocol shows that the peer left.
  */
 function stayingManagers({ node, store, pool, membership }: DepartureWorld): SuccessionView['staying'] {
-  return [...store.view().nodes()].flatMap(({ id, role, state, raftId, isStopping }) => {
+  return [...store.view().nodes()].flatMap(({ id, role, state, raftId, isStopping, isStalled }) => {
     const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
-    const stays = role === 'manager' && id !== node && isHere
+    const stays = role === 'manager' && id !== node && isHere && !isStalled
     return stays && raftId !== undefined ? [{ node: id, raftId, isStopping }] : []
   })
 }

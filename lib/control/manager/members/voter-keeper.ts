@@ -138,7 +138,7 @@ export class VoterKeeper {
         node,
         raftId,
         isEphemeral: record.isEphemeral === true,
-        isAnswering: isSelf || nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId),
+        isAnswering: isSelf || (!record.isStalled && (nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId))),
         isCaughtUp: isSelf || isCaughtUp(status, raftId),
         // A leader hands over only once its own flag is committed. Otherwise stopping managers would keep electing each other.
         isStopping: isSelf ? record.isStopping === true && this.#world.isStopping() : hasStopped || record.isStopping === true,

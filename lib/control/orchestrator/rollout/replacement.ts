@@ -9,6 +9,7 @@ import { trialFromMs } from '../../../model/tasks/rollout.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import { hasRoomFor, hasRoomInPlaceOf, volumeGiverOf } from '../../../scheduler/index.js'
+import { waitsForDisk } from '../stalled-nodes.js'
 import { inOrderOfGoing, judgeStops } from '../stops/judge.js'
 import { isServing, leavesAtShutdown, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
@@ -82,6 +83,7 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
     policy.order === 'start-first' &&
     (tally.doubled > cramped.length || (cramped.length > 0 && tally.waitsUntil(tally.drainedAtMs)))
   const needsItsRoom = ({ task, successor }: Replacement): boolean => {
+    if (view.node(task.node ?? '')?.isStalled) return false
     const homes = [
       ...homesOfTask(view, successor).map(({ node }) => node),
       ...(successor.pinnedNode ? [successor.pinnedNode] : []),
@@ -90,7 +92,9 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
     if (homes.length === 0 && volumeGiverOf(view, successor)?.handle !== task.handle) return false
     return homes.every((node) => node === task.node) && hasRoomInPlaceOf(view, service, spec, task, () => true)
   }
-  const prepared = tally.replacements.filter(({ successor }) => successor.desired === 'ready' && successor.observed === 'ready')
+  const prepared = tally.replacements.filter(
+    ({ successor }) => successor.desired === 'ready' && successor.observed === 'ready' && !waitsForDisk(view, successor),
+  )
   const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))].map(({ task }) => task)
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
   const { going: tasks, spared, why } = judgeStops(context.standings, paced, 'replace')

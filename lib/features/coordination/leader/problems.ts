@@ -4,12 +4,15 @@ import { type Answer, closed, headOf, recovered, unknown } from '../../../contro
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
 import { failedRuns } from '../../../model/apps/failed-runs.js'
 import { type DutyRecord, nameKey } from '../../../model/apps/lease.js'
+import { span } from '../../../model/nodes/host-measures.js'
 import { inNamespace, namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
 
 /** Work that failed again and again may have recovered once it has run this much longer than twice its last attempt. */
 const recoveredMs = 5_000
 /** A process gives up its claim for a moment between two attempts. After this time, a duty without claims is history. */
 const unclaimedMs = 35_000
+/** A run that overlaps the next time by less is only slow. */
+const overrunMs = 60_000
 
 const kindWords = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
 
@@ -17,7 +20,7 @@ export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty 
 
 function* findDuties(facts: Facts): Generator<Found> {
   for (const duty of facts.view.leases.duties()) {
-    const problem = ofDuty(facts, duty) ?? ofLostRun(facts, duty)
+    const problem = ofDuty(facts, duty) ?? ofLostRun(facts, duty) ?? ofHungRun(facts, duty)
     if (problem !== undefined) yield problem
   }
 }
@@ -61,6 +64,21 @@ function ofLostRun({ view }: Facts, duty: DutyRecord): Found | undefined {
     remedy: "set missed: 'run-once' to repeat such runs, or schedule long work in a queue",
     scope: namespaceOf(duty),
     sinceMs: last.endedMs,
+  }
+}
+
+function ofHungRun({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
+  const [run, skip] = [duty.runs[0], duty.skips?.[0]]
+  if (run?.outcome !== 'running' || skip?.why !== 'busy' || skip.toMs <= run.startedMs) return undefined
+  return {
+    id: `duty/${namespaceOf(duty)}/${duty.name}`,
+    kind: 'duty',
+    severity: 'warning',
+    title: `Schedule ${qualifiedName(duty, duty.name)} misses its times`,
+    detail: `its run on ${view.node(run.node)?.name ?? 'a client'} has not finished after ${span(wallMs - run.startedMs)}`,
+    remedy: 'restart that process if the run hangs; timeoutMs ends such runs',
+    scope: namespaceOf(duty),
+    graceMs: overrunMs,
   }
 }
 

@@ -16,6 +16,7 @@ import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import { type Facts, listedWarning } from './findings.js'
 import { findHosts } from './hosts.js'
+import { findScope, withOutages } from './outages.js'
 import { findOverload } from './overload.js'
 import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
@@ -83,7 +84,7 @@ async function findAll(
   const status = await cluster.clusterStatus(call)
   const nodes = items.map((node) => (node.id === next?.id ? next : node)) // a very long list omits some details of each node
   const nowMs = flow.clock.wallMs()
-  return [
+  const findings = [
     ...findSafety({ status, nodes, isStale: stale, authority, dials, next: next?.id, isHealthCheck: health === true, nowMs }),
     ...findOverload(nodes, problems),
     ...hosts,
@@ -92,6 +93,7 @@ async function findAll(
     ...services,
     ...copies,
   ]
+  return [...(health ? withOutages(findings, problems) : findings), ...findScope(await list.catch(() => undefined))]
 }
 
 function withoutDials(error: unknown): Facts['dials'] {

@@ -11,6 +11,7 @@ import { portsOf } from '../../../model/nodes/dials.js'
 import { type HostMeasure, hostMeasures, isPast, span } from '../../../model/nodes/host-measures.js'
 import { lockedOutRemedy } from '../../../model/nodes/node.js'
 import { remedyUnlessLagging } from '../../../model/nodes/overload.js'
+import { describeStall, isStalled, stallRemedy } from '../../../model/nodes/stalled-disk.js'
 import { describeQuorum } from '../../../model/reasons/finding.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { Finding } from '../../../protocol/contract/insight/doctor.js'
@@ -37,11 +38,13 @@ export function findSafety(given: Facts): readonly Finding[] {
 /** More than half of the voters must answer while the peer is away. */
 function findQuorum(facts: Facts): Finding {
   const { status, nodes, isStale, next } = facts
-  const { voters, reachable } = status.quorum
+  const { voters } = status.quorum
+  const reachable = Math.max(0, status.quorum.reachable - stalledVoters(facts).length)
   const needed = Math.floor(voters / 2) + 1
   const stopping = nodes.find(({ id }) => id === next)
   const isVoting = stopping?.raft === 'leader' || stopping?.raft === 'voter'
-  const isMissed = !facts.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down'))
+  const isMissed =
+    !facts.isHealthCheck && (stopping === undefined || (isVoting && stopping.state !== 'down' && !isStalled(stopping.load)))
   const isLed = !status.stale && !isStale
   if (!isLed || reachable - Number(isMissed) < needed)
     return findingOf('quorum', '', [
@@ -56,7 +59,15 @@ function findQuorum(facts: Facts): Finding {
   return finding.state === 'fine' ? finding : { ...finding, text: `${text}; ${finding.text}` }
 }
 
-function quorumRemedy({ nodes, status }: Facts, isLed: boolean): string {
+/** The voters that respond, but cannot commit. */
+function stalledVoters({ nodes }: Facts): readonly Node[] {
+  return nodes.filter(({ raft, state, load }) => (raft === 'leader' || raft === 'voter') && state === 'ready' && isStalled(load))
+}
+
+function quorumRemedy(facts: Facts, isLed: boolean): string {
+  const { nodes, status } = facts
+  const stalled = stalledVoters(facts)
+  if (stalled.length > 0) return `${describeStall(nodeNames(stalled))}; repair or restart ${namesOf(stalled)} first`
   const isWhole = status.quorum.reachable === status.quorum.voters
   const away = nodes.filter(({ role, state }) => role === 'manager' && state !== 'ready')
   if (isWhole && !isLed && status.quorum.why === undefined)
@@ -166,6 +177,11 @@ function findSyncs(facts: Facts): Finding {
     check: 'log',
     fine: (most) => `written and synced within ${span(most)}`,
     without: 'nothing was written yet',
+    more: remarkOn(
+      facts.nodes.filter(({ load }) => isStalled(load)),
+      'disks-stalled',
+      stallRemedy,
+    ),
   })
 }
 

@@ -35,6 +35,9 @@ export class LocalNotices implements NoticeBook {
   async record(began: readonly Notice[]): Promise<void> {
     this.#notices = began
     const value = Buffer.from(JSON.stringify({ receiver: this.#receiver, notices: began }))
-    await this.#storage.batch([began.length === 0 ? { type: 'delete', key } : { type: 'put', key, value }], { sync: true })
+    // A hung or full disk must not hold up the next alert. Without the record, a restart repeats this one or omits its end.
+    this.#storage
+      .batch([began.length === 0 ? { type: 'delete', key } : { type: 'put', key, value }], { sync: true })
+      .catch(() => {})
   }
 }

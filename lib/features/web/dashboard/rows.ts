@@ -3,6 +3,7 @@
 import { commandText } from '../../../base/text/command-text.js'
 import { clipped } from '../../../model/event.js'
 import { abilitiesOf, driverOf, isContainer } from '../../../model/nodes/driver-abilities.js'
+import { describeScope } from '../../../model/problem.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { modeName } from '../../../model/spec/mode.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -190,7 +191,7 @@ export function eventRow(event: ClusterEvent): EventRow {
   return { id: String(id), atMs: at.getTime(), kind, name, action, detail, by, lines: lines.map(plainText) }
 }
 
-export function problemRows({ items, omitted, unchecked = [] }: ProblemList): ProblemRow[] {
+export function problemRows({ items, omitted, unchecked = [], limitedTo }: ProblemList): ProblemRow[] {
   const rows = items.map(
     (
       { id, severity, title, detail, remedy, since, stale = false, service, node, affects = [], crash, unknown },
@@ -220,6 +221,13 @@ export function problemRows({ items, omitted, unchecked = [] }: ProblemList): Pr
       id: 'unchecked',
       tone: 'off',
       detail: unchecked.join('; '),
+    })
+  if (limitedTo !== undefined)
+    rows.push({
+      ...remarkRow(rows.length, 'Not shown with this key'),
+      id: 'scope',
+      tone: 'off',
+      detail: describeScope(limitedTo),
     })
   return omitted === 0 ? rows : [...rows, remarkRow(rows.length, `${omitted} more problems are not listed`)]
 }

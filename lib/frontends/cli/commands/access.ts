@@ -58,7 +58,9 @@ async function create(
 }
 
 async function list(session: Session): Promise<ExitCode> {
-  const keys = await (await session.cluster()).access.list(session.call)
+  const { access } = await session.cluster()
+  // An older manager cannot name the caller's key.
+  const [keys, own] = await Promise.all([access.list(session.call), access.self(session.call).catch(() => undefined)])
   const hasExpired = ({ expiresAt }: AccessKey): boolean =>
     expiresAt !== undefined && expiresAt.getTime() <= session.world.clock.wallMs()
   const columns: readonly Column<AccessKey>[] = [
@@ -72,6 +74,7 @@ async function list(session: Session): Promise<ExitCode> {
     },
     { head: 'LAST USED', text: ({ lastUsedAt }) => minuteOf(lastUsedAt) },
     { head: 'CREATED BY', text: ({ createdBy }) => createdBy },
+    { head: 'CREATED', text: ({ id, createdAt }) => `${minuteOf(createdAt)}${id === own?.id ? ' (your key)' : ''}` },
   ]
   session.output.list(keys, columns, ({ id }) => id)
   return exitCodes.done

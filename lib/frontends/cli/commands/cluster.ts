@@ -36,6 +36,7 @@ async function status(session: Session): Promise<ExitCode> {
     problems: list.items,
     ...(list.omitted > 0 && { problemsOmitted: list.omitted }),
     ...(list.unchecked && { problemsUnchecked: list.unchecked }),
+    ...(list.limitedTo !== undefined && { problemsLimitedTo: list.limitedTo }),
   }
   const backup = backups === undefined ? [] : backupLines(backups, session.world.clock.wallMs())
   const whole = { ...answer, ...problems, ...(backup.length > 0 && { backups }) }

@@ -25,10 +25,10 @@ export function addDoctorCommand(program: Command, act: Act): void {
       'only check host permissions, firewall and container DNS, and exit 1 on a warning; checks this machine if no peer is running',
     )
     .addOption(
-      new Option('--health', 'check the cluster as it is, without asking whether a node can be stopped').conflicts([
-        'host',
-        'report',
-      ]),
+      new Option(
+        '--health',
+        'check the cluster as it is, and exit 1 during an outage; does not ask whether a node can be stopped',
+      ).conflicts(['host', 'report']),
     )
     .addOption(new Option('--report <file>', 'write diagnostic data for a bug report, without secrets').conflicts('host'))
     .action(

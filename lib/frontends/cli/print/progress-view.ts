@@ -105,8 +105,9 @@ export class Lines implements View {
   #nameEnding(said: Said): void {
     said.cancelNaming = undefined
     for (const rest of said.last.ending ?? []) {
-      if (said.named.has(rest.task)) continue
-      said.named.add(rest.task)
+      const key = `${rest.task} ${rest.obstacle}`
+      if (said.named.has(key)) continue
+      said.named.add(key)
       this.#say(endingText(rest))
     }
   }
@@ -172,9 +173,9 @@ function reasonText({ phase, reason }: Progress): string | undefined {
   return reason && `${phase === 'rolling-back' ? 'is rolling back' : 'is blocked'}: ${reason}`
 }
 
-function endingText({ name, node, isKept }: TaskRest): string {
+function endingText({ name, node, isKept, obstacle = 'its process has not exited yet' }: TaskRest): string {
   if (isKept) return `${name} still runs on ${node}, until it is replaced or, if it is a migration, has finished`
-  return `${name} is stopping on ${node}: its process has not exited yet`
+  return `${name} is stopping on ${node}: ${obstacle}`
 }
 
 function awayText(name: string, node: string): string {

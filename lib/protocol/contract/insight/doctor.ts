@@ -9,7 +9,7 @@ export interface DoctorOptions extends Call {
   readonly node?: string | undefined
   /** With `hosts`, only tests the rights, the firewall and the names that containers need, on `node` or on all nodes. */
   readonly only?: 'hosts' | undefined
-  /** Checks the cluster as it is, instead of whether a peer may stop. It excludes `node` and `only`. Default false. */
+  /** Checks the cluster as it is, instead of whether a peer may stop. An outage fails it. It excludes `node` and `only`. Default false. */
   readonly health?: boolean | undefined
 }
 

@@ -30,6 +30,11 @@ export interface Problem {
     | 'webhook'
   /** `critical`: clients fail or nothing can be changed, or one more failure leads to that. `warning`: it needs attention. */
   readonly severity: 'critical' | 'warning'
+  /**
+   * Set if clients fail now. A critical problem without it has only cost redundancy.
+   * @since 0.9.0
+   */
+  readonly outage?: boolean
   /** One line that names what is wrong, such as `web runs 0 of 3 tasks`. */
   readonly title: string
   /** The cause, as far as it is known. It may quote a task's or an app's own words, and may be empty. */
@@ -68,6 +73,11 @@ export interface ProblemList {
   readonly unchecked?: readonly string[]
   /** The time up to which the list is complete: now, unless it is stale. Absent if that is not known. */
   readonly asOf?: Date
+  /**
+   * Set if the list leaves out the nodes and the cluster itself. It names the namespace that it covers, or is `*` for all.
+   * @since 0.9.0
+   */
+  readonly limitedTo?: string
 }
 
 /** Where `webhook.set` sends problems, and the secret that signs them. */

@@ -42,6 +42,8 @@ export interface OwnHealth {
   readonly diskFreeBytes?: number
   /** Managers only: the time to write and sync the Raft log, as a moving average rounded up to whole milliseconds. */
   readonly syncMs?: number
+  /** See `NodeLoad`. */
+  readonly writeAgeMs?: number
   /** Whether this node can exchange datagrams with other nodes. Absent if datagrams are disabled. */
   readonly datagrams?: boolean
   /** When the node's certificate expires, in milliseconds since 1970. */
@@ -75,6 +77,8 @@ export interface LoadRow extends OwnHealth {
   readonly sustainedLagMs?: number
   /** The node's own clock when it wrote this row, in milliseconds since 1970. Absent: release 0.1.0. */
   readonly wallMs?: number
+  /** Set in the last report of a peer that exits because a disk write has failed. */
+  readonly diskError?: string
 }
 
 /** The longest text in a row. */
@@ -113,6 +117,7 @@ export const readLoadRow = object({
   sustainedLagMs: optional(natural),
   diskFreeBytes: optional(natural),
   syncMs: optional(natural),
+  writeAgeMs: optional(natural),
   datagrams: optional(boolean),
   certificateEndsMs: optional(moment),
   closedPorts: optional(refine(array(closedPort), (ports) => ports.slice(0, closedPortsMax))),
@@ -121,6 +126,7 @@ export const readLoadRow = object({
   nodeVersion: optional(refine(string, (version) => version.slice(0, 16))),
   mtu: optional(object({ host: natural, containers: natural })),
   wallMs: optional(moment),
+  diskError: optional(shortened),
 }) as Reader<LoadRow>
 
 type Reported = Omit<TaskReport, 'id' | 'reason'> & { readonly reason?: unknown }

@@ -72,7 +72,14 @@ export class EngineWatch {
 
   /** Checks now, and periodically from then on. Never rejects. */
   check(): Promise<void> {
-    this.#checking ??= this.#probe().then((status) => {
+    if (this.#checking !== undefined) return this.#checking
+    this.stop()
+    // Requests have deadlines, but a query of a hung disk has none.
+    this.#timer = setTimeout(() => {
+      this.#status = { ...this.#status, trouble: "the Docker engine's disk does not respond" }
+      this.#checked(true)
+    }, 4 * answerWithinMs).unref()
+    this.#checking = this.#probe().then((status) => {
       this.#checking = undefined
       this.stop()
       if (this.#engine.isClosed) return

@@ -8,6 +8,7 @@ import { abortable } from '../../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
 import { withoutCapabilities } from './drop-capabilities.js'
+import { resetOomScore } from './oom-score.js'
 import { offersTerminals, onTerminal, resizerOf } from './terminal.js'
 
 /**
@@ -31,6 +32,7 @@ export async function execBeside(
     detached: true,
     stdio: terminal ? ['pipe', 'pipe', 'pipe', 'pipe'] : 'pipe',
   }) as ChildProcessWithoutNullStreams
+  resetOomScore(child.pid)
   await once(child, 'spawn').catch((error: unknown) => {
     throw execRefusal(`cannot run ${file}: ${messageOf(error)}`, { cause: error })
   })

@@ -9,6 +9,7 @@ import { deferred } from '../../../base/async/deferred.js'
 import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import type { ReadyCommand } from './command.js'
 import { withoutCapabilities } from './drop-capabilities.js'
+import { resetOomScore } from './oom-score.js'
 import type { OutputPipe } from './output-pipes.js'
 import { exitStatusOf } from './proc-table.js'
 import { underReaper } from './reaper.js'
@@ -66,6 +67,7 @@ export async function startProcess(start: TaskStart): Promise<TaskProcess> {
       detached: true, // its own session and process group, out of reach of the terminal's Ctrl-C
       stdio: [attach ? 'pipe' : 'ignore', ...outputs, ...((reaped ?? terminal) === undefined ? [] : (['pipe'] as const))],
     })
+    resetOomScore(child.pid)
     const { started, exited } = reaped === undefined ? followChild(child, start) : followReaper(child, start)
     await started
     // A later error, such as a signal that could not be sent, must not crash the host.

@@ -1,4 +1,4 @@
-/** How long a kept proxy goes on without its peer. Pure. */
+/** What a kept proxy does without its peer. Pure. */
 import { keptWaitMs } from '../../../model/tasks/outliving.js'
 
 export interface Alone {
@@ -14,4 +14,21 @@ export interface Alone {
 /** A node that only passes clients on has no container to end with. It serves for as long as the cluster waits for a peer. */
 export function staysAlone({ containers, hadContainers, servesOtherNodes, aloneMs }: Alone): boolean {
   return containers > 0 || (!hadContainers && servesOtherNodes && aloneMs < keptWaitMs)
+}
+
+/** A peer's restart is shorter, and its clients are better held than refused. */
+const closeAfterMs = 10_000
+
+/**
+ * Whether to close the public ports on which nothing works. Without its peer a proxy learns of no new task. A refused connection
+ * makes clients try another server, and an error response does not.
+ */
+export function closesDeadPorts({
+  aloneMs,
+  hasOtherNodes,
+}: {
+  readonly aloneMs: number
+  readonly hasOtherNodes: boolean
+}): boolean {
+  return hasOtherNodes && aloneMs >= closeAfterMs
 }

@@ -110,6 +110,7 @@ export class Lifetime {
     if (this.#proxy.isDone()) void this.#end()
     if (this.#alone === undefined || this.#isEnding) return
     this.#proxy.forgetEnded()
+    this.#proxy.closeDeadPorts(performance.now() - this.#alone.sinceMs)
     // Without its socket no peer can ever reach this proxy again, and its ports would block the next cluster.
     if (!this.#stays() || !existsSync(this.#kept?.path ?? '')) void this.#end()
   }

@@ -15,6 +15,10 @@ import { ignore, reset } from './splice.js'
 export interface Wanted extends PortClaim {
   /** Any peer of the cluster on this host may serve the port for the others. */
   readonly isShared: boolean
+  /** Whether anything on this public port works, given a test for a service's id. */
+  works?(isServed: (service: string) => boolean): boolean
+  /** Called while the port is suspended, to send its remaining clients elsewhere. */
+  dismissClients?(): void
   /** Takes a TCP connection, which is paused and may be half open. The function of the latest `want` is used. */
   onConnection?(client: Socket): void
   /** Takes the UDP socket, each time the port is opened. */
@@ -54,6 +58,8 @@ export class Listeners {
   readonly #byOwner = new Map<string, Map<string, PortListener>>()
   #isAllowed: (port: Wanted) => boolean = () => true
   #isFrozen = false
+  readonly #wanted = new Map<string, readonly Wanted[]>()
+  #isSuspended: (port: Wanted) => boolean = () => false
 
   constructor(world: ListenersWorld) {
     this.#world = world
@@ -62,7 +68,9 @@ export class Listeners {
   /** Sets all ports of one owner. Closing a port leaves its TCP connections open. */
   want(owner: string, ports: readonly Wanted[]): void {
     if (this.#isFrozen && ports.some(this.#isAllowed)) return
-    const wanted = new Map(ports.filter(this.#isAllowed).map((port) => [formatClaim(port), port]))
+    this.#wanted.set(owner, ports)
+    const open = ports.filter((port) => this.#isAllowed(port) && !this.#isSuspended(port))
+    const wanted = new Map(open.map((port) => [formatClaim(port), port]))
     const listeners = this.#byOwner.get(owner) ?? new Map<string, PortListener>()
     this.#byOwner.set(owner, listeners)
     for (const [key, listener] of listeners) {
@@ -98,6 +106,15 @@ export class Listeners {
     this.clients.add(client.on('error', ignore), client)
     if (isFull) reset(client)
     return !isFull
+  }
+
+  /** Closes these ports, and opens the other wanted ones again. */
+  suspend(isSuspended: (port: Wanted) => boolean): void {
+    this.#isSuspended = isSuspended
+    for (const [owner, ports] of this.#wanted) {
+      this.want(owner, ports)
+      for (const port of ports.filter(isSuspended)) port.dismissClients?.()
+    }
   }
 
   /** Closes all ports for good. */

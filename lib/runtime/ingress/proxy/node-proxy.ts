@@ -17,6 +17,7 @@ import type { Gateway } from '../gateway-protocol.js'
 import type { Handle } from '../handles.js'
 import type { OtherNodes } from '../other-nodes.js'
 import type { Ticket } from '../tickets.js'
+import { closesDeadPorts } from './alone.js'
 import { withAwayTasks } from './away-tasks.js'
 import type { ProxyContext, ProxyPart } from './context.js'
 import { Counters } from './counters.js'
@@ -262,6 +263,7 @@ export class NodeProxy {
 
   peerReturned(): void {
     this.#reported = undefined
+    this.#context.listeners.suspend(() => false)
     if (this.#phase === 'serving') this.#virtual.thaw()
   }
 
@@ -277,6 +279,15 @@ export class NodeProxy {
     for (const [id, { pid }] of this.#context.local.all) if (!isRunning(pid)) this.setTask(id, undefined)
     for (const [id, { running, isStarting }] of this.#virtual.containers)
       if (!isStarting && !isRunning(running?.pid)) this.setContainer(id, undefined).catch(ignore) // nobody can be told
+  }
+
+  /** See `closesDeadPorts`. Called repeatedly, so a port opens again when a tunnel returns. */
+  closeDeadPorts(aloneMs: number): void {
+    const { catalog, balancer, local, listeners } = this.#context
+    const closes = closesDeadPorts({ aloneMs, hasOtherNodes: (this.#otherNodes?.addresses.size ?? 0) + this.#tunnels.size > 0 })
+    const isReached = ({ id, node }: CatalogTask): boolean =>
+      balancer.isOffered(id) && (local.all.has(id) || this.#tunnels.reaches(node))
+    listeners.suspend((port) => closes && port.works?.((service) => catalog.ready(service).some(isReached)) === false)
   }
 
   servesOtherNodes(): boolean {

@@ -76,6 +76,7 @@ export class PublishedPorts implements ProxyPart {
     return {
       ...claim,
       isShared: to.task === undefined,
+      works: (isServed) => to.task !== undefined || isServed(to.service),
       onConnection: (client) =>
         proxyProtocol === undefined
           ? forwardTcp(this.#context, client, to)

@@ -7,6 +7,7 @@ import { amountOf, ofKind } from '../../../../model/nodes/generic.js'
 import type { Node as NodeRecord } from '../../../../model/nodes/node.js'
 import { returnsUntilMs } from '../../../../model/nodes/node.js'
 import { nodeReason } from '../../../../model/nodes/node-status.js'
+import { describeDiskError, describeStall } from '../../../../model/nodes/stalled-disk.js'
 import type { TaskReason } from '../../../../model/reasons/task.js'
 import type { Autoscaled } from '../../../../model/spec/autoscale.js'
 import { isFailing, isUnready } from '../../../../model/spec/health.js'
@@ -29,6 +30,7 @@ import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.j
 import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
 import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, slotEnd, unreadyTasksOf } from '../../../orchestrator/index.js'
+import { waitsForDisk } from '../../../orchestrator/stalled-nodes.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
 
@@ -38,6 +40,8 @@ export interface LiveFacts {
   leaderNode(): string | undefined
   raftRole(raftId: number): Node['raft']
   load(node: string): ReportedLoad | undefined
+  /** The failed write after which the node's peer exited, if this manager has heard of one. */
+  diskError?(node: string): string | undefined
   /** Set while no leader can record a node's silence: whether the node does not answer this manager. */
   readonly isSilent?: ((node: NodeRecord) => boolean) | undefined
   /** Why a pending task is not placed; known on the leader. */
@@ -153,10 +157,23 @@ export function presentTask(view: View, task: TaskRecord, facts: LiveFacts): Tas
 /** What the manager knows beyond the task's last report. It never hides a failing check. */
 function liveReasonOf(view: View, task: TaskRecord, facts: LiveFacts): TaskReason | undefined {
   if (task.observed === 'pending') return facts.pendingReason(task)
+  const obstacle = nodeObstacleOf(view, task)
+  if (obstacle !== undefined) return obstacle
   const held = heldUpdate(view, task)
   if (held !== undefined && !isFailing(task)) return held
   const detail = delayText(view, task)
   return detail === undefined ? undefined : { code: 'restart-delayed', detail }
+}
+
+/** Why the task's node cannot start or stop it. */
+function nodeObstacleOf(view: View, task: TaskRecord): TaskReason | undefined {
+  const node = isTerminal(task.observed) ? undefined : view.node(task.node ?? '')
+  if (node?.state !== 'ready') return undefined
+  if (rank(task.desired) <= rank('running'))
+    return waitsForDisk(view, task) ? { code: 'start-delayed', detail: describeStall([node.name]) } : undefined
+  const trouble = node.description?.driverStatus?.[view.spec(task.service, task.specVersion)?.task.driver ?? '']?.trouble
+  const detail = node.isStalled ? describeStall([node.name]) : trouble
+  return detail === undefined ? undefined : { code: 'node-unfit', detail }
 }
 
 function isCanary(view: View, task: TaskRecord): boolean {
@@ -236,6 +253,8 @@ const silentNode = { state: 'unknown', why: legacyNodeText['no-leader'], reason:
 
 export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Node {
   const troubles = node.state === 'ready' ? driverTroubles(node) : undefined
+  const diskError = node.state === 'ready' ? undefined : facts.diskError?.(node.id)
+  const exit = diskError && describeDiskError(diskError)
   const endsMs = returnsUntilMs(node)
   return {
     id: node.id,
@@ -250,6 +269,7 @@ export function presentNode(view: View, node: NodeRecord, facts: LiveFacts): Nod
     state: node.state,
     why: troubles ?? node.message,
     reason: troubles === undefined ? nodeReason(node) : { code: 'driver-problem', detail: troubles },
+    ...(exit && { why: exit, reason: { code: 'disk-error', detail: exit } }),
     leader: facts.leaderNode() === node.id,
     raft: node.raftId === undefined ? undefined : facts.raftRole(node.raftId),
     address: node.address,

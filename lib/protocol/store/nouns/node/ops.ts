@@ -27,6 +27,7 @@ import {
   nodesBytesMax,
   nodesMax,
 } from '../../../../model/nodes/node.js'
+import { stalledLevel } from '../../../../model/nodes/stalled-disk.js'
 import { isTerminal } from '../../../../model/tasks/task.js'
 import { withStatus } from '../../../../model/tasks/task-status.js'
 import type { Draft } from '../../draft.js'
@@ -196,6 +197,13 @@ export const nodeOps = {
         draft.write({ kind: 'node', key: id, record: { ...record, message: legacyNodeText['description-too-large'] } })
     },
   ),
+  /** Sets or clears `Node.isStalled`. Skips a node that was removed meanwhile. */
+  'node.stalled': operation({ level: stalledLevel, fields: { id: string, isStalled: boolean } }, (draft, { id, isStalled }) => {
+    const was = draft.tables.node(id)
+    if (was === undefined) return
+    const { isStalled: _, ...rest } = was
+    draft.write({ kind: 'node', key: id, record: isStalled ? { ...rest, isStalled } : rest })
+  }),
   /** The node's unfinished tasks become orphaned, and its id is refused permanently. */
   'node.remove': operation({ level: 1, fields: { id: string } }, removeNode),
   /** Deletes the listed nodes that are ephemeral workers and down. Their ids are refused until their certificates expire. */

@@ -107,6 +107,7 @@ function describeNode(was: Node | undefined, now: Node | undefined, note: Note):
   if (role !== was.role) note('node', role === 'manager' ? 'promoted' : 'demoted', name)
   if (availability !== was.availability) note('node', 'updated', name, `availability ${availability}`)
   if (now.shutdownAtMs !== undefined && was.shutdownAtMs === undefined) note('node', 'updated', name, 'host is shutting down')
+  if (now.isStalled !== was.isStalled) note('node', 'updated', name, now.isStalled ? 'disk stalled' : 'disk recovered')
   const labels = changedKeys(was.labels, now.labels)
   if (labels.length > 0) note('node', 'updated', name, `labels ${labels.join(', ')}`)
 }

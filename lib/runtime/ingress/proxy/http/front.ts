@@ -99,9 +99,13 @@ export class Front {
     for (const [socket, { open }] of this.#clients) if (open.size === 0) socket.destroySoon()
   }
 
-  /** Cuts nothing. Each client is sent to a new connection: by its next response, or by GOAWAY. */
   retire(): void {
     this.#isRetired = true
+    this.dismissClients()
+  }
+
+  /** Cuts nothing. Each client is sent to a new connection: by its next response, or by GOAWAY. */
+  dismissClients(): void {
     for (const client of this.#http2Clients) client.finish()
     for (const { open } of this.#clients.values()) for (const response of open) response.shouldKeepAlive = false
   }

@@ -162,8 +162,18 @@ export class HttpRoutes implements ProxyPart {
       isTrusted: this.#context.isTrusted,
       serve: (downstream, origin) => this.#serve(downstream, origin),
     })
-    return { ...this.claimOf(scheme), isShared: true, onConnection: (client) => void this.#front?.accept(client, scheme) }
+    return {
+      ...this.claimOf(scheme),
+      isShared: true,
+      onConnection: (client) => void this.#front?.accept(client, scheme),
+      works: (isServed) => this.#services.some(({ id, routes }) => isServed(id) || routes?.some(this.#redirectsOutside)),
+      dismissClients: () => this.#front?.dismissClients(),
+    }
   }
+
+  /** A redirect needs no task, unless it leads to another route of the cluster. */
+  readonly #redirectsOutside = ({ redirectTo = '' }: ResolvedRoute): boolean =>
+    URL.canParse(redirectTo) && this.#index.ofHost(new URL(redirectTo).hostname).length === 0
 
   /** Behind address translation, the local address is not the address that the client used. */
   #hostAt(local: string): string {

@@ -1,0 +1,42 @@
+/** Finds the services whose replicas have all ended up on one node, although another could take some. Pure. */
+
+import { type Answer, askService, closed, recovered } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import { obstacleOf } from '../../control/orchestrator/rebalance/obstacles.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+import { Mover } from '../../scheduler/index.js'
+
+/** A node that has just returned may fail again, and a rolling restart of the hosts moves the tasks once more. */
+const graceMs = 30_000
+
+export function* findLostSpread({ view, nowMs }: Facts): Generator<Found> {
+  if (view.nodeCount() < 2) return
+  const mover = new Mover(view, nowMs)
+  for (const service of view.services()) {
+    const running = view.runningOfService(service.id)
+    if (running.size !== 1 || service.spec.placement?.rebalance) continue
+    const [[nodeId, count]] = [...running] as [[string, number]]
+    const [node, spec] = [view.node(nodeId), view.spec(service.id, service.specVersion)]
+    if (count < 2 || node === undefined || spec === undefined || obstacleOf(view, service, spec) !== undefined) continue
+    // A cluster that has only grown since the service began has lost nothing.
+    if (![...view.tasksOfService(service.id)].some((task) => task.node !== undefined && task.node !== nodeId)) continue
+    if (mover.movesFor(service, spec, { most: 0 }).count === 0) continue
+    yield {
+      id: `spread/${service.id}`,
+      kind: 'tasks',
+      severity: 'warning',
+      title: `All ${count} replicas of ${qualifiedName(service, spec.name)} run on ${node.name}`,
+      detail: 'they were moved there while other nodes were unavailable; if that node fails, the service is down',
+      remedy: `run skein service rebalance ${spec.name}, or set placement.rebalance: true`,
+      scope: namespaceOf(service),
+      service: service.id,
+      graceMs,
+    }
+  }
+}
+
+export function endOfLostSpread(facts: Facts, id: string): Answer {
+  return askService(facts, id, () =>
+    facts.view.runningOfService(id).size > 1 ? recovered : closed('its replicas cannot be spread now'),
+  )
+}

@@ -1,0 +1,21 @@
+/** Judges whether a node's disk has stopped taking writes, for the quorum, the planners and `doctor`. Pure. */
+
+import { stalledAfterMs } from '../../base/storage/disk-watch.js'
+import { listOf } from './host-measures.js'
+
+/** The first feature level with `Node.isStalled`. */
+export const stalledLevel = 9
+
+export function isStalled(load: { readonly writeAgeMs?: number } | undefined): boolean {
+  return (load?.writeAgeMs ?? 0) >= stalledAfterMs
+}
+
+export function describeStall(names: readonly string[]): string {
+  return names.length === 1 ? `the disk of ${names[0]} takes no writes` : `the disks of ${listOf(names)} take no writes`
+}
+
+export const stallRemedy = "check that host's storage and kernel log (dmesg); if the disk does not recover, reboot the host"
+
+export function describeDiskError(error: string): string {
+  return `its peer exited because it could not write to its disk: ${error}`
+}
