@@ -7,7 +7,7 @@ import { deferred } from '../../lib/base/async/deferred.js'
 import type { Client } from '../../lib/index.js'
 import { nodeFiles } from '../../lib/raft/wal/index.js'
 import type { Place } from '../cluster/places.js'
-import { eventually, pass, startCluster } from './support.js'
+import { connect, eventually, pass, startCluster } from './support.js'
 
 /** By directory, what each write waits for. */
 const gates = new Map<string, () => Promise<void>>()
@@ -64,6 +64,26 @@ for (const role of ['leader', 'follower', 'worker'])
     t.same(await titlesOf(client), [])
     t.match(await client.doctor({ node: other.name }), { safe: true })
   })
+
+await t.test("a client's watch leaves a follower whose disk hangs", async (t) => {
+  const { client, managers } = await startCluster(t)
+  const follower = managers.find(({ peer }) => !peer.leading) as Place
+  const watcher = await connect((await follower.peer.invite('manager')).replace(/@[^/?#]*/, `@${follower.peer.address}`))
+  t.teardown(() => watcher.stop())
+  let seen: unknown
+  const watching = (async () => {
+    for await (const change of watcher.watch({ kinds: ['service'] })) if (change.type === 'set') return change.object
+    return undefined
+  })()
+  void watching.then((service) => {
+    seen = service
+  })
+  await pass(1_000)
+  hang(t, follower)
+  await client.services.create({ name: 'web', task })
+  await pass(30_000)
+  t.match(seen, { name: 'web' })
+})
 
 await t.test('unstarted tasks go elsewhere, and never start on the stalled node', async (t) => {
   const { client, managers, workers } = await startCluster(t, { managers: 1, workers: 1 })

@@ -384,6 +384,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       appliedIndex,
       quorum: this.survey.quorum(),
       stale: leader === 0 || this.#isStopped,
+      ...(isStalled(this.#o.load(this.#o.node)) && { diskStalled: true }),
       level: levelOf(this.store.view().cluster),
     }
   }

@@ -42,6 +42,11 @@ export interface Status {
   /** True while the peer knows no leader. The other fields may then be out of date. */
   readonly stale: boolean
   /**
+   * Set on a manager whose disk takes no writes. It applies no changes, so clients move to another manager.
+   * @since 0.9.0
+   */
+  readonly diskStalled?: boolean
+  /**
    * The feature level that all managers support. Newer commands are unavailable until every manager is upgraded. Release 0.1.0
    * has level 1 and omits the field.
    */

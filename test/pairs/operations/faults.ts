@@ -96,6 +96,7 @@ function hungDisk(choose: (world: World) => World['leader']): Operation {
         world.tell(`FAULT hung disk ${host.name}`)
         const [end, unwatch] = [world.outages.begin(host.name, 'fault'), peer.watchDisk()]
         host.isHung = true
+        world.outages.look()
         await world.sleep(20_000)
         if (!(await isNamed()))
           world.judge.finds({ promise: 'candour', text: `the hung disk of ${host.name} is not named after 20 s` })

@@ -56,7 +56,7 @@ export class Outages {
     const world = this.#world
     const down = since(this.hosts, world.time.nowMs).filter(({ cause }) => cause !== 'drain')
     const failed = down.filter(isUnplanned).map(({ host }) => host)
-    const connected = world.hosts.filter(({ name, peer }) => peer !== undefined && !world.network.isCut(name))
+    const connected = world.hosts.filter(({ name, peer, isHung }) => peer !== undefined && !isHung && !world.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
     // The surplus of a scale-down gets no new visitors, however long it drains.
     const kept = world.serving().filter(({ slot }) => world.records.wanted.has(slot))

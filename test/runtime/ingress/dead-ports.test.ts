@@ -7,8 +7,8 @@ import type { CatalogService } from '../../../lib/model/traffic/catalog.js'
 import { otherNodesOf } from '../../../lib/runtime/ingress/other-nodes.js'
 import { closesDeadPorts } from '../../../lib/runtime/ingress/proxy/alone.js'
 import { NodeProxy } from '../../../lib/runtime/ingress/proxy/node-proxy.js'
-import { freePorts } from '../../cluster/support.js'
 import { eventuallyBy } from '../../support/eventually.js'
+import { freePorts } from '../../support/ports.js'
 
 const eventually = eventuallyBy(systemClock)
 
@@ -35,9 +35,14 @@ await t.test('a dead port closes beside a working one, and its failure to reopen
     await once(server, 'listening')
     return server
   }
-  proxy.setOtherNodes(otherNodesOf({ id: 'a', address: '127.0.0.1:1' }, [{ id: 'b', address: '127.0.0.1:2', state: 'alive' }], '127.0.0.1'))
+  proxy.setOtherNodes(
+    otherNodesOf({ id: 'a', address: '127.0.0.1:1' }, [{ id: 'b', address: '127.0.0.1:2', state: 'alive' }], '127.0.0.1'),
+  )
   proxy.setTask('db', { service: 'db', ports: [], ownHost: undefined })
-  const [services, tasks] = [[serviceOf('web', dead), serviceOf('db', working)], [taskOf('web', 'b'), taskOf('db', 'a')]]
+  const [services, tasks] = [
+    [serviceOf('web', dead), serviceOf('db', working)],
+    [taskOf('web', 'b'), taskOf('db', 'a')],
+  ]
   proxy.updateCatalog({ isComplete: true, services, tasks, removed: [] })
   await eventually('the ports are open', async () => proxy.ping())
 

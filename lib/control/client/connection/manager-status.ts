@@ -22,7 +22,7 @@ export async function statusOf(link: Link): Promise<Status | undefined> {
 /** True if this manager can get writes committed. A leader without a majority does not count, as it will soon step down. */
 export async function knowsLeader(link: Link): Promise<boolean> {
   const status = await statusOf(link)
-  if (typeof status?.leader !== 'string') return false
+  if (typeof status?.leader !== 'string' || status.diskStalled) return false
   const { leader, node, quorum } = status
   return leader !== node || quorum.reachable > quorum.voters / 2
 }

@@ -3,6 +3,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { retry, retryClassOf } from '../../../base/retry.js'
 import { setImmediate } from '../../../base/timers.js'
+import { isStalled } from '../../../model/nodes/stalled-disk.js'
 import { defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import { busyPauseMs } from '../../../protocol/contract/call.js'
@@ -51,7 +52,9 @@ export class ControlServer implements ControlCaller {
 
   constructor(world: ControlWorld, ofFeatures: FeatureHandlers) {
     this.#world = world
-    this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, () => world.leaderNode() !== undefined)
+    // A follower with a stalled disk applies nothing, so its watches would be silent.
+    const isLed = (): boolean => world.leaderNode() !== undefined && (world.leading() || !isStalled(world.load(world.node)))
+    this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, isLed)
     this.#handlers = { ...coreHandlers(world), ...ofFeatures }
     this.audit = new Auditor({ clock: world.clock, logger: world.logger, control: this, view: () => world.store.view() })
   }
