@@ -68,7 +68,7 @@ for (const role of ['leader', 'follower', 'worker'])
 await t.test("a client's watch leaves a follower whose disk hangs", async (t) => {
   const { client, managers } = await startCluster(t)
   const follower = managers.find(({ peer }) => !peer.leading) as Place
-  const watcher = await connect((await follower.peer.invite('manager')).replace(/@[^/?#]*/, `@${follower.peer.address}`))
+  const watcher = await connect((await follower.peer.invite('manager')).replace('@', `@${follower.peer.address},`))
   t.teardown(() => watcher.stop())
   let seen: unknown
   const watching = (async () => {

@@ -120,6 +120,8 @@ export class LinkCaller implements ControlCaller {
       }
       if (link !== undefined && isDisconnect(error)) lost = error
       if (lost !== undefined && 'isSentOnce' in traitsOf(verb)) throw unknownOutcome(verb, head.requestId, lost)
+      // A manager whose stop waits for a hung disk keeps its links open.
+      if (link?.isUp && isSkeinError(error, 'ERR_SKEIN_STOPPED')) void choice.better(link)
       const waitMs = backoffMs(retries, { firstMs: 50, maxMs: 500 }, random)
       const isLast = stopping.aborted || clock.now() + waitMs >= endMs
       if (isLast) throw writes && lost !== undefined ? unknownOutcome(verb, head.requestId, lost) : error
