@@ -21,6 +21,8 @@ import { slotsForEach } from './slot-troubles.js'
 const stuckMs = 10_000
 /** An ordinary wait for a dependency is over by then. A dependency also counts as stuck while its new task has no node yet. */
 const gateMs = 5_000
+/** With `overlap: 'replace'`, a run that hangs neither fails nor skips a time. */
+const replacedRunsMax = 3
 
 /** @param nodes The problems of nodes, by node id. */
 export function* findServices(facts: Facts, nodes: ReadonlyMap<string, Found>): Generator<Found> {
@@ -152,6 +154,12 @@ function ofJob({ view }: Facts, service: Service, { name, job, gate, why }: Show
   ) {
     const remedy = `see skein service logs ${name}; mode.deadlineMs stops a run that hangs`
     return { ...common, title: `Job ${subject} misses its schedule`, detail: skipped.why, remedy }
+  }
+  const lastEnded = runs.filter(({ state }) => state !== 'running').slice(-replacedRunsMax)
+  const replaced = lastEnded.filter(({ state, scheduledForMs }) => state === 'stopped' && scheduledForMs !== undefined)
+  if (job.state === 'running' && replaced.length === replacedRunsMax) {
+    const detail = `its last ${replacedRunsMax} runs were replaced before they finished`
+    return { ...common, title: `Job ${subject} never finishes`, detail, remedy: `see skein service logs ${name}` }
   }
   if (job.state === 'succeeded' || (job.state !== 'failed' && failures.length === 0)) return undefined
   return {

@@ -282,7 +282,11 @@ t.test('a request that fails without a 5xx status is an error too', async (t) =>
       { status: 499, durationMs: 5_000 },
       { requests: 1, errors: 1 },
     ],
-    [{ status: 499, durationMs: 4_999 }, undefined],
+    [
+      { status: 499, durationMs: 4_999 },
+      { requests: 0, errors: 0, unanswered: 1 },
+    ],
+    [{ status: 499, durationMs: 500 }, undefined],
   ] as const) {
     const counter = new CanaryCounter(catalog, 'one')
     counter.answered(task, outcome)
