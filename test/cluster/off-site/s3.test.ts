@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { inspect } from 'node:util'
 import t, { type Test } from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
+import { markTarget } from '../../../lib/features/backup/leader/stored-target.js'
 import { listRuns, verifyRun } from '../../../lib/features/backup/off-site/read-run.js'
 import { type Bucket, s3Target } from '../../../lib/features/backup/off-site/s3-target.js'
 import { groupOf, key, write } from '../../features/backup/off-site/support.js'
@@ -148,4 +149,39 @@ t.test('a full target fails the run, and keeps the earlier runs', async (t) => {
     [run],
   )
   await t.resolves(verifyRun(target, { key }))
+})
+
+t.test("a refusal has the provider's message, without the credentials and the location", async (t) => {
+  const { server, target } = await start(t)
+  const say = (message: string): Promise<unknown> => {
+    server.fault = (_, response) => refuse(response, 403, 'AccessDenied', `<Message>${message}</Message>`)
+    return target.get('a').catch((error: unknown) => inspect(error))
+  }
+  t.match(await say('Cannot download file, download cap exceeded.'), /Caps & Alerts \(403 AccessDenied: Cannot download file/)
+  const shown = await say('the-key-id\n(the-secret-key, Signature=f00d) may not read vault/shop/a')
+  t.match(shown, '403 AccessDenied: *** (***, Signature=***')
+  t.match(shown, 'may not read ***/***/a')
+  t.notMatch(shown, /the-key-id|the-secret-key|f00d/)
+})
+
+t.test('a target is accepted only if it lists what was written', async (t) => {
+  const { server, open, target } = await start(t)
+  const mark = (to = target) => markTarget({} as never, to, { isInUse: false, signal: new AbortController().signal })
+  const inRuns = () => [...server.objects.keys()].filter((name) => name.includes('runs/'))
+  for (const [path, advice] of [
+    ['vault', /remove the bucket's name from AWS_ENDPOINT_URL/],
+    ['%76ault', /was written, but is not listed/],
+  ] as const) {
+    const wrong = open({ endpoint: `${server.s3.endpoint}/${path}` })
+    await t.rejects(mark(wrong), advice)
+    await t.rejects(write(wrong, { volumes: { rows: Buffer.concat(body) } }), advice)
+    t.same(inRuns(), [], 'nothing stays to be billed')
+  }
+  server.fault = ({ key, request }, response) => {
+    if (key !== '') return false
+    if (!request.url?.includes('runs')) return refuse(response, 403, 'AccessDenied')
+    return inRuns().length === 0 && refuse(response, 404, 'NoSuchKey')
+  }
+  await t.resolves(mark(), 'a narrow policy, on a server that reports an empty folder as missing')
+  t.same(inRuns(), [])
 })

@@ -13,7 +13,7 @@ import type { PassphraseKey } from '../../../protocol/security/index.js'
 import { noSchedule } from '../../../protocol/store/nouns/backup/ops.js'
 import { markerKey, runsFolder } from '../off-site/layout.js'
 import { isDirectory, openTarget } from '../off-site/open-target.js'
-import { type Target, targetFault } from '../off-site/target.js'
+import { requireListed, type Target, targetFault } from '../off-site/target.js'
 
 export interface StoredTarget extends BackupTarget, PassphraseKey {
   readonly marker: string
@@ -95,6 +95,7 @@ export async function markTarget(
   await target.put(markerKey, [toBytes(marker)], signal)
   await target.list(runsFolder, signal)
   const { url } = target
+  if (!isDirectory(url)) await proveListing(target, signal)
   for (const id of isDirectory(url) ? world.managers().filter((each) => each !== world.node) : []) {
     const why = await world.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
       (seen) => (seen === marker ? undefined : 'does not see the same directory; mount it there, or use an s3: URL'),
@@ -108,4 +109,14 @@ export async function markTarget(
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'marker', reason: 'misconfigured' })
   }
   return marker
+}
+
+async function proveListing(bucket: Target, signal: AbortSignal): Promise<void> {
+  const listed = await bucket.list(markerKey, signal).catch(() => [])
+  if (listed.some(({ key }) => key === markerKey)) return
+  // Some servers list only whole folders, and a policy may allow only the folder of the backups.
+  const probe = `${runsFolder}probe-${randomUUID()}`
+  await bucket.put(probe, [toBytes('\n')], signal)
+  await requireListed(bucket, probe, signal)
+  await bucket.delete(probe, signal).catch(() => undefined) // a key that may not delete still makes backups
 }

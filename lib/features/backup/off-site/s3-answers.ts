@@ -57,9 +57,11 @@ export function isPassing(status: number, code: string): boolean {
   return [307, 408, 429].includes(status) || /^(?:RequestTimeout|OperationAborted|IncompleteBody|BadDigest)$/.test(code)
 }
 
-/** The server's own message is left out, because it may name the bucket or the key. */
-export function refusalIn(status: number, code: string): string {
+/** @param explanation The server's own message, without credentials and without the bucket's name. */
+export function refusalIn(status: number, code: string, explanation: string): string {
   const answer = `${status} ${code}`.trim()
-  const words = status === 507 ? fullWords : remedies.find(([codes]) => codes.test(answer))?.[1]
-  return `${words ?? "the server has refused the request; see the server's log"} (${answer})`
+  const byCode = status === 507 ? fullWords : remedies.find(([codes]) => codes.test(answer))?.[1]
+  // Backblaze B2 reports a cap as AccessDenied, and only its message tells the two apart.
+  const words = /\bcap exceeded/i.test(explanation) ? 'the account has reached a cap; raise it under Caps & Alerts' : byCode
+  return `${words ?? "the server has refused the request; see the server's log"} (${answer}${explanation && `: ${explanation}`})`
 }

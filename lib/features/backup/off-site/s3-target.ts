@@ -8,6 +8,7 @@ import type { Clock } from '../../../base/clock.js'
 import { codeOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
+import { providerMessage } from '../../../base/text/provider-message.js'
 import type { S3Access } from '../../../model/data/off-site.js'
 import { targetOutage } from './outages.js'
 import { type Answer, isPassing, pageIn, refusalIn, textIn } from './s3-answers.js'
@@ -39,6 +40,9 @@ const virtualHostsOnly = /^https?:\/\/(?:(?:s3\.)?oss-[-\w]+\.aliyuncs|cos\.[-\w
 
 export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Target {
   const { url, bucket, prefix, endpoint, accessKeyId = '', secretAccessKey = '', sessionToken } = place
+  // Viewers and webhooks see the errors of a schedule, and must not learn where the backups are.
+  const location = [url, bucket, prefix.slice(0, -1), encodeURI(prefix.slice(0, -1)), endpoint && new URL(endpoint).hostname]
+  const secrets = [accessKeyId, secretAccessKey, sessionToken, ...location]
   /** What the server's answers have taught. */
   const known = { region: place.region ?? 'us-east-1', skewMs: 0, hasAnswered: false }
 
@@ -87,15 +91,29 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
         if (value !== undefined) return value
         const code = /^\w{1,64}$/.exec(textIn(answer.body, 'Code'))?.[0] ?? ''
         if (answer.status === 404 && code === 'NoSuchKey' && request.method !== 'PUT') return undefined
-        if (answer.status >= 300) why = refusalIn(answer.status, code)
+        if (answer.status >= 300) why = refusalIn(answer.status, code, providerMessage(textIn(answer.body, 'Message'), secrets))
         if (answer.status >= 300 && !isPassing(answer.status, code)) {
           if (learnFrom(answer, code, attempt)) continue
-          throw targetFault(url, why, new Error(textIn(answer.body, 'Message')))
+          throw targetFault(url, why)
         }
       }
       if (attempt >= limits.attempts) throw targetOutage(url, `after ${attempt} attempts, ${why}`)
       await pause(clock, backoffMs(attempt - 1, limits, systemRandom), request.signal)
     }
+  }
+
+  /**
+   * Some servers report an empty folder as NoSuchKey. If the whole bucket is reported so too, the server has taken the bucket's
+   * name for a key. Cloudflare's dashboard shows an endpoint that causes this.
+   */
+  async function refuseBucketInEndpoint(signal: AbortSignal | undefined): Promise<void> {
+    if (endpoint === undefined) return
+    const { hostname, pathname } = new URL(endpoint)
+    if (!pathname.split('/').includes(bucket) && !hostname.startsWith(`${bucket}.`)) return
+    // A key may be limited to its prefix, so a refusal proves nothing.
+    const top = await ask({ method: 'GET', path: '?list-type=2&max-keys=1', signal }, () => true).catch(() => true)
+    if (top === undefined)
+      throw targetFault(url, "the server cannot list the bucket; remove the bucket's name from AWS_ENDPOINT_URL")
   }
 
   const pathOf = (key: string): string => (prefix + key).split('/').map(escaped).join('/')
@@ -113,6 +131,7 @@ export function s3Target(place: Bucket, clock: Clock, limits = usualLimits): Tar
         tokens.add(token)
         const path: string = `?list-type=2&prefix=${escaped(prefix + folder)}${token && `&continuation-token=${escaped(token)}`}`
         const page: ReturnType<typeof pageIn> = await ask({ method: 'GET', path, signal }, pageIn)
+        if (page === undefined) await refuseBucketInEndpoint(signal)
         for (const each of page?.objects ?? []) found.push({ ...each, key: each.key.slice(prefix.length) })
         token = page?.next
       }

@@ -16,7 +16,7 @@ export interface Target {
   put(key: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
   /** @param into A buffer that the target may fill, in place of a new one. A larger object may then read as empty. */
   get(key: string, signal?: AbortSignal, into?: Buffer): Promise<Uint8Array | undefined>
-  /** @param prefix Ends with a slash. */
+  /** @param prefix Ends with a slash, unless the target is a bucket. */
   list(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[]>
   /** A missing object is no error. */
   delete(key: string, signal?: AbortSignal): Promise<void>
@@ -33,4 +33,19 @@ export function targetFault(place: string, why: string, cause?: unknown): SkeinE
 
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'backup: aborted', { what: 'backup' }, { cause: signal.reason })
+}
+
+/** Deletes an object that was just written if the listing lacks it, since no clean-up would find it. @throws {SkeinError} ERR_SKEIN_STORAGE */
+export async function requireListed(target: Target, key: string, signal: AbortSignal): Promise<void> {
+  try {
+    const listed = await target.list(key.slice(0, key.lastIndexOf('/') + 1), signal)
+    if (listed.some((each) => each.key === key)) return
+    throw targetFault(
+      target.url,
+      'an object was written, but is not listed; for S3, check that AWS_ENDPOINT_URL names only the server, without a bucket',
+    )
+  } catch (error) {
+    await target.delete(key, signal).catch(() => undefined) // report the first error
+    throw error
+  }
 }

@@ -32,7 +32,7 @@ import { ObjectWriter } from './object-writer.js'
 import { outlastingOutages } from './outages.js'
 import { objectsIn } from './read-run.js'
 import { heartbeatMs, removeRun } from './retention.js'
-import { type Target, targetFault, throwIfAborted } from './target.js'
+import { requireListed, type Target, targetFault, throwIfAborted } from './target.js'
 
 export interface RunWorld {
   readonly caller: ControlCaller
@@ -76,6 +76,7 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
   const writer = new ObjectWriter({ target, run, head, key: key.key, signal })
   const stopHeartbeat = clock.every(heartbeatMs, () => void putHead(world.target).catch(() => undefined)) // the uploads report a fault
   try {
+    await requireListed(target, keyOf(run, headName), signal)
     // A job that ends between the state and its volume then runs again. In the other order, its work would be lost.
     const state = await repeated(world, writer, () => saveState(world, writer))
     world.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
