@@ -116,8 +116,10 @@ export function refusalWords(
   login: Pick<Credentials, 'username'> | undefined,
 ): string {
   if (type === 'missing') return `${driverPhrases.imageMissing} in ${registry}; check the name and the tag (${why})`
-  if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`
   const remedy = `run \`skein registry login ${registry}\``
+  if (/too ?many ?requests|rate limit|(?:HTTP|status:?) 429\b/i.test(why))
+    return `the rate limit of ${registry} is reached; try again later, or ${remedy} ${login ? 'with another account' : 'for a higher limit'} (${why})`
+  if (type !== 'denied') return `the registry ${registry} cannot be reached (${why})`
   if (login !== undefined)
     return `${driverPhrases.imageDenied} by ${registry} for ${login.username}; check the name, or ${remedy} again (${why})`
   return `${driverPhrases.imageDenied} by ${registry}: the image is not found, or needs credentials; check the name, or ${remedy} (${why})`

@@ -5,8 +5,10 @@ import { type DockerfileFacts, readDockerfile, withoutFrontend } from '../../../
 import { canonicalImage, parseImage, readImage } from '../../../../model/data/image.js'
 import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
+import type { ImageLedger } from '../images/image-ledger.js'
 import { pull } from '../images/image-pull.js'
 import { eventsOf, failureOf, inspectImage, loginsHeader } from '../images/image-requests.js'
+import { fetchSkippedLayers } from './base-layers.js'
 import { chooseBuilder, mayRetryClassic, platformArgs, platformOf } from './choose-builder.js'
 import { type ContextEntry, type ContextFile, fileEntry } from './context-file.js'
 import { LineJoiner } from './output.js'
@@ -31,11 +33,32 @@ export interface BuildJob extends BuildOrder {
 /** BuildKit's own limit. */
 const dockerfileBytesMax = 16 * 1024 ** 2
 
-export async function buildImage(job: BuildJob): Promise<void> {
+export async function buildImage(ledger: ImageLedger, job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
   const entries = await job.context.entries()
   const dockerfile = await withFrontend(job, await dockerfileOf(job, entries))
   const facts = readDockerfile(dockerfile, settings.args, settings.target)
+  await runBuilder(job, dockerfile, facts, entries)
+  // The classic builder pulls for itself, so the bases are only now sure to be there.
+  for (const { image } of facts.bases) {
+    try {
+      const base = await inspectImage(engine, image, signal)
+      if (base !== undefined) await fetchSkippedLayers(ledger, job, image, base.Id)
+    } catch (error) {
+      signal.throwIfAborted()
+      // The result does not need the layers of its earlier stages.
+      job.print(`warning: the engine lacks layers of ${image}: ${failureOf(error).why}`)
+    }
+  }
+}
+
+async function runBuilder(
+  job: BuildJob,
+  dockerfile: string,
+  facts: DockerfileFacts,
+  entries: readonly ContextEntry[],
+): Promise<void> {
+  const { engine, settings, signal } = job
   if (chooseBuilder(facts, settings, await engine.version(signal)) === 'classic') return await buildClassic(job, facts)
   // BuildKit keeps no base image, so the next build would need the registry again.
   for (const base of facts.bases) {

@@ -159,7 +159,9 @@ class Build {
     const print = (text: string) => this.#print(text.replaceAll(tag, order.settings.image))
     const staged = (id: string) => void this.#stages.push(id)
     const job = { ...order, engine: world.engine, context, signal, print, staged, tag, output: this.#log.lines }
-    await (order.namespace === undefined ? buildImage(job) : buildForTenant(world, job)).finally(() => context.close())
+    await (order.namespace === undefined ? buildImage(world.ledger, job) : buildForTenant(world, job)).finally(() =>
+      context.close(),
+    )
   }
 
   /** @param pushed The image's references with a digest, if an earlier build gave the same image and pushed it. */

@@ -13,6 +13,7 @@ import { pushingNote } from '../images/image-marks.js'
 import { pull } from '../images/image-pull.js'
 import { failureOf, inspectImage, tagImage } from '../images/image-requests.js'
 import { lendImage, pinForTenant } from '../images/tenant-images.js'
+import { fetchSkippedLayers } from './base-layers.js'
 import { type BuildJob, buildClassic, dockerfileOf } from './builders.js'
 import { platformArgs } from './choose-builder.js'
 import { giveName } from './name-turns.js'
@@ -64,11 +65,14 @@ async function fetchBase({ cluster, ledger }: TenantWorld, job: BuildJob, { imag
       found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${pinned}/json`, { signal })
       await lendImage({ engine, cluster }, job, { id: found.Id, name: image }, signal)
     }
+    ledger.hold(found.Id, baseKeptMs)
+    await fetchSkippedLayers(ledger, job, image, found.Id)
   } catch (error) {
     throw new Error(`${image} was not pulled: ${failureOf(error).why}`)
   }
-  ledger.hold(found.Id, baseKeptMs)
-  if (!((found.Config?.OnBuild ?? []) as readonly string[]).every(isPlainTrigger))
+  // The engine shows no configuration while an image lacks layers, so it is read again.
+  const { Config } = await engine.read<Dockerode.ImageInspectInfo>(`/images/${found.Id}/json`, { signal })
+  if (!((Config?.OnBuild ?? []) as readonly string[]).every(isPlainTrigger))
     throw new Error(
       `${image} has an ONBUILD instruction with flags or a URL, which a namespace's build cannot run; use another base image`,
     )

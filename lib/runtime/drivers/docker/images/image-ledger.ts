@@ -110,10 +110,14 @@ export class ImageLedger {
 const listTriesMax = 8
 
 /** With containerd's store, the whole list fails if an image is removed meanwhile. */
-export async function listImages(engine: Engine, signal: AbortSignal): Promise<readonly ListedImage[]> {
+export async function listImages(
+  engine: Engine,
+  signal: AbortSignal,
+  query: { readonly manifests?: true } = {},
+): Promise<readonly ListedImage[]> {
   for (let tries = 1; ; tries++) {
     try {
-      return await engine.read('/images/json', { signal })
+      return await engine.read('/images/json', { query, signal })
     } catch (error) {
       if (statusOf(error) === undefined || tries === listTriesMax) throw error
     }

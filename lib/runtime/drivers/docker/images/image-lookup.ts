@@ -59,7 +59,7 @@ export async function askRegistry(
     const answer = await engine.read<{ Descriptor: { digest: string } }>(`/distribution/${image}/json`, { headers, signal })
     return { type: 'found', digest: answer.Descriptor.digest }
   } catch (error) {
-    const { type, why } = failureOf(error)
+    const { type, why } = failureOf(error, credentials)
     return { type: type === 'missing' || type === 'denied' ? type : 'unreachable', why }
   }
 }
@@ -74,7 +74,7 @@ export async function checkLogin(
     await engine.call('POST', '/auth', { body: { ...credentials, serveraddress: serverOf(registry) }, signal })
     return null
   } catch (error) {
-    const { type, why } = failureOf(error)
+    const { type, why } = failureOf(error, credentials)
     return { type: type === 'denied' || statusOf(error) === 401 ? 'denied' : 'unreachable', why }
   }
 }

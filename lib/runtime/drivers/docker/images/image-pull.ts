@@ -77,7 +77,7 @@ export async function pull(
 
 /** Explains a failed pull or push. */
 export function transferFailureWords(error: unknown, registry: string, credentials: Credentials | undefined): string {
-  const { type, why } = failureOf(error)
+  const { type, why } = failureOf(error, credentials)
   if (type === 'platform') return `${driverPhrases.wrongPlatform} for this node (${why})`
   if (type === 'disk') return `the engine's disk is full (${why})`
   return type === 'other' ? why : refusalWords(registry, { type, why }, credentials)

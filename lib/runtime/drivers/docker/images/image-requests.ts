@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import { addAbortSignal } from 'node:stream'
 import type Dockerode from 'dockerode'
 import { messageOf } from '../../../../base/errors.js'
+import { withoutSecrets } from '../../../../base/text/provider-message.js'
 import { type Credentials, dockerHub, tokenUser } from '../../../../model/data/image.js'
 import { type Engine, type EngineRequest, type EngineSetup, ignoring } from '../engine.js'
 import { pushingNote } from './image-marks.js'
@@ -92,13 +93,26 @@ function encoded(value: object): string {
 const failureForms = [
   ['platform', /no match(?:ing manifest)? for|cannot be used on this platform|does not match the specified platform/i],
   ['disk', /no space left on device/i],
-  ['unreachable', /dial tcp|timeout|TLS handshake|x509:|HTTP response to HTTPS|too ?many ?requests|status:? (?:429|5\d\d)\b/i],
-  ['denied', /unauthorized|access denied|denied:|no basic auth|authentication required|forbidden/i],
+  [
+    'unreachable',
+    /dial tcp|timeout|TLS handshake|x509:|HTTP response to HTTPS|too ?many ?requests|rate limit|status:? (?:429|5\d\d)\b/i,
+  ],
+  [
+    'denied',
+    /unauthorized|access denied|denied:|from registry: .*(?:denied|token has expired)|no basic auth|authentication required|forbidden/i,
+  ],
   ['missing', /manifest unknown|not found|name unknown/i],
 ] as const
 
 /** Classifies a failure by its text, because the engine reports most failures of a registry with status 500. */
-export function failureOf(error: unknown): { readonly type: (typeof failureForms)[number][0] | 'other'; readonly why: string } {
+export function failureOf(
+  error: unknown,
+  login?: Credentials,
+): { readonly type: (typeof failureForms)[number][0] | 'other'; readonly why: string } {
   const why = messageOf(error).replace(/\s+/g, ' ').trim()
-  return { type: failureForms.find(([, form]) => form.test(why))?.[0] ?? 'other', why }
+  return { type: failureForms.find(([, form]) => form.test(why))?.[0] ?? 'other', why: login ? withoutLogin(why, login) : why }
+}
+
+function withoutLogin(text: string, { username, password }: Credentials): string {
+  return withoutSecrets(text, [password, Buffer.from(`${username}:${password}`).toString('base64')])
 }

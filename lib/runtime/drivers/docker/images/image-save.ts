@@ -5,11 +5,11 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { addAbortSignal } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { createGunzip } from 'node:zlib'
 import { SkeinError } from '../../../../base/errors.js'
 import { imageConfigBytesMax, readImageConfig } from '../../../../model/data/stored-image.js'
 import { readTar } from '../../../files/tar-reader.js'
 import type { Engine } from '../engine.js'
+import { decompressorFor } from './layer-compression.js'
 
 interface SavedBlob {
   readonly digest: string
@@ -76,7 +76,11 @@ export async function unpackImage(
     const { platform, layers: digests } = readImageConfig(await bytesOf(config))
     const layers = [...new Set(digests)].map((digest) => {
       const layer = byDigest.get(digest)
-      if (layer === undefined) throw unusable(`its layer ${digest.slice(0, 19)} is missing, or not compressed with gzip`)
+      if (layer === undefined)
+        throw unusable(
+          `its layer ${digest.slice(0, 19)} is missing or cannot be decompressed`,
+          'install zstd if the image uses it, or else build or pull it again',
+        )
       return layer
     })
     return { platform, digest: (config as SavedBlob).digest, blobs: [...layers, config as SavedBlob] }
@@ -107,9 +111,9 @@ async function spool(content: AsyncIterable<Buffer>, path: string): Promise<Save
       yield chunk
     }
   }
+  const decompressor = await decompressorFor(head, bufferBytes)
   const file = createWriteStream(path, { mode: 0o600, highWaterMark: 2 * bufferBytes })
-  if (head[0] === 0x1f && head[1] === 0x8b) await pipeline(whole, createGunzip({ chunkSize: bufferBytes }), hashed, file)
-  else await pipeline(whole, hashed, file)
+  await pipeline(whole, decompressor, hashed, file)
   return { digest: `sha256:${hash.digest('hex')}`, sizeBytes: file.bytesWritten, path }
 }
 
@@ -127,13 +131,9 @@ async function* gathered(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, 
   if (heldBytes > 0) yield Buffer.concat(held)
 }
 
-function unusable(why: string): SkeinError {
-  return new SkeinError(
-    'ERR_SKEIN_PRECONDITION',
-    `the engine does not hand out all of the image: ${why}; build or pull it again`,
-    {
-      what: 'image',
-      reason: 'image-unavailable',
-    },
-  )
+function unusable(why: string, remedy = 'build or pull it again'): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `the engine does not hand out all of the image: ${why}; ${remedy}`, {
+    what: 'image',
+    reason: 'image-unavailable',
+  })
 }

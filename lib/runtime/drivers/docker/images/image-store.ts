@@ -354,7 +354,9 @@ async function findPulled(engine: Engine, image: string, signal: AbortSignal): P
 
 /** Describes the image's variant for the platform, if the engine has one. */
 async function forPlatform(engine: Engine, image: ReadyImage, platform: string, signal: AbortSignal): Promise<ReadyImage> {
-  if (fitOf(image.info, platform) === 'exact' || !(await hasContainerdStore(engine, signal))) return image
+  // If a pull has skipped layers, containerd's store describes nothing of the image, not even its volumes and health check.
+  const isDescribed = Boolean(image.info.Architecture) && fitOf(image.info, platform) === 'exact'
+  if (isDescribed || !(await hasContainerdStore(engine, signal))) return image
   const Config = await variantConfig(engine, image.name, platform)
   return Config === undefined ? image : { ...image, info: describedAs({ ...image.info, Config }, platform) }
 }

@@ -1,5 +1,5 @@
 /**
- * Asks a registry without an engine: checks a login, finds a tag's digest, and lists the platforms of an image.
+ * Asks a registry without an engine: checks a login, finds a tag's digest, lists the platforms of an image, and downloads layers.
  * @see The OCI distribution specification, and Docker's token authentication
  */
 import { createHash } from 'node:crypto'
@@ -10,7 +10,8 @@ import https from 'node:https'
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls'
 import { readStreamAtMost } from '../../../../base/async/read-stream.js'
 import { messageOf } from '../../../../base/errors.js'
-import { type Credentials, digestForm, dockerHub, type ImageReference } from '../../../../model/data/image.js'
+import { providerMessage } from '../../../../base/text/provider-message.js'
+import { type Credentials, digestForm, dockerHub, type ImageReference, refusalWords } from '../../../../model/data/image.js'
 import type { RegistryAnswer } from '../../engine-store.js'
 import type { Variant } from './image-platform.js'
 
@@ -27,13 +28,22 @@ type Refusal = Exclude<RegistryAnswer, { type: 'found' }> & {
   /** The registry responded, but its certificate was rejected. */
   readonly isUntrusted?: true
 }
-type Method = 'GET' | 'HEAD'
+/** `DOWNLOAD` is a GET that leaves the body of a successful response unread. */
+type Method = 'GET' | 'HEAD' | 'DOWNLOAD'
 
 interface Reply {
   readonly url: URL
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly body: Buffer
+  /** The message of a refusal, without credentials. */
+  readonly explanation?: string
+  readonly unread?: IncomingMessage
+}
+
+interface Layer {
+  readonly digest: string
+  readonly size: number
 }
 
 /** Includes the list types, so that one digest serves nodes of all platforms. */
@@ -46,6 +56,7 @@ const accept = [
 /** The largest manifest that registries accept. */
 const bodyBytesMax = 4 * 1024 * 1024
 const redirectsMax = 5
+const stalledMs = 120_000
 
 /** For a reference with a digest, finds out whether the registry has that digest. Never rejects. */
 export async function lookUpTag(
@@ -90,6 +101,38 @@ export async function listVariants(reference: ImageReference, access: RegistryAc
   }
 }
 
+/** The compressed layers of the manifest with the reference's digest. Read each layer's content before asking for the next. */
+export async function* downloadLayers(
+  reference: ImageReference,
+  access: RegistryAccess,
+): AsyncGenerator<Layer & { readonly content: AsyncIterable<Buffer> }> {
+  const { registry, repository } = reference
+  const refuse = (refusal: Refusal): never => {
+    throw new Error(refusalWords(registry, refusal, access.credentials))
+  }
+  const get = async (method: Method, path: string): Promise<Reply> => {
+    const reply = await request(method, registry, path, access).catch((error: unknown) => refuse(unreachable(error, access)))
+    return reply.status === 200 ? reply : refuse(refusalOf(reply))
+  }
+  async function* contentOf({ digest, size }: Layer): AsyncGenerator<Buffer> {
+    const hash = createHash('sha256')
+    let leftBytes = size
+    for await (const chunk of (await get('DOWNLOAD', `/v2/${repository}/blobs/${digest}`)).unread as AsyncIterable<Buffer>) {
+      leftBytes -= chunk.length
+      if (leftBytes < 0) break
+      hash.update(chunk)
+      yield chunk
+    }
+    if (leftBytes !== 0 || `sha256:${hash.digest('hex')}` !== digest) throw new Error(`${registry} has sent a damaged layer`)
+  }
+  const { body } = await get('GET', manifestPath(reference))
+  const isExpected = `sha256:${createHash('sha256').update(body).digest('hex')}` === reference.digest
+  const { layers } = (isExpected ? JSON.parse(body.toString()) : {}) as { readonly layers?: readonly Layer[] }
+  if (!layers?.every(({ digest, size }) => digestForm.test(digest) && Number.isSafeInteger(size) && size >= 0))
+    throw new Error(`${registry} has sent a damaged manifest`)
+  for (const layer of layers) yield { ...layer, content: contentOf(layer) }
+}
+
 function manifestPath({ repository, tag, digest }: ImageReference): string {
   return `/v2/${repository}/manifests/${digest ?? tag}`
 }
@@ -104,8 +147,19 @@ export async function checkLogin(registry: string, access: RegistryAccess): Prom
   }
 }
 
-function refusalOf({ status }: Reply): Refusal {
-  const why = `HTTP ${status}`
+/** A registry explains a refusal in `errors[].message`, and Docker's token server in `details`. */
+function explanationIn(body: Buffer): string {
+  try {
+    const { errors, details } = JSON.parse(body.toString()) as { errors?: { message?: unknown }[]; details?: unknown }
+    const explanation = errors?.[0]?.message ?? details
+    return typeof explanation === 'string' ? explanation : ''
+  } catch {
+    return '' // a response to HEAD, or the page of a proxy
+  }
+}
+
+function refusalOf({ status, explanation }: Reply): Refusal {
+  const why = explanation ? `HTTP ${status}: ${explanation}` : `HTTP ${status}`
   if (status === 401 || status === 403) return { type: 'denied', why }
   if (status === 429 || status >= 500) return { type: 'unreachable', why, isOverloaded: true }
   return { type: status === 404 ? 'missing' : 'unreachable', why }
@@ -183,17 +237,28 @@ async function send(
   const { isInsecure, signal, secureContext } = access
   if (url.protocol !== 'https:' && !isInsecure) throw new Error(`it refers to ${url.host} without TLS`)
   const headers = { accept, ...(authorization !== undefined && { authorization }) }
-  const options = { method, headers, signal, agent: false, secureContext, rejectUnauthorized: !isInsecure }
+  const options = {
+    method: method === 'HEAD' ? method : 'GET',
+    headers,
+    signal,
+    agent: false,
+    secureContext,
+    rejectUnauthorized: !isInsecure,
+  }
   const outgoing = (url.protocol === 'https:' ? https : http).request(url, options)
+  outgoing.setTimeout(stalledMs, () => outgoing.destroy(new Error('the connection has stalled')))
   // An error after the response has begun also ends the reading below.
   outgoing.on('error', () => undefined).end()
   const [response] = (await once(outgoing, 'response')) as [IncomingMessage]
+  const status = response.statusCode ?? 0
+  const reply = { url, status, headers: response.headers }
+  if (method === 'DOWNLOAD' && status === 200) return { ...reply, body: Buffer.alloc(0), unread: response }
   const body = await readStreamAtMost(response, bodyBytesMax + 1)
   if (body.length > bodyBytesMax) throw new Error(`its answer has more than ${bodyBytesMax} bytes`)
-  const status = response.statusCode ?? 0
+  const secrets = [access.credentials?.password, authorization?.split(' ')[1]]
+  if (status >= 400) return { ...reply, body, explanation: providerMessage(explanationIn(body), secrets) }
   const { location } = response.headers
-  if (status < 300 || status >= 400 || location === undefined || redirects === redirectsMax)
-    return { url, status, headers: response.headers, body }
+  if (status < 300 || location === undefined || redirects === redirectsMax) return { ...reply, body }
   const next = new URL(location, url)
   return await send(method, next, next.origin === url.origin ? authorization : undefined, access, redirects + 1)
 }
