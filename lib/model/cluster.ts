@@ -26,6 +26,9 @@ export interface Cluster {
   readonly cacheBytes?: number
   /** The range from which routed networks get their subnets, if an operator has set it. From level 9 on. */
   readonly routedPool?: string
+  /** The wall times at which an admin last rotated each join token. From level 9 on. */
+  readonly managerTokenAtMs?: number
+  readonly workerTokenAtMs?: number
   /** The ids of the clusters from whose backups this one stems, newest first. The engines still have their images. */
   readonly restoredFrom?: readonly string[]
   /** Set if an off-site run has founded this cluster. */

@@ -4,6 +4,7 @@ import { join as pathOf } from 'node:path'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../lib/base/logger.js'
 import { inlineDriver, type Peer, type ServiceSpec } from '../../lib/index.js'
+import { KeyStore } from '../../lib/protocol/security/index.js'
 import { attempts, found, leaderOf, Place } from '../cluster/places.js'
 import { Calendar, dayMs } from './calendar.js'
 import { eventually, freshDir, pass } from './support.js'
@@ -216,3 +217,47 @@ t.test('a lone clone keeps the node, yields it to the original, and is listed', 
   await t.rejects(clone.start(), { code: 'ERR_SKEIN_ALREADY_EXISTS' }, 'it does not get the node back')
   t.ok(worker.peer.ready())
 })
+
+for (const story of ['worker', 'expired worker', 'retired root', 'only manager', 'one of three managers'] as const)
+  t.test(`after a snapshot from before a change of key, only a fresh join string helps: ${story}`, async (t) => {
+    const { town, calendar, manager, worker, place, skip } = await setUp(t, story === 'one of three managers' ? 3 : 1)
+    const [node, role] =
+      story === 'one of three managers' ? [town.managers[2] as Place, 'manager' as const] : [worker, 'worker' as const]
+    const [restored, { id }] = [story === 'only manager' ? manager : node, node.peer]
+    await manager.peer.tokens.rotate(role)
+    await restored.stop()
+    const snapshot = place('snapshot', restored)
+    await restored.start()
+    if (story === 'retired root') await manager.peer.ca.rotate()
+    else calendar.aheadMs += 46 * dayMs
+    // The node changes its key at the first start, and the second start retires the old one.
+    for (const ms of [10_000, 2_000]) {
+      await node.stop()
+      await node.start()
+      await pass(ms)
+    }
+    await Promise.all([node.stop(), restored.stop()])
+    rmSync(restored.dir, { recursive: true })
+    cpSync(snapshot.dir, restored.dir, { recursive: true })
+    if (story !== 'retired root') calendar.aheadMs += (story === 'expired worker' ? 50 : 10) * dayMs
+    await skip(0)
+
+    const stored = () => new KeyStore(node.dir).read(undefined)
+    const before = await stored()
+    const [said, giveUp] = [[] as unknown[], new AbortController()]
+    const logger = { ...silentLogger, warn: (...words: unknown[]) => void said.push(words) }
+    const join = await (role === 'manager' ? manager.peer.tokens.rotate('worker') : manager.peer.invite('worker'))
+    const started = node.start({ join, logger, signal: giveUp.signal }).catch((error: Error) => said.push(error.message))
+    await pass(15_000)
+    giveUp.abort()
+    await started
+    await node.stop()
+    t.match(JSON.stringify(said), `belongs to another key; after restoring a VM snapshot, run \`skein token rotate ${role}`)
+    t.same((await stored())?.certificate, before?.certificate)
+
+    await node.start({ join: await manager.peer.tokens.rotate(role) })
+    await pass(15_000)
+    t.match(await manager.peer.nodes.get(id), { state: 'ready', role })
+    await node.stop()
+    t.notSame((await stored())?.keys.publicKey, before?.keys.publicKey, 'it has renewed, and replaced its key')
+  })

@@ -1,4 +1,4 @@
-/** Renews a worker's expired certificate. That certificate opens no link, so the worker shows a join token and its own key. */
+/** Renews a certificate that has expired, or whose key is superseded. The node shows a join token and its own key. */
 
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
@@ -13,24 +13,47 @@ import type { StoredIdentity } from '../directory/state-dir.js'
 export interface ExpiredWorker {
   readonly self: Pick<StoredIdentity, 'node' | 'name' | 'address'>
   readonly keys: KeyPair
+  readonly certificate: Uint8Array | undefined
   readonly token: JoinToken
   readonly addresses: readonly string[]
   readonly transport: Transport | undefined
   readonly clock: Clock
   readonly random: Random
   readonly signal: AbortSignal
+  /** Called when a superseded key was accepted. A snapshot has that key too, so it must not stay in use. */
+  replaceKey(): void
 }
 
 /** @throws {SkeinError} as `joinCluster`, and ERR_SKEIN_NOT_FOUND if the cluster has no record of the node */
-export async function renewWithToken({ self, keys, token, transport, ...asking }: ExpiredWorker): Promise<RenewAnswer> {
+export async function renewWithToken({
+  self,
+  keys,
+  certificate,
+  token,
+  transport,
+  replaceKey,
+  ...asking
+}: ExpiredWorker): Promise<RenewAnswer> {
   const { clock, random } = asking
   const { role, root, secret } = token
   const { node: id, name, address } = self
   const credentials = new Credentials({ own: undefined, trust: trustOfToken(token) }, () => clock.wallMs())
   const pool = clientPool(credentials, { clock, random, transport })
   const request = { id, role, secret, name, address, availability: 'active', labels: {}, isReturning: true } as const
+  const ask = async (more: object): Promise<RenewAnswer> => ({
+    ...(await joinCluster({ ...asking, pool, keys, root, request: { ...request, ...more } })),
+    was: 'newcomer',
+  })
   try {
-    return { ...(await joinCluster({ ...asking, pool, keys, root, request })), was: 'newcomer' }
+    return await ask({})
+  } catch (refusal) {
+    if (!isSkeinError(refusal, 'ERR_SKEIN_ALREADY_EXISTS')) throw refusal
+    // The key is not on record. An older manager rejects the certificate as an unknown field, so it is sent only now.
+    const answer = await ask({ certificate }).catch((error: unknown) => {
+      throw isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE') ? refusal : error
+    })
+    replaceKey()
+    return answer
   } finally {
     await pool.stop()
   }

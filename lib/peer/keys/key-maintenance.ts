@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
-import { messageOf, SkeinError } from '../../base/errors.js'
+import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { isReplaced } from '../../base/installation.js'
 import type { Logger } from '../../base/logger.js'
@@ -43,7 +43,7 @@ export interface KeyWorkWorld {
   managerLink(deadlineMs: number): Promise<Link>
   /** Receives the complete list of removed nodes, possibly more than once. */
   removed(nodes: readonly string[]): void
-  /** Renews an expired certificate. Undefined for a peer without a directory or a join string. */
+  /** Renews an expired certificate, or that of a superseded key. Undefined for a peer without a directory or a join string. */
   readonly renewWithToken?: ((keys: KeyPair) => Promise<RenewAnswer>) | undefined
   /** Saves and presents the new certificate, and takes on the role that it names. */
   renewed(keys: KeyPair, answer: RenewAnswer): Promise<void>
@@ -66,6 +66,8 @@ export class KeyWork {
   #cancelJudging: (() => void) | undefined
   #cancelJudgement: (() => void) | undefined
   #isStopped = false
+  /** A manager has refused this node's key, so the next attempt to renew shows the join token. */
+  #isKeyRefused = false
 
   constructor(world: KeyWorkWorld) {
     const { own, pool, dir, clock, random, logger } = world
@@ -97,8 +99,15 @@ export class KeyWork {
 
   /** Starts certificate renewal. Call once the peer is able to change roles, since a new certificate may require that. */
   keepCertificate(): void {
-    const { own, self } = this.#world
+    const { own, pool, self, renewWithToken } = this.#world
     this.#certificates.start()
+    // Under a retired root, a superseded key opens no link on which a renewal could be refused.
+    pool.observe((event) => {
+      if (event.type !== 'missed' || renewWithToken === undefined || this.#isKeyRefused) return
+      if (!isSkeinError(event.error, 'ERR_SKEIN_BAD_CERTIFICATE') || event.error.detail.reason !== 'retired-root') return
+      this.#isKeyRefused = true
+      this.renew()
+    })
     if (own.credentials.role !== self().role) this.renew() // the previous run ended during a promotion or demotion
   }
 
@@ -204,14 +213,26 @@ export class KeyWork {
   #needsToken(): boolean {
     const { own, clock, self, renewWithToken } = this.#world
     const endsMs = own.credentials.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY
-    return renewWithToken !== undefined && self().role === 'worker' && clock.wallMs() > endsMs
+    return renewWithToken !== undefined && (this.#isKeyRefused || (self().role === 'worker' && clock.wallMs() > endsMs))
   }
 
   async #renew(keys: KeyPair): Promise<RenewAnswer> {
-    const { own, pool, clock, random, signal, renewWithToken } = this.#world
+    const { own, renewWithToken } = this.#world
     // Managers remember only the last requesting key and its replacement. A third key would displace the one on disk.
     if (own.isHeldBack) await own.save()
-    if (renewWithToken !== undefined && this.#needsToken() && keys === own.keys) return await renewWithToken(keys)
+    if (renewWithToken !== undefined && this.#needsToken() && keys === own.keys) {
+      return await renewWithToken(keys).finally(() => {
+        this.#isKeyRefused = false
+      })
+    }
+    return await this.#askLeader(keys).catch((error: unknown) => {
+      this.#isKeyRefused ||= isSkeinError(error, 'ERR_SKEIN_FORBIDDEN')
+      throw error
+    })
+  }
+
+  async #askLeader(keys: KeyPair): Promise<RenewAnswer> {
+    const { own, pool, clock, random, signal } = this.#world
     const { node: id } = this.#world.self()
     const prove = (binding: Uint8Array): KeyRequest => {
       const { publicKey } = keys

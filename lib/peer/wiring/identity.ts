@@ -134,16 +134,30 @@ export function startSeedKeeper(peer: PeerState): void {
   peer.seedKeeper.start()
 }
 
-/** A refusal fails a start. A running peer keeps its tasks, unless its node was removed. */
+/** A refusal fails the start of a peer whose certificate has expired. A running peer keeps its tasks, unless its node was removed. */
 async function renewExpired(peer: PeerState, token: JoinToken, keys: KeyPair): Promise<RenewAnswer> {
   const addresses = [
     ...new Set([...((await peer.seeds?.list()) ?? []), ...peer.managerAddresses().map(({ address }) => address)]),
   ]
   const [self, { transport }, { signal }] = [peer.known(), peer.network, peer.stopping]
+  const { certificate, credentials } = peer.ownKeys()
   try {
-    return await renewWithToken({ self, keys, token, addresses, transport, clock: peer.clock, random: systemRandom, signal })
+    return await renewWithToken({
+      self,
+      keys,
+      certificate,
+      replaceKey: () => peer.keyWork?.renew(),
+      token,
+      addresses,
+      transport,
+      clock: peer.clock,
+      random: systemRandom,
+      signal,
+    })
   } catch (error) {
-    const isFatal = peer.usableSinceMs === undefined ? isFinalRefusal(error) : isSkeinError(error, 'ERR_SKEIN_REMOVED')
+    const hasExpired = peer.clock.wallMs() > (credentials.certificate?.notAfterMs ?? 0)
+    const isFatal =
+      peer.usableSinceMs === undefined && hasExpired ? isFinalRefusal(error) : isSkeinError(error, 'ERR_SKEIN_REMOVED')
     if (isFatal) peer.startupWatch?.fail(error)
     throw error
   }

@@ -4,6 +4,7 @@ import { isRefused } from '../../../model/cluster.js'
 import { refuseOldManager } from '../../../model/level.js'
 import { type Identity, outdatedClient } from '../../../protocol/security/index.js'
 import type { View } from '../../../protocol/store/view.js'
+import { supersededAdvice } from './superseded-key.js'
 
 /** Returns the reason to refuse the link, if there is one. */
 export function admit(view: View, { node, role, key }: Identity, version: number): SkeinError | undefined {
@@ -22,7 +23,7 @@ export function admit(view: View, { node, role, key }: Identity, version: number
   // A retired root's key may be compromised. Accept its certificates only for keys in the node's record.
   if (role !== 'returning' || isOnRecord(view, node, key)) return undefined
   if (node === '') return outdatedClient()
-  const words = 'certificate (retired-root): its root is retired; its key is not on record; join again with an empty directory'
+  const words = `certificate (retired-root): its root is retired; its key is not on record; ${supersededAdvice(view.node(node))}`
   return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'retired-root' })
 }
 

@@ -2,6 +2,7 @@ import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { below, type Random } from '../../../base/random.js'
 import { type Cluster, isRefused, refusedNodes } from '../../../model/cluster.js'
 import type { RequestIdentity } from '../../../model/command.js'
+import { levelOf } from '../../../model/level.js'
 import type { Access, NodeCertificate } from '../../../model/nodes/access.js'
 import { type Keyring, rotationDueInMs } from '../../../model/nodes/keyring.js'
 import type { Node, NodeRole } from '../../../model/nodes/node.js'
@@ -46,6 +47,7 @@ import type { Op } from '../../../protocol/store/command.js'
 import { broughtLabelsBytesMax, labelsBytes } from '../../../protocol/store/labels.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { isOnRecord } from './admit.js'
+import { checkSupersededKey, supersededAdvice, tokenTimesLevel } from './superseded-key.js'
 
 /** Largest raft id: still an exact number in every encoding. */
 const raftIdBound = 2 ** 48 - 1
@@ -104,17 +106,20 @@ export class JoinServer implements JoinApi {
     return this.#admitted(id, certificate)
   }
 
-  /** Certifies the recorded key of a node whose certificate has expired. The caller has checked the token and the proof. */
-  async #takeBack({ id, publicKey }: JoinRequest): Promise<JoinAnswer> {
+  /** Certifies a node whose certificate has expired, or whose key is superseded. The caller has checked the token and the proof. */
+  async #takeBack(request: JoinRequest): Promise<JoinAnswer> {
+    const { id, publicKey } = request
     // A refusal stops the peer, so it must not rest on stale tables.
     await this.#world.confirm()
+    // The token may have been rotated meanwhile, and the old secret must not count as fresh.
+    const cluster = await this.#refuseSecret(request.role, request.secret)
     const view = this.#world.store.view()
     const known = view.node(id)
     if (known === undefined || known.isEphemeral) {
       const words = `node ${id}: this cluster has no record of it; start it with an empty directory and a join string`
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: id })
     }
-    if (!isOnRecord(view, id, fingerprint(publicKey))) this.#refuseOtherKey(known, publicKey)
+    if (!isOnRecord(view, id, fingerprint(publicKey))) checkSupersededKey(cluster, known, request, this.#world.wallMs())
     return this.#admitted(id, await this.#certify(known, { publicKey, keyBefore: undefined }, known.address))
   }
 
@@ -257,7 +262,9 @@ export class JoinServer implements JoinApi {
 
   /** Replaces the token's secret. The old secret is refused from now on. */
   async rotateToken(role: NodeRole, request?: RequestIdentity): Promise<void> {
-    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), request)
+    const rotated: Op = { op: 'cluster.tokenRotated', role, wallMs: Math.floor(this.#world.wallMs()) }
+    const more = levelOf(this.#cluster()) >= tokenTimesLevel ? [rotated] : []
+    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), request, more)
   }
 
   /**
@@ -275,9 +282,13 @@ export class JoinServer implements JoinApi {
     if (rotationStep(access, this.#world.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
   }
 
-  async #changeAccess(change: (access: Access) => Access | Promise<Access>, request?: RequestIdentity): Promise<void> {
+  async #changeAccess(
+    change: (access: Access) => Access | Promise<Access>,
+    request?: RequestIdentity,
+    more: readonly Op[] = [],
+  ): Promise<void> {
     const { access, version } = this.#cluster()
-    const ops = [{ op: 'cluster.access', access: await change(access), ifVersion: version }] as const
+    const ops = [{ op: 'cluster.access', access: await change(access), ifVersion: version }, ...more] as const
     await this.#world.store.submit(ops, {
       by: 'leader',
       ...(request && { requestId: request.requestId, fingerprints: request.fingerprints }),
@@ -404,9 +415,10 @@ function refuseManyLabels(were: Node['labels'], brought: Node['labels']): void {
 }
 
 /** @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
-function refuseOldKey({ id, name, certificate }: Node, key: string): void {
+function refuseOldKey(node: Node, key: string): void {
+  const { id, name, certificate } = node
   if (certificate === undefined || certificate.key === key || certificate.before === key) return
-  const words = `join.renew: node ${name} (${id}) has another key since; if this is an old copy of its directory, join again with an empty one`
+  const words = `join.renew: node ${name} (${id}) has another key since; ${supersededAdvice(node)}`
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'returning', verb: 'join.renew' })
 }
 

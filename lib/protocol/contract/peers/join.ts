@@ -54,10 +54,12 @@ export interface JoinRequest extends KeyRequest, TokenClaim {
   /** The node has no data directory, so it cannot return after its process exits. */
   readonly isEphemeral?: boolean | undefined
   /**
-   * The node exists, and its certificate has expired. The key must be on record, and the record decides everything else.
+   * The node exists, and its certificate has expired. The record decides everything but the key.
    * Managers before release 0.8.0 refuse this field by name.
    */
   readonly isReturning?: boolean | undefined
+  /** The certificate of a returning node whose key is not on record. Managers before release 0.9.0 refuse this field by name. */
+  readonly certificate?: Uint8Array | undefined
 }
 
 /** The cluster's root certificates. */
@@ -139,6 +141,7 @@ const joinSchema = v.strictObject({
   labels: mapOf(v.string(), v.string()),
   isEphemeral: v.optional(v.boolean()),
   isReturning: v.optional(v.boolean()),
+  certificate: v.optional(bytes(4096)),
 })
 const keySchema = v.strictObject(key)
 const credentialSchema = v.strictObject({ ...key, id, token: v.nullish(v.strictObject(token)) })

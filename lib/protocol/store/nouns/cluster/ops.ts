@@ -76,6 +76,15 @@ export const clusterOps = {
     if (cluster !== undefined)
       draft.write({ kind: 'cluster', key: '', record: { ...cluster, cacheBytes, version: draft.version } })
   }),
+  /** Follows the `cluster.access` that replaces the token. */
+  'cluster.tokenRotated': operation(
+    { level: 9, fields: { role: oneOf('manager', 'worker'), wallMs: natural } },
+    (draft, { role, wallMs }) => {
+      const { cluster } = draft.tables
+      const time = role === 'manager' ? { managerTokenAtMs: wallMs } : { workerTokenAtMs: wallMs }
+      if (cluster !== undefined) draft.write({ kind: 'cluster', key: '', record: { ...cluster, ...time } })
+    },
+  ),
   /** Refused if the cluster record changed since `ifVersion`, because new roots and tokens are derived from the previous ones. */
   'cluster.access': operation({ level: 1, fields: { access, ifVersion: natural } }, (draft, { access, ifVersion }) => {
     const { cluster } = draft.tables
