@@ -31,8 +31,10 @@ export const foreignText = {
     'frontends/cli/demo/rollouts.ts': 1,
     'model/tasks/log-text.ts': 4,
   },
-  // Docker, Kubernetes and registries.
+  // Docker, Kubernetes, registries and S3 servers.
   engines: {
+    'features/backup/off-site/s3-answers.ts': 1,
+    'model/data/image.ts': 1,
     'runtime/drivers/docker/build/choose-builder.ts': 2,
     'runtime/drivers/docker/container-unit.ts': 1,
     'runtime/drivers/docker/data/incoming.ts': 1,
@@ -40,7 +42,7 @@ export const foreignText = {
     'runtime/drivers/docker/disk/sizes.ts': 1,
     'runtime/drivers/docker/docker-driver.ts': 1,
     'runtime/drivers/docker/exec.ts': 1,
-    'runtime/drivers/docker/host/nftables.ts': 3,
+    'runtime/drivers/docker/host/nftables.ts': 6,
     'runtime/drivers/docker/images/credential-helpers.ts': 1,
     'runtime/drivers/docker/images/image-pull.ts': 2,
     'runtime/drivers/docker/images/image-requests.ts': 7,

@@ -1,12 +1,12 @@
 import { posix } from 'node:path'
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
-import { sourceOf } from '../../model/data/volume.js'
+import { isPath, sourceOf } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { homeOf } from '../../protocol/store/nouns/volume/queries.js'
 
 /** The top of the volume, and the subdirectories that the images of databases recommend. */
-const folders = ['', 'data', 'pgdata', 'db']
+const folders = ['', 'data', 'pgdata', 'db', '18/docker', '19/docker']
 /** An older node ignores the folder of a host directory, and would report the directory itself. */
 const foldersLevel = 7
 /** A look starts a container. It must end within a call's default deadline. */
@@ -19,6 +19,11 @@ export async function holdsDatabase({ store, engines }: Pick<ControlWorld, 'stor
   const places = folders.flatMap((each) =>
     databaseMarkers.map((file) => ({ source: sourceOf(name), folder: posix.join(each, file) })),
   )
-  const looks = await engines.ask(node.id, 'lookAtData', { places }, lookWithinMs).catch(() => []) // the deploy still warns
-  return looks.some(({ top }) => top?.holds === 'one-file')
+  // A node can search a volume, but not a host directory. Without a response, the deploy still warns.
+  const search = { names: [sourceOf(name)], depth: 'fresh' } as const
+  const [looks, searched] = await Promise.all([
+    engines.ask(node.id, 'lookAtData', { places }, lookWithinMs).catch(() => []),
+    isPath(sourceOf(name)) ? [] : engines.ask(node.id, 'lookAtVolumes', search, lookWithinMs).catch(() => []),
+  ])
+  return looks.some(({ top }) => top?.holds === 'one-file') || searched.some(({ database }) => database !== undefined)
 }

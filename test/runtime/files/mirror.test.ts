@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
@@ -74,7 +74,9 @@ t.test('files shrink before others grow, and a file that grows again meanwhile a
   t.strictSame(stateOf(`${dir}/to`), stateOf(`${dir}/from`))
 })
 
-t.test("tar's sparse files keep their holes", async (t) => {
+const hasGnuTar = String(spawnSync('tar', ['--version']).stdout).includes('GNU tar')
+
+t.test("tar's sparse files keep their holes", { skip: !hasGnuTar && 'needs GNU tar' }, async (t) => {
   const dir = t.testdir({ from: {} })
   const fd = fs.openSync(`${dir}/from/f`, 'w')
   for (let at = 1; at < 9; at++) fs.writeSync(fd, 'data', at * 1_000_000)

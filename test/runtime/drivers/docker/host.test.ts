@@ -57,3 +57,9 @@ t.test('hosts with the same problem share a warning', async (t) => {
   t.match(findHosts(reports), [{ state: 'fine' }, { state: 'watch', text: 'on a, c, closed', remedy: 'open' }, { state: 'fine' }])
   t.same(findHosts([]), [])
 })
+
+t.test("with Docker's nftables back end, the FORWARD policy of iptables is a suspect", async (t) => {
+  const suspects = findSuspects(ruleset + table('ip docker-bridges', { own: `${hook('forward', 'accept')} drop` }), 'forward')
+  t.same(suspects.chains, ['ip filter FORWARD', 'inet host through'])
+  t.match(forwardRemedy(suspects), /^iptables -I FORWARD -i docker0 -j ACCEPT; /)
+})

@@ -13,11 +13,14 @@ export interface Suspects {
 
 /** @param ruleset The output of `nft list ruleset`. */
 export function findSuspects(ruleset: string, hook: 'input' | 'forward'): Suspects {
+  // With its nftables back end, the engine adds no rules to the FORWARD chain of iptables.
+  const hasOwnRules = hook === 'input' || !/^table ip docker-bridges /m.test(ruleset)
   const found = [...ruleset.matchAll(/^table ((?:ip|inet) [-\w.]+) \{.*?^\}/gms)].flatMap(([rules, table]) =>
     [...rules.matchAll(/^\tchain ([-\w.]+) \{.*?^\t\}/gms)].flatMap(([text, chain]) => {
       const name = `${table} ${chain}`
       // In the chains of iptables, the rules of skein and of the engine come first.
-      if (!text.includes(`hook ${hook} `) || name === `ip filter ${hook.toUpperCase()}`) return []
+      if (!text.includes(`hook ${hook} `) || (hasOwnRules && name === `ip filter ${hook.toUpperCase()}`)) return []
+      if (table === 'ip docker-bridges') return []
       const mayDrop = /\b(?:drop|reject)\b/.test(/\b(?:jump|goto)\b/.test(text) ? rules : text)
       return mayDrop ? [{ name, rules, isClosed: text.includes('policy drop') }] : []
     }),
@@ -42,5 +45,11 @@ export function inputRemedy({ chains }: Suspects): string {
 /** The commands that let containers reach other hosts. Undefined if no chain is in their way. */
 export function forwardRemedy({ chains }: Suspects): string | undefined {
   const rules = ['iifname docker0', `iifname '"br-*"'`, 'ct state established,related']
-  return chains.flatMap((chain) => rules.map((rule) => `nft insert rule ${chain} ${rule} accept`)).join('; ') || undefined
+  // iptables can no longer read a chain to which nft has added such rules.
+  const matches = ['-i docker0', '-i br-+', '-m conntrack --ctstate ESTABLISHED,RELATED']
+  const commandsFor = (chain: string): string[] =>
+    chain === 'ip filter FORWARD'
+      ? matches.map((match) => `iptables -I FORWARD ${match} -j ACCEPT`)
+      : rules.map((rule) => `nft insert rule ${chain} ${rule} accept`)
+  return chains.flatMap(commandsFor).join('; ') || undefined
 }
