@@ -2,6 +2,8 @@
  * The control file normally lives in the peer's directory. With a passphrase it lives in a private tmpfs directory, and only a
  * symlink is on disk. A stolen disk then holds no key, even after a crash.
  */
+
+import { existsSync } from 'node:fs'
 import { lstat, mkdtemp, readdir, readFile, readlink, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { rename } from '../../base/storage/busy-files.js'
@@ -15,6 +17,12 @@ const memoryPrefix = 'skein-control-'
 /** Whether a tmpfs is available for files that must stay off the disk. */
 export function hasMemory(): boolean {
   return isTmpfs(sharedMemory)
+}
+
+/** systemd deletes a user's files from the tmpfs at the last logout. */
+export async function isControlFileLost(dir: StateDir): Promise<boolean> {
+  const memory = await memoryOf(dir, memoryPrefix)
+  return memory !== undefined && !existsSync(memory)
 }
 
 /** Writes the URL by which CLI commands reach this running peer. @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */

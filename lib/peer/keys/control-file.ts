@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
 import { formatKeyString, isInTime, type KeyString, readCertificate, type Validity } from '../../protocol/security/index.js'
-import { hasMemory, removeControlFile, writeControlFile } from '../directory/control-file-location.js'
+import { hasMemory, isControlFileLost, removeControlFile, writeControlFile } from '../directory/control-file-location.js'
 import type { StateDir } from '../directory/state-dir.js'
 
 export interface ControlFileWorld {
@@ -53,6 +53,7 @@ export class ControlFile {
     }
     this.#cancel = this.#world.clock.every(lookMs, () => {
       if (!this.#isWriting && this.#isDue()) this.#work = this.#try()
+      else if (isSealed) void isControlFileLost(this.#world.dir).then((isLost) => isLost && !this.#isWriting && this.renew())
     })
     this.#work = this.#write()
     await this.#work.catch((error: unknown) => {

@@ -17,7 +17,9 @@ async function interruptUpload(t: Test, service: string, script: string, options
   input.write('half')
   const call = { ...options, input, signal: caller.signal, onOutput: () => caller.abort() }
   await t.rejects(peer.tasks.exec(service, ['sh', '-c', script], call))
-  await eventually('the command is gone', async () => !(await shellIn(peer, service, 'ps')).includes('uploaded'))
+  // In a PostgreSQL container the shell stays, in the state T.
+  const alive = service === 'db' ? /^[RSD].*(?:uploaded|cat$)/m : /uploaded/
+  await eventually('the command is gone', async () => !alive.test(await shellIn(peer, service, 'ps -o stat,args')))
   t.notMatch(await shellIn(peer, service, 'ls /dev/shm'), 'uploaded')
 }
 
@@ -42,7 +44,7 @@ t.test('PostgreSQL survives an interrupted upload and a hung health check', { sk
     sh(`psql -h 127.0.0.1 -U postgres -Atc "select pid from pg_stat_activity where backend_type = 'checkpointer'"`)
   const before = await eventually('the database responds', () => checkpointer().catch(() => undefined))
 
-  await interruptUpload(t, 'db', 'cat | cat && touch /dev/shm/uploaded')
+  await interruptUpload(t, 'db', 'cat | cat; touch /dev/shm/uploaded')
   t.equal(await checkpointer(), before, 'after the upload')
   await sh('touch /tmp/hang')
   await eventually('two checks have timed out', async () => Number(await sh('wc -l </tmp/hang')) > 2)

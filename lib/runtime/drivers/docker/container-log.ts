@@ -21,7 +21,7 @@ const notReadableStatus = 501
 
 export class ContainerLog {
   readonly #engine: Engine
-  readonly #path: string
+  readonly #container: { readonly id: string }
   readonly #task: Assigned
   readonly #logStore: LogStore
   readonly #readable = deferred()
@@ -30,9 +30,9 @@ export class ContainerLog {
   #isClosed = false
   #isRemoved = false
 
-  constructor(engine: Engine, container: string, task: Assigned, logStore: LogStore) {
+  constructor(engine: Engine, container: { readonly id: string }, task: Assigned, logStore: LogStore) {
     this.#engine = engine
-    this.#path = `/containers/${container}/logs`
+    this.#container = container
     this.#task = task
     this.#logStore = logStore
   }
@@ -129,7 +129,8 @@ export class ContainerLog {
       stderr: streams.includes('stderr'),
       timestamps: true,
     }
-    const response = addAbortSignal(signal, await this.#engine.stream('GET', this.#path, { query, signal }))
+    const path = `/containers/${this.#container.id}/logs`
+    const response = addAbortSignal(signal, await this.#engine.stream('GET', path, { query, signal }))
     yield* stampedLines(this.#task.spec.container?.tty ? terminalFrames(response) : frames(response))
   }
 

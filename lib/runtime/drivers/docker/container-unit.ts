@@ -20,11 +20,12 @@ import { containerUsage } from './container-usage.js'
 import { type Engine, ignoring } from './engine.js'
 import { execIn } from './exec.js'
 import { endedWithHost } from './network/host-end.js'
+import { despitePrunes } from './prunes.js'
 import { type EngineStats, statsOf } from './stats.js'
 
 export interface ContainerParts {
   readonly engine: Engine
-  /** The engine's id of the container. */
+  /** The engine's id of the container. `recreate` changes it. */
   readonly id: string
   readonly task: Assigned
   readonly imageHealth: HealthCheck | undefined
@@ -42,6 +43,8 @@ export interface ContainerParts {
   entered(phase: ContainerPhase): void
   /** Resolves when no other container is in the way of the start. */
   awaitPredecessors(signal: AbortSignal): Promise<void>
+  /** Replaces a container that has not started. */
+  recreate(signal: AbortSignal): Promise<void>
   /** Removes the container with its files and unused networks. Never rejects. */
   release(): Promise<void>
   /** Like `release`, for an engine that is away. The log is copied, and the container removed, when the engine is back. */
@@ -62,7 +65,6 @@ export class ContainerUnit implements Unit {
   readonly isSelfSupervised = true
   readonly imageHealth: HealthCheck | undefined
   readonly #parts: ContainerParts
-  readonly #path: string
   readonly #log: ContainerLog
   readonly #ended = deferred<UnitEnd>()
   #inspected: Inspected | undefined
@@ -80,8 +82,11 @@ export class ContainerUnit implements Unit {
   constructor(parts: ContainerParts) {
     this.imageHealth = parts.imageHealth
     this.#parts = parts
-    this.#path = `/containers/${parts.id}`
-    this.#log = new ContainerLog(parts.engine, parts.id, parts.task, parts.logStore)
+    this.#log = new ContainerLog(parts.engine, parts, parts.task, parts.logStore)
+  }
+
+  get #path(): string {
+    return `/containers/${this.#parts.id}`
   }
 
   /** The container's address on its first network. */
@@ -199,21 +204,28 @@ export class ContainerUnit implements Unit {
   }
 
   async #start(signal: AbortSignal): Promise<void> {
-    const { engine, id, task, inTurn, failed } = this.#parts
+    const { engine, task, inTurn, failed } = this.#parts
     let attachment: Attachment | undefined
     const unwanted = AbortSignal.any([signal, this.#stopping.signal])
-    try {
-      await this.#parts.awaitPredecessors(unwanted).catch((error: unknown) => {
+    const start = async (attempt: 'first' | 'again'): Promise<void> => {
+      attachment?.close()
+      try {
+        if (attempt === 'again') await this.#parts.recreate(unwanted)
+        await this.#parts.awaitPredecessors(unwanted)
+      } catch (error) {
         if (!unwanted.aborted) throw error
-      })
+      }
       await inTurn(async () => {
         if (unwanted.aborted)
           throw new SkeinError('ERR_SKEIN_ABORTED', legacyTaskText({ code: 'never-started' }), { what: 'start' })
         this.#parts.entered('starting')
-        attachment = this.#streams && (await attachTo(engine, id, task.spec.attach?.terminal, this.#streams))
+        attachment = this.#streams && (await attachTo(engine, this.#parts.id, task.spec.attach?.terminal, this.#streams))
         // The request gets no signal, because the engine would start the container anyway.
         await engine.call('POST', `${this.#path}/start`)
       })
+    }
+    try {
+      await despitePrunes(engine, this.#parts, start)
       this.#attached.resolve(attachment)
       this.adopt(await engine.read<Inspected>(`${this.#path}/json`))
     } catch (cause) {
@@ -238,12 +250,17 @@ export class ContainerUnit implements Unit {
     let lostAtMs: number | undefined
     while (!engine.isClosed) {
       try {
+        let exit: { readonly StatusCode?: number } | undefined
         if (lostAtMs === undefined)
-          await engine.call('POST', `${this.#path}/wait`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(404))
+          exit = await engine
+            .call<{ StatusCode?: number }>('POST', `${this.#path}/wait`, { timeoutMs: Number.POSITIVE_INFINITY })
+            .catch(ignoring(404))
         // A starting engine accepts connections long before it answers.
         const deadline =
           lostAtMs === undefined ? {} : { timeoutMs: Math.max(1_000, lostAtMs + containerWaitMs - performance.now()) }
         const found = await engine.read<Inspected>(`${this.#path}/json`, deadline).catch(ignoring(404))
+        // A prune may remove the container of a job right after its success.
+        if (found === undefined && exit?.StatusCode === 0) return { code: 0 }
         if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
         if (!found.State.Running) {
           const isLost =

@@ -13,6 +13,7 @@ import type { HealthCheck } from '../../../model/spec/health.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
 import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
+import { admit } from './admit.js'
 import { ContainerGuard } from './container-guard.js'
 import { ContainerLog } from './container-log.js'
 import { ContainerUnit } from './container-unit.js'
@@ -20,20 +21,19 @@ import {
   type Attachment,
   type ContainerSetting,
   containerName,
-  createBody,
   endpointOf,
   type ImageConfig,
   imageHealthOf,
   type NetworkUser,
 } from './create-body.js'
+import { createContainer, ownContainer } from './create-container.js'
 import type { DockerData } from './data/docker-data.js'
 import { Holders } from './data/holders.js'
 import { EngineDisk } from './disk/engine-disk.js'
-import { Engine, ignoring, statusOf } from './engine.js'
+import { Engine, ignoring } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
 import { HostCheck } from './host/host-check.js'
 import { isProbe } from './host/probe.js'
-import { isMark } from './images/image-marks.js'
 import { DockerStore } from './images/image-store.js'
 import { label, ofNode } from './labels.js'
 import { LogBounds } from './log-bounds.js'
@@ -42,7 +42,8 @@ import { Names, type Naming } from './network/names.js'
 import { Networks } from './network/networks.js'
 import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
 import { Pauses } from './pauses.js'
-import { PayloadFiles } from './payload-files.js'
+import { PayloadFiles, type WrittenFiles } from './payload-files.js'
+import { despitePrunes } from './prunes.js'
 import { SentFiles } from './sent-files.js'
 import { TaskData } from './task-data.js'
 
@@ -98,6 +99,12 @@ export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
 
 /** More requests at once only queue inside the engine, where they run into their deadlines. Fewer leave processors idle. */
 const requestsAtOnceMax = 8
+
+/** What a task has so far. Its container is created again if a prune removes it before the start. */
+interface Made {
+  id: string | undefined
+  files?: WrittenFiles
+}
 
 /** The driver for one start of one peer. */
 class DockerDriver {
@@ -257,7 +264,7 @@ class DockerDriver {
     await Promise.all([this.#watch.check(), this.disk.retired.open()])
     try {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
-        const found = await this.#ownContainer(task)
+        const found = await ownContainer(this.#engine, this.#host.node, task)
         if (found === undefined || found.State.Status === 'created') continue
         // The last peer died while it took a copy. Its guard may be resuming the container too.
         if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
@@ -268,7 +275,7 @@ class DockerDriver {
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
         await this.#rejoin(task, found)
-        const unit = this.#unit(task, found.Id, imageHealth)
+        const unit = this.#unit(task, { id: found.Id }, imageHealth)
         await this.disk.watch(task, found.Id, 'running', unit)
         units.set(task.id, unit.adopt(found))
       }
@@ -276,7 +283,7 @@ class DockerDriver {
       this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
     }
     for (const task of tasks.filter(({ id }) => !units.has(id))) {
-      const log = new ContainerLog(this.#engine, containerName(task), task, this.#logStore)
+      const log = new ContainerLog(this.#engine, { id: containerName(task) }, task, this.#logStore)
       log.close()
       this.#uncopied.set(task.id, log)
       this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
@@ -305,54 +312,24 @@ class DockerDriver {
     this.#engine.close()
     this.#watch.stop()
     this.#defaultBridge.close()
+    this.#files.close()
     await this.#guard.close()
   }
 
   async #prepare(task: Assigned, signal: AbortSignal): Promise<Unit> {
-    const { node, dir } = this.#host
-    let id: string | undefined
+    const made: Made = { id: undefined }
     this.#tasks.add(task.id)
     try {
-      await this.disk.awaitRoom(task, signal)
-      const info = await this.#ready()
-      admit(task, info, this.#settings)
-      const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
-      const imageHealth = imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
-      const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
-      const sent = await this.#sent.mountsOf(task, image, signal)
-      await this.#networks.prepareRoutes(task, signal)
-      const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
-      if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
-      const files = await this.#files.write(task)
-      const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
-      const around = {
-        node,
-        image,
-        mounts: [...Mounts, ...sent.Mounts, ...files.mounts],
-        binds: [...Binds, ...sent.Binds],
-        tmpfs: Tmpfs,
-        network: networks[0],
-        dnsServers,
-        dnsOptions,
-        forwardsPorts: hidesBridges(info),
-        cpus: info.NCPU,
-        log,
-      }
-      id = await this.#inTurn(() => this.#createBounded(task, around, signal))
-      if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
-        const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
-        this.#guard.watch(task.id, { container: id, networks: own.map((network) => network.id), dir: files.dir })
-      }
-      for (const network of networks.slice(1))
-        await this.#engine.call('POST', `/networks/${network.id}/connect`, {
-          body: { Container: id, EndpointConfig: endpointOf(network) },
-        })
-      const unit = this.#unit(task, id, imageHealth)
-      await this.disk.watch(task, id, 'new', unit)
+      const imageHealth = await despitePrunes(this.#engine, made, async (attempt) => {
+        if (attempt === 'again') await this.#undo(task, made)
+        return await this.#assemble(task, made, signal)
+      })
+      const unit = this.#unit(task, made, imageHealth)
+      await this.disk.watch(task, made.id as string, 'new', unit)
       signal.throwIfAborted()
       return unit
     } catch (cause) {
-      await this.#release(task, id)
+      await this.#release(task, made.id)
       if (!signal.aborted) this.#failed()
       const isGone = !signal.aborted && (await this.#engine.isGone(cause))
       const why = isGone ? legacyTaskText({ code: 'engine-lost', detail: messageOf(cause) }) : messageOf(cause)
@@ -365,6 +342,52 @@ class DockerDriver {
     } finally {
       for (const data of task.secrets.values()) data.fill(0)
     }
+  }
+
+  /** Creates the container and all that it needs. Resolves with the image's health check. */
+  async #assemble(task: Assigned, made: Made, signal: AbortSignal): Promise<HealthCheck | undefined> {
+    const { node, dir } = this.#host
+    await this.disk.awaitRoom(task, signal)
+    const info = await this.#ready()
+    admit(task, info, this.#settings)
+    const { name: image, info: imageInfo } = await this.#store.ensureImage(task, signal)
+    const { Mounts, Binds, Tmpfs } = await this.data.mountsOf(task, imageInfo.Config?.Volumes, signal)
+    const sent = await this.#sent.mountsOf(task, image, signal)
+    await this.#networks.prepareRoutes(task, signal)
+    const { networks, dnsServers, dnsOptions } = await this.#join(task, info, this.#names.obstacle === undefined)
+    if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
+    made.files ??= await this.#files.write(task)
+    const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
+    const around = {
+      node,
+      image,
+      mounts: [...Mounts, ...sent.Mounts, ...made.files.mounts],
+      binds: [...Binds, ...sent.Binds],
+      tmpfs: Tmpfs,
+      network: networks[0],
+      dnsServers,
+      dnsOptions,
+      forwardsPorts: hidesBridges(info),
+      cpus: info.NCPU,
+      log,
+    }
+    made.id = await this.#inTurn(() => this.#createBounded(task, around, signal))
+    if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
+      const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
+      this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files.dir })
+    }
+    for (const network of networks.slice(1))
+      await this.#engine.call('POST', `/networks/${network.id}/connect`, {
+        body: { Container: made.id, EndpointConfig: endpointOf(network) },
+      })
+    return imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
+  }
+
+  /** Makes way for another `#assemble`. The task's files stay, because its secrets are no longer in memory. */
+  async #undo(task: Assigned, made: Made): Promise<void> {
+    await this.#discard(task, made.id)
+    await this.#leave(task)
+    this.#networks.forget()
   }
 
   /** The default bridge has no aliases, so it is used only if the node serves names there. */
@@ -414,40 +437,16 @@ class DockerDriver {
 
   async #create(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
     signal.throwIfAborted()
-    const name = containerName(task)
-    // A variant was chosen for its platform already.
-    const platform = isMark(around.image) ? undefined : task.spec.container?.platform
-    const request = { query: { name, platform }, body: createBody(task, around) }
-    const create = async (): Promise<string> =>
-      (await this.#engine.call<{ Id: string }>('POST', '/containers/create', request)).Id
-    try {
-      return await create()
-    } catch (cause) {
-      if (statusOf(cause) !== 409) throw cause
-      // An earlier start of this peer may have prepared the same task.
-      const own = await this.#ownContainer(task)
-      if (own === undefined)
-        throw new Error(
-          `the name ${name} is taken by a container that this node did not create; rename or remove that container`,
-          { cause },
-        )
-      await this.#remove(own.Id, task.id)
-      return await create()
-    }
+    return await createContainer(this.#engine, task, around, (id) => this.#remove(id, task.id))
   }
 
-  async #ownContainer(task: Assigned): Promise<Dockerode.ContainerInspectInfo | undefined> {
-    const path = `/containers/${containerName(task)}/json`
-    const found = await this.#engine
-      .read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: answerWithinMs })
-      .catch(ignoring(404))
-    return found?.Config.Labels?.[label.node] === this.#host.node ? found : undefined
-  }
-
-  #unit(task: Assigned, id: string, imageHealth: HealthCheck | undefined): ContainerUnit {
-    return new ContainerUnit({
+  #unit(task: Assigned, made: Made, imageHealth: HealthCheck | undefined): ContainerUnit {
+    const id = (): string => made.id as string
+    const unit: ContainerUnit = new ContainerUnit({
       engine: this.#engine,
-      id,
+      get id() {
+        return id()
+      },
       task,
       imageHealth,
       forwardsPorts: this.#watch.info !== undefined && hidesBridges(this.#watch.info),
@@ -455,7 +454,7 @@ class DockerDriver {
       logger: this.#host.logger,
       inTurn: this.#inTurn,
       hasLiveRestore: () => this.#watch.hasLiveRestore,
-      wasPausedWithin: (ms) => this.#pauses.wasWithin(id, ms),
+      wasPausedWithin: (ms) => this.#pauses.wasWithin(id(), ms),
       failed: () => this.#failed(),
       lost: () => {
         this.#wasLost = true
@@ -465,28 +464,38 @@ class DockerDriver {
       awaitPredecessors: async (signal) => {
         await this.disk.awaitRoom(task, signal)
         await this.data.awaitPredecessors(task, signal)
-        await this.#sent.beforeStart(task, id, signal)
+        await this.#sent.beforeStart(task, id(), signal)
         await this.#networks.beforeStart(task, signal)
       },
-      release: () => this.#tracked(this.#release(task, id)),
+      recreate: async (signal) => {
+        await this.#undo(task, made)
+        await this.#assemble(task, made, signal)
+        await this.disk.watch(task, id(), 'new', unit)
+      },
+      release: () => this.#tracked(this.#release(task, id())),
       abandon: async (log) => {
         this.#uncopied.set(task.id, log)
         await this.#tracked(this.#release(task, undefined))
         this.#failed()
       },
     })
+    return unit
   }
 
   async #release(task: Assigned, container: string | undefined): Promise<void> {
+    await this.#files.remove(task).catch((error: unknown) => this.#sweepLater(error))
+    await this.#discard(task, container)
+    this.#tasks.delete(task.id)
+    await this.#leave(task)
+  }
+
+  async #discard(task: Assigned, container: string | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     this.disk.release(task.id)
-    await this.#files.remove(task).catch(later)
     await this.#sent.release(task, container, async () => {
       if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
       else if (!this.#uncopied.has(task.id)) this.data.forget(task.id)
     })
-    this.#tasks.delete(task.id)
-    await this.#leave(task)
   }
 
   async #leave(user: NetworkUser): Promise<void> {
@@ -570,19 +579,4 @@ class DockerDriver {
     this.#pending.add(work)
     return work.finally(() => this.#pending.delete(work))
   }
-}
-
-/** Throws unless this node may run the task. An engine would drop a limit that it cannot enforce with only a warning. */
-function admit({ spec: { image, container, limit } }: Assigned, info: EngineInfo, { allowPrivileged }: DockerSettings): void {
-  if (image === undefined) throw new Error('the docker driver needs an image; set task.image')
-  if (container?.privileged && !allowPrivileged)
-    throw new Error('this node does not allow privileged containers; start its peer with --allow-privileged')
-  const controller =
-    (limit.memoryBytes && !info.MemoryLimit && 'memory') ||
-    (limit.cpuNanos && !info.CpuCfsQuota && 'cpu') ||
-    (limit.pids && !info.PidsLimit && 'pids')
-  if (controller)
-    throw new Error(
-      `the engine cannot enforce the ${controller} limit; enable the cgroup controller ${controller}, or remove the limit`,
-    )
 }

@@ -5,9 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
 import { whenAborted } from '../../../base/async/abort.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
+import { guardInput } from '../input-guard.js'
 import { readAhead } from '../read-ahead.js'
 import type { Engine } from './engine.js'
-import { killExec, markVariable } from './kill-exec.js'
+import { execKiller, killExec, type MarkedExec, markVariable } from './kill-exec.js'
 import { frames } from './output.js'
 
 /** The engine may record the exit code a moment after the output ends. */
@@ -19,6 +20,12 @@ const startPollMs = 100
 /** The engine writes its own failure to start a command to that command's output, and gives it the exit code 126. */
 const containerdTrouble = /^(?!OCI runtime).*(?:containerd|ttrpc|transport|connection error|: unavailable).*/
 
+/**
+ * The engine closes a terminal's streams at Ctrl-P Ctrl-Q, while the command runs on. That cannot be turned off, so the sequence
+ * is one that nobody types. The engine holds its first key back until the next one arrives.
+ */
+export const detachKeys = 'ctrl-^,ctrl-@,ctrl-],ctrl-_,ctrl-@,ctrl-],ctrl-@,ctrl-_'
+
 /** An abort closes the command's input and output. Only a probe, or a command whose piped input is incomplete, is killed too. */
 export async function execIn(
   engine: Engine,
@@ -29,9 +36,11 @@ export async function execIn(
   const { signal, input, terminal, isProbe, env = {}, workingDir, user } = options
   // A backup command's input carries no data, and `execBackup` kills it.
   const isPiped = input !== undefined && terminal === undefined && options.backupKey === undefined
-  const marks = isProbe || isPiped ? [`${markVariable}=${randomUUID()}`] : []
+  const setting = `${markVariable}=${randomUUID()}`
+  const marks = isProbe || isPiped ? [setting] : []
   const body = {
     ...screenOf(terminal),
+    DetachKeys: terminal && detachKeys,
     Cmd: command,
     Env: [...Object.entries(env).map(([name, value]) => `${name}=${value}`), ...marks],
     WorkingDir: workingDir,
@@ -42,15 +51,13 @@ export async function execIn(
   }
   options.onDelay?.('the Docker engine does not respond in time')
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, signal })
-  const kill = async (): Promise<void> => {
-    // If this fails, the container or its engine has ended, and the command with it.
-    for (const setting of marks) await killExec(engine, container, Id, setting, user).catch(() => undefined)
-  }
-  if (isPiped) return await attendPiped(engine, Id, options, kill)
+  const marked = { container, exec: Id, setting, user, isPiped }
+  if (isPiped) return await attendPiped(engine, marked, options)
   try {
     return await (isProbe ? attendProbe : attend)(engine, Id, options)
   } catch (error) {
-    await kill()
+    // If this fails, the container or its engine has ended, and the command with it.
+    if (isProbe) await killExec(engine, marked).catch(() => undefined)
     throw error
   }
 }
@@ -90,7 +97,7 @@ async function attendProbe(engine: Engine, Id: string, options: ExecOptions): Pr
 }
 
 /** A closed connection reads as end-of-file. The command is killed first, so that it cannot take half an upload for the whole. */
-async function attendPiped(engine: Engine, Id: string, options: ExecOptions, kill: () => Promise<void>): Promise<number> {
+async function attendPiped(engine: Engine, marked: MarkedExec, options: ExecOptions): Promise<number> {
   const { signal, input = [] } = options
   signal.throwIfAborted()
   const closed = new AbortController()
@@ -98,8 +105,8 @@ async function attendPiped(engine: Engine, Id: string, options: ExecOptions, kil
   let closing: Promise<void> | undefined
   const close = async (reason: unknown): Promise<void> => {
     if (!isComplete) {
-      await kill()
-      await exitCodeOf(engine, Id, AbortSignal.timeout(killWaitMs)).catch(() => undefined) // the image may lack a shell
+      const awaited = await killExec(engine, marked).catch(() => marked.exec) // the container has ended, or lacks a shell
+      await exitCodeOf(engine, awaited, AbortSignal.timeout(killWaitMs)).catch(() => undefined)
     }
     closed.abort(reason)
   }
@@ -121,16 +128,24 @@ async function attendPiped(engine: Engine, Id: string, options: ExecOptions, kil
     }
   }
   const unlisten = whenAborted(signal, () => void interrupt(signal.reason))
-  const code = await attend(engine, Id, { signal: closed.signal, input: wholeInput(), onOutput }).finally(unlisten)
+  const streams = { signal: closed.signal, input: wholeInput(), onOutput }
+  const code = await attend(engine, marked.exec, streams, execKiller(engine, marked)).finally(unlisten)
   await closing
   closed.signal.throwIfAborted()
   return code
 }
 
-async function attend(engine: Engine, Id: string, { signal, onOutput, input, terminal }: ExecOptions): Promise<number> {
+/** @param killer Runs if the peer crashes before the input is complete. */
+async function attend(
+  engine: Engine,
+  Id: string,
+  { signal, onOutput, input, terminal }: ExecOptions,
+  killer?: readonly string[],
+): Promise<number> {
   const socket = await engine.hijack(`/exec/${Id}/start`, { body: screenOf(terminal), signal })
   socket.on('error', () => {}) // the loops below see the error
   ignoreWriteErrors(socket)
+  if (killer !== undefined) guardInput(socket, killer)
   // A terminal outlives its connection, so an abandoned shell would wait for input for ever.
   const unlisten = whenAborted(signal, () => terminal && input && endTerminalInput(socket))
   addAbortSignal(signal, socket)

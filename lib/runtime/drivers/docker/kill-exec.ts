@@ -33,21 +33,69 @@ while found=$(grep -ls "$1" [0-9]*/environ); [ -n "$found" ]; do
   sleep 0.1
 done`
 
-const postgres = ['postgres', 'postmaster']
-const killInside = `read -r first </proc/1/comm
-case $first in ${postgres.join('|')}) ${killChildrenFirst};; *) ${killAtOnce};; esac`
+/**
+ * Leaves no orphans, and lets no parent run its next step on half of the input. A parent cannot collect its children without
+ * running on, so it stays suspended until the container stops.
+ */
+const suspendParents = `cd /proc
+suspend_tree() {
+  kill -s STOP $1
+  set -- $1 $(cat $1/task/*/children)
+  if [ $# = 1 ]; then echo $1; else shift; for child; do suspend_tree $child; done; fi
+}
+kill -s KILL $(for file in $(grep -ls "$1" [0-9]*/environ); do suspend_tree \${file%/*}; done)`
 
-/** @param setting The command's `SKEIN_PROBE=VALUE`. */
-export async function killExec(engine: Engine, container: string, exec: string, setting: string, user?: string): Promise<void> {
+const postgres = ['postgres', 'postmaster']
+
+export interface MarkedExec {
+  readonly container: string
+  readonly exec: string
+  /** The command's `SKEIN_PROBE=VALUE`. */
+  readonly setting: string
+  readonly user: string | undefined
+  readonly isPiped: boolean
+}
+
+/**
+ * An ordinary user cannot signal the container's processes, so a shell in the container does it. There, only the command's own
+ * user can read its variables.
+ */
+function killerBody({ setting, user, isPiped }: MarkedExec): object {
+  const script = `read -r first </proc/1/comm
+case $first in ${postgres.join('|')}) ${isPiped ? suspendParents : killChildrenFirst};; *) ${killAtOnce};; esac`
+  return { Cmd: ['/bin/sh', '-c', script, 'sh', setting], User: user }
+}
+
+/** Resolves with the id of the exec whose exit shows that the kill is complete. */
+export async function killExec(engine: Engine, marked: MarkedExec): Promise<string> {
+  const { container, exec, setting } = marked
   const { Running, Pid } = await engine.read<Dockerode.ExecInspectInfo>(`/exec/${exec}/json`, { timeoutMs: withinMs })
-  if (!Running) return
+  if (!Running) return exec
   const { State } = await engine.read<Dockerode.ContainerInspectInfo>(`/containers/${container}/json`, { timeoutMs: withinMs })
-  if (await killFromOutside(Pid, State.Pid, setting)) return
-  // An ordinary user cannot signal the container's processes, so a shell in the container does it.
-  // There, only the command's own user can read its variables.
-  const body = { Cmd: ['/bin/sh', '-c', killInside, 'sh', setting], User: user }
+  if (await killFromOutside(Pid, State.Pid, setting)) return exec
+  const body = killerBody(marked)
   const { Id } = await engine.call<{ Id: string }>('POST', `/containers/${container}/exec`, { body, timeoutMs: withinMs })
   await engine.call('POST', `/exec/${Id}/start`, { body: { Detach: true }, timeoutMs: withinMs })
+  return Id
+}
+
+/** Sends one request. If that creates an exec, runs it to its end. It needs none of skein's files, which an upgrade may replace. */
+const requestScript = `
+const [socketPath, path, body] = process.argv.slice(1)
+const post = (path, body) => new Promise((resolve) => require('node:http')
+  .request({ socketPath, path, method: 'POST', agent: false, headers: { 'content-type': 'application/json' } }, resolve)
+  .end(body)).then(require('node:stream/consumers').text)
+post(path, body).then((created) => body && post('/exec/' + JSON.parse(created).Id + '/start', '{}'))`
+
+/** A command line that kills the command without the peer. */
+export function execKiller({ socket }: Engine, marked: MarkedExec): readonly string[] {
+  const body = JSON.stringify({ ...killerBody(marked), AttachStdout: true })
+  return [process.execPath, '-e', requestScript, '--', socket, `/containers/${marked.container}/exec`, body]
+}
+
+/** A command line that kills the container without the peer. */
+export function containerKiller({ socket }: Engine, container: string): readonly string[] {
+  return [process.execPath, '-e', requestScript, '--', socket, `/containers/${container}/kill`]
 }
 
 /** The variable proves that the number means the command here too. The peer may have a process namespace of its own. */

@@ -3,36 +3,45 @@
  * a random suffix, which outlives the peer as the container does.
  */
 import { createHash } from 'node:crypto'
-import { chmod, chown, lstat, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { existsSync } from 'node:fs'
+import { chmod, chown, lstat, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { homedir, tmpdir } from 'node:os'
 import { join, posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
+import { makePrivate, restoreAfterLogout } from '../process/private-dir.js'
 import { isTmpfs } from '../process/task-files.js'
 
 /** Where Docker puts a relative target. */
 const bases = { secrets: '/run/secrets', configs: '/' } as const
 const digestChars = 16
 
+export interface WrittenFiles {
+  readonly dir?: string
+  readonly mounts: readonly Dockerode.MountSettings[]
+}
+
 export class PayloadFiles {
   readonly #memory: string
   /** Configs may lie on disk, so they also work on a host without a tmpfs. */
   readonly #root: string
   readonly #prefix: string
+  /** By directory, the function that stops restoring its files. */
+  readonly #watches = new Map<string, () => void>()
 
   constructor(memory: string, node: string) {
     this.#memory = memory
-    this.#root = isTmpfs(memory) ? memory : tmpdir()
+    this.#root = isTmpfs(memory) ? memory : diskRoot()
     this.#prefix = `skein-container-${digest(node)}-`
   }
 
   /** Writes the task's files. Returns their mounts, and their directory if there are any. */
-  async write(task: Assigned): Promise<{ readonly dir?: string; readonly mounts: readonly Dockerode.MountSettings[] }> {
+  async write(task: Assigned): Promise<WrittenFiles> {
     if (task.secrets.size + task.configs.size === 0) return { mounts: [] }
     if (task.secrets.size > 0 && !isTmpfs(this.#root))
       throw new Error(`secrets are never written to disk, and ${this.#memory} is not a writable tmpfs; mount one there`)
-    const dir = await mkdtemp(join(this.#root, this.#prefix + digest(task.id)))
+    const dir = await this.scratch(task.id)
     const mounts: Dockerode.MountSettings[] = []
     for (const kind of ['secrets', 'configs'] as const) {
       for (const [target, data] of task[kind]) {
@@ -42,12 +51,19 @@ export class PayloadFiles {
         mounts.push({ Type: 'bind', Source: file, Target: posix.resolve(bases[kind], target), ReadOnly: true })
       }
     }
+    // A running container keeps its mounts, but the engine needs the paths for a start and for each copy.
+    const files = mounts.map(({ Source }) => Source)
+    this.#watches.set(
+      dir,
+      restoreAfterLogout(dir, files, () => makePrivate(dir)),
+    )
     return { dir, mounts }
   }
 
   /** An empty directory that `keepOnly` treats as the task's. */
-  scratch(task: string): Promise<string> {
-    return mkdtemp(join(this.#root, this.#prefix + digest(task)))
+  async scratch(task: string): Promise<string> {
+    await mkdir(this.#root, { recursive: true, mode: 0o700 })
+    return await mkdtemp(join(this.#root, this.#prefix + digest(task)))
   }
 
   async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
@@ -62,19 +78,31 @@ export class PayloadFiles {
     await this.#removeAll(found.filter(({ task }) => !kept.has(task)))
   }
 
+  /** The files stay, as their containers do. */
+  close(): void {
+    for (const end of this.#watches.values()) end()
+  }
+
   async #list(): Promise<readonly { readonly task: string; readonly dir: string }[]> {
     const { length } = this.#prefix
-    const names = (await readdir(this.#root)).filter((name) => name.startsWith(this.#prefix))
+    const names = (existsSync(this.#root) ? await readdir(this.#root) : []).filter((name) => name.startsWith(this.#prefix))
     return names.map((name) => ({ task: name.slice(length, length + digestChars), dir: join(this.#root, name) }))
   }
 
   async #removeAll(found: readonly { readonly dir: string }[]): Promise<void> {
     for (const { dir } of found) {
+      this.#watches.get(dir)?.()
+      this.#watches.delete(dir)
       // Any user can create a directory with a matching name.
       const owner = (await lstat(dir).catch(() => undefined))?.uid
       if (owner === process.getuid?.()) await rm(dir, { recursive: true, force: true })
     }
   }
+}
+
+/** On macOS the engine runs in a virtual machine, and Colima shares only the home directory with it. */
+function diskRoot(): string {
+  return process.platform === 'darwin' ? join(homedir(), '.cache', 'skein') : tmpdir()
 }
 
 function digest(id: string): string {

@@ -2,15 +2,22 @@
 import type { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { UnitStreams } from '../driver.js'
+import { groupKiller, guardInput } from '../input-guard.js'
 import { readAhead } from '../read-ahead.js'
 import { bytesOf } from './exec.js'
 import type { TaskProcess } from './task-process.js'
 import { resizerOf } from './terminal.js'
 
 /** Resolves when all output has been passed on. */
-export async function relay(started: TaskProcess, { input, onOutput }: UnitStreams, isRunning: () => boolean): Promise<void> {
+export async function relay(
+  started: TaskProcess,
+  group: number,
+  { input, onOutput }: UnitStreams,
+  isRunning: () => boolean,
+): Promise<void> {
   const { stdin, terminal } = started
   const resize = terminal && resizerOf(terminal)
+  if (stdin !== null && input !== undefined && terminal === undefined) guardInput(stdin, groupKiller(group))
   // A terminal without input stays open, as in a container.
   if (stdin !== null && (input !== undefined || terminal === undefined)) pipeline(bytesOf(input, resize), stdin).catch(() => {}) // a command need not read its input
   const copy = async (stream: 'stdout' | 'stderr'): Promise<void> => {

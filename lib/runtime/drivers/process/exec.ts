@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import { abortable } from '../../../base/async/abort.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { ExecOptions, TerminalSize } from '../../../model/tasks/task-io.js'
+import { groupKiller, guardInput } from '../input-guard.js'
 import { withoutCapabilities } from './drop-capabilities.js'
 import { resetOomScore } from './oom-score.js'
 import { offersTerminals, onTerminal, resizerOf } from './terminal.js'
@@ -41,6 +42,7 @@ export async function execBeside(
     for await (const data of child[stream]) await onOutput?.(stream, data as Uint8Array)
   }
   const resize = terminal && resizerOf(child.stdio[3] as Readable)
+  if (input !== undefined && terminal === undefined) guardInput(child.stdin, groupKiller(child.pid as number))
   pipeline(bytesOf(input, resize), child.stdin).catch(() => {}) // a command need not read its input
   try {
     await abortable(Promise.all([exited, copy('stdout'), copy('stderr')]), signal, 'exec')

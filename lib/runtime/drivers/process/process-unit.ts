@@ -108,7 +108,7 @@ export class ProcessUnit implements Unit {
   async attach(streams: UnitStreams): Promise<void> {
     this.#streams = streams
     const started = await this.#attached.promise
-    if (started !== undefined) await relay(started, streams, () => !this.#hasExited)
+    if (started !== undefined) await relay(started, this.#group as number, streams, () => !this.#hasExited)
   }
 
   /** Records the group, and delivers a stop that was requested before the group id was known. */

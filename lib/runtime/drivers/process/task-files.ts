@@ -1,11 +1,12 @@
 /** Keeps a task's secrets and configs as files in a private directory while the task runs, on tmpfs if available. */
-import { accessSync, constants, lstatSync, mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { accessSync, constants, mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { codeOf, isError, messageOf } from '../../../base/errors.js'
+import { isError } from '../../../base/errors.js'
 import type { Assigned } from '../driver.js'
 import { isForsaken, LifeSign, seesProcessesOf } from './life-sign.js'
+import { isOurs, makePrivate, restoreAfterLogout } from './private-dir.js'
 
 /** The standard tmpfs mount on Linux. */
 export const sharedMemory = '/dev/shm'
@@ -24,6 +25,8 @@ export class TaskFiles {
   readonly root: string
   readonly #isShared: boolean
   readonly #sign = new LifeSign()
+  /** By task, the function that stops restoring its files. */
+  readonly #watches = new Map<string, () => void>()
   #made = false
 
   /**
@@ -60,10 +63,18 @@ export class TaskFiles {
    */
   write(task: string, { secrets, configs }: Layout): void {
     this.#make()
+    this.#watches.get(task)?.()
     rmSync(this.#dirOf(task), { recursive: true, force: true })
     try {
-      writeEach(this.dirOf(task, 'secrets'), secrets, 0o400)
-      writeEach(this.dirOf(task, 'configs'), configs, 0o444)
+      const files = [
+        ...writeEach(this.dirOf(task, 'secrets'), secrets, 0o400),
+        ...writeEach(this.dirOf(task, 'configs'), configs, 0o444),
+      ]
+      if (this.#isShared)
+        this.#watches.set(
+          task,
+          restoreAfterLogout(this.root, files, () => this.#make()),
+        )
     } catch (error) {
       rmSync(this.#dirOf(task), { recursive: true, force: true })
       throw isFull(error) ? new Error(noRoom(this.root, [...secrets.values(), ...configs.values()]), { cause: error }) : error
@@ -72,10 +83,13 @@ export class TaskFiles {
 
   /** Best effort: `close` removes anything that remains. */
   async remove(task: string): Promise<void> {
+    this.#watches.get(task)?.()
+    this.#watches.delete(task)
     if (this.#made) await rm(this.#dirOf(task), { recursive: true, force: true }).catch(() => {})
   }
 
   async close(): Promise<void> {
+    for (const end of this.#watches.values()) end()
     if (this.#made) await rm(this.root, { recursive: true, force: true })
     this.#sign.hide()
   }
@@ -104,39 +118,13 @@ function noRoom(root: string, files: readonly Uint8Array[]): string {
   return `secrets and configs of the task take ${inMiB(neededBytes)}, and ${place} has room for ${inMiB(bavail * bsize)}${advice}`
 }
 
-function writeEach(dir: string, files: ReadonlyMap<string, Uint8Array>, mode: number): void {
-  for (const [name, data] of files) {
+function writeEach(dir: string, files: ReadonlyMap<string, Uint8Array>, mode: number): readonly string[] {
+  return [...files].map(([name, data]) => {
     const file = join(dir, name)
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
     writeFileSync(file, data, { mode, flag: 'wx' })
-  }
-}
-
-/**
- * Creates a private directory and returns whether it is new. Refuses an existing directory that is not ours: another user may
- * have seen the name and recreated the directory after a removal.
- */
-function makePrivate(dir: string): boolean {
-  try {
-    mkdirSync(dir, { mode: 0o700 })
-    return true
-  } catch (error) {
-    if (!isOurs(dir)) {
-      const advice = isReadOnly(error) ? '; give the container a tmpfs there (docker run --tmpfs /tmp)' : ''
-      const words = `${dir}: no private directory could be made there for secrets and configs: ${messageOf(error)}${advice}`
-      throw new Error(words, { cause: error })
-    }
-    return false
-  }
-}
-
-function isReadOnly(error: unknown): boolean {
-  return codeOf(error) === 'EROFS'
-}
-
-function isOurs(dir: string): boolean {
-  const found = lstatSync(dir, { throwIfNoEntry: false })
-  return found?.isDirectory() === true && found.uid === process.getuid?.() && (found.mode & 0o077) === 0
+    return file
+  })
 }
 
 /** How long the liveness socket of another container's dead peer is kept for a peer that can kill its tasks. */

@@ -2,8 +2,10 @@
 import type Dockerode from 'dockerode'
 import type { TerminalSize } from '../../../../model/tasks/task-io.js'
 import type { UnitStreams } from '../../driver.js'
+import { guardInput } from '../../input-guard.js'
 import type { Engine } from '../engine.js'
-import { copyOutput, feed, ignoreWriteErrors } from '../exec.js'
+import { copyOutput, detachKeys, feed, ignoreWriteErrors } from '../exec.js'
+import { containerKiller } from '../kill-exec.js'
 
 export interface Attachment {
   /** Passes input and output until the output ends. Call it once the container has started. */
@@ -20,9 +22,11 @@ export async function attachTo(
   { input, onOutput }: UnitStreams,
 ): Promise<Attachment> {
   const path = `/containers/${container}`
-  const socket = await engine.hijack(`${path}/attach`, { query: { stream: true, stdin: true, stdout: true, stderr: true } })
+  const query = { stream: true, stdin: true, stdout: true, stderr: true, detachKeys: terminal && detachKeys }
+  const socket = await engine.hijack(`${path}/attach`, { query })
   socket.on('error', () => {}) // `copyOutput` sees the error
   ignoreWriteErrors(socket)
+  if (input !== undefined && terminal === undefined) guardInput(socket, containerKiller(engine, container))
   // Resizing fails once the container has ended, and then it no longer matters.
   const resize = ({ rows, columns }: TerminalSize): Promise<unknown> =>
     engine.call('POST', `${path}/resize`, { query: { h: rows, w: columns } }).catch(() => {})

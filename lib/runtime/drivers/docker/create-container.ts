@@ -1,0 +1,45 @@
+/** Creates and finds a task's container by its name. */
+import type Dockerode from 'dockerode'
+import type { Assigned } from '../driver.js'
+import { type ContainerSetting, containerName, createBody } from './create-body.js'
+import { type Engine, ignoring, statusOf } from './engine.js'
+import { answerWithinMs } from './engine-watch.js'
+import { isMark } from './images/image-marks.js'
+import { label } from './labels.js'
+
+/** Resolves with the container's id. @param remove Removes a container that this node has created for the task before. */
+export async function createContainer(
+  engine: Engine,
+  task: Assigned,
+  around: ContainerSetting,
+  remove: (id: string) => Promise<void>,
+): Promise<string> {
+  const name = containerName(task)
+  // A variant was chosen for its platform already.
+  const platform = isMark(around.image) ? undefined : task.spec.container?.platform
+  const request = { query: { name, platform }, body: createBody(task, around) }
+  const create = async (): Promise<string> => (await engine.call<{ Id: string }>('POST', '/containers/create', request)).Id
+  try {
+    return await create()
+  } catch (cause) {
+    if (statusOf(cause) !== 409) throw cause
+    // An earlier start of this peer may have prepared the same task.
+    const own = await ownContainer(engine, around.node, task)
+    if (own === undefined)
+      throw new Error(`the name ${name} is taken by a container that this node did not create; rename or remove that container`, {
+        cause,
+      })
+    await remove(own.Id)
+    return await create()
+  }
+}
+
+export async function ownContainer(
+  engine: Engine,
+  node: string,
+  task: Assigned,
+): Promise<Dockerode.ContainerInspectInfo | undefined> {
+  const path = `/containers/${containerName(task)}/json`
+  const found = await engine.read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: answerWithinMs }).catch(ignoring(404))
+  return found?.Config.Labels?.[label.node] === node ? found : undefined
+}
