@@ -306,3 +306,9 @@ t.test('a project that was copied while it was down does not write to its old di
   await client.stacks.deploy(projectIn(copy, members))
   t.strictSame(await sources(), [join(copy, 'data'), join(copy, 'empty')])
 })
+
+t.test('a spec that is passed in place of a service stands for its name', async (t) => {
+  const { client } = await setUp(t, { db: services.db })
+  const { spec } = await client.services.get('shop_db')
+  t.match(await client.services.get(spec as never), { name: 'shop_db' })
+})

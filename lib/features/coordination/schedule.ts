@@ -2,6 +2,7 @@
 
 import { whenAborted } from '../../base/async/abort.js'
 import { pause } from '../../base/pause.js'
+import { refuseGenerator } from '../../base/user-code.js'
 import { nextCronMs } from '../../model/apps/cron.js'
 import type { Timetable } from '../../model/apps/lease.js'
 import type { ScheduledTurn } from '../../protocol/contract/apps/leases.js'
@@ -58,10 +59,19 @@ export function holdForSchedule(
       if (fence === null || claim.signal.aborted) return false
       const running = new AbortController()
       const unlisten = whenAborted(claim.signal, () => running.abort())
+      const workEnded = skipped.working()
+      const timedWork = async (turn: Omit<ScheduledTurn, 'scheduledFor'>): Promise<unknown> => {
+        try {
+          return await refuseGenerator('the work', work({ ...turn, scheduledFor: new Date(forMs) }))
+        } finally {
+          workEnded()
+        }
+      }
       void watch(running.signal)
       try {
-        await runner.run(claim, fence, (turn) => work({ ...turn, scheduledFor: new Date(forMs) }), timeoutMs)
+        await runner.run(claim, fence, timedWork, timeoutMs)
       } finally {
+        workEnded() // the work may have ignored its time limit
         unlisten()
         running.abort()
       }
@@ -69,17 +79,15 @@ export function holdForSchedule(
     }
 
     if (repeatMs !== undefined) await start(repeatMs)
-    let why: 'busy' | 'absent' = 'absent'
     while (!claim.yielding.aborted) {
       const nowMs = lease.wallMs()
       const dueMs = latestTime(timetable, missed === 'skip' ? Math.max(doneMs, nowMs - lateMsMax) : doneMs, nowMs)
-      await skipped.upTo(dueMs === undefined ? nowMs : dueMs - 1, why)
+      await skipped.upTo(dueMs === undefined ? nowMs : dueMs - 1)
       skipped.settle(nowMs)
       const hasRun: boolean = dueMs === undefined ? claim.isRunRequested && (await startRequested()) : await start(dueMs)
       doneMs = missed === 'skip' && hasRun ? lease.wallMs() : nowMs
       // A run that blocked the event loop could not report the times that passed.
-      await skipped.upTo(doneMs, 'busy')
-      why = hasRun && latestTime(timetable, doneMs, lease.wallMs()) !== undefined ? 'busy' : 'absent'
+      await skipped.upTo(doneMs)
       if (claim.isRunRequested) continue
       const woken = new AbortController()
       claim.onRunRequested = () => woken.abort()

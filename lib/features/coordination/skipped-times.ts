@@ -13,6 +13,8 @@ export class SkippedTimes {
   #settledMs: number
   /** Reports since the last start. */
   #reports = 0
+  /** When the work ran since the last `settle`. Times outside it have passed for another reason, such as a slow leader. */
+  #work: { readonly fromMs: number; toMs?: number } | undefined
 
   constructor(runner: DutyRunner, claim: OwnClaim, timetable: Timetable, settledMs: number) {
     this.#runner = runner
@@ -25,19 +27,40 @@ export class SkippedTimes {
   settle(nowMs: number): void {
     this.#settledMs = nowMs
     this.#reports = 0
+    this.#work = undefined
+  }
+
+  /** Call when the work starts. Returns the function to call at its end, of which only the first call counts. */
+  working(): () => void {
+    const { lease } = this.#claim
+    const work: { readonly fromMs: number; toMs?: number } = { fromMs: lease.wallMs() }
+    this.#work = work
+    return () => {
+      work.toMs ??= lease.wallMs()
+    }
   }
 
   /** Call when a time comes during a run. Under `run-once` the latest time is not skipped, but waits. Never rejects. */
   async duringRun(nowMs: number): Promise<void> {
     const dueMs = latestTime(this.#timetable, this.#settledMs, nowMs)
     if (dueMs === undefined) return
-    if (this.#timetable.missed === 'skip') return await this.upTo(nowMs, 'busy')
-    if (this.#reports === 0) this.#log(`the time ${new Date(dueMs).toISOString()} waits: ${skipReasons.busy}`)
-    await this.upTo(dueMs - 1, 'busy')
+    if (this.#timetable.missed === 'skip') return await this.upTo(nowMs)
+    if (this.#reports === 0 && this.#work?.toMs === undefined)
+      this.#log(`the time ${new Date(dueMs).toISOString()} waits: ${skipReasons.busy}`)
+    await this.upTo(dueMs - 1)
   }
 
   /** Reports the unsettled times up to `limitMs`, if there are any. Never rejects. */
-  async upTo(limitMs: number, why: Skip['why']): Promise<void> {
+  async upTo(limitMs: number): Promise<void> {
+    const { fromMs = limitMs, toMs = limitMs } = this.#work ?? {}
+    await Promise.all([
+      this.#report(Math.min(limitMs, fromMs), 'absent'),
+      this.#report(Math.min(limitMs, toMs), 'busy'),
+      this.#report(limitMs, 'absent'),
+    ])
+  }
+
+  async #report(limitMs: number, why: Skip['why']): Promise<void> {
     const { expression, timezone } = this.#timetable
     const toMs = latestTime(this.#timetable, this.#settledMs, limitMs)
     // After the lease has ended, the next holder reports these times or starts one.

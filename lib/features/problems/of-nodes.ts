@@ -150,7 +150,7 @@ const measureTitles = {
   certificates: (name: string) => `The certificate of ${name} is not renewed`,
   clocks: (name: string) => `The clock of ${name} is wrong`,
   log: (name: string) => `The disk of ${name} is slow`,
-  disks: (name: string) => `The disk of ${name} is nearly full`,
+  disks: (name: string) => `The disk of ${name} has little free space`,
 } as const
 
 /** What `doctor` finds: the figures that nodes report, and the last check of each host. */

@@ -2,13 +2,14 @@
 
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
-import { fateWords, isReported, shortRetirementWords } from '../../model/data/fate-words.js'
+import { fateWords, idleJobWords, isReported, shortRetirementWords } from '../../model/data/fate-words.js'
 import { type DataFate, type DataOperation, type Fate, fateOf } from '../../model/data/fates.js'
 import type { Place } from '../../model/data/places.js'
 import { unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { Service } from '../../model/spec/service.js'
+import { isTerminal } from '../../model/tasks/task.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import { placesOfSlot } from '../../protocol/store/nouns/volume/places.js'
 import { homeOf, homesOfTask, lastRunOf, type SlotRef, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
@@ -69,6 +70,8 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
     const task = { service: id, specVersion, slot }
     const parked = service.parked?.find((each) => each.slot === slot)
     const lastNode = view.node(lastRunOf(view, id, slot)?.node ?? '') ?? view.nodeByName(parked?.nodeName ?? '')
+    const isIdleJob =
+      spec.mode?.job !== undefined && [...view.tasksOfSlot(id, slot)].every(({ observed }) => isTerminal(observed))
     return notablePlacesOf(view, service, task).flatMap((place): Affected[] => {
       const { kind, target, data } = place
       const home = homeOf(view, data?.name ?? '')
@@ -76,7 +79,8 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
       const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, place, operation, node) : 'kept'
       if (node === undefined || fate === 'kept') return []
       const facts = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
-      const text = `${spec.name}.${slot}: ${fateWords(place, fate, node.name)}`
+      const words = fate === 'waits' && isIdleJob ? idleJobWords(place, node.name) : fateWords(place, fate, node.name)
+      const text = `${spec.name}.${slot}: ${words}`
       const unsure = data && (fate === 'retired' || wasEmpty(view, place)) ? { unsure: { node, volume: data.source } } : {}
       return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, place, ...unsure }]
     })

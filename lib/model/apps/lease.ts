@@ -95,7 +95,7 @@ export interface Span {
 
 export const skipReasons = {
   busy: 'the previous run had not ended',
-  absent: 'no process was ready to start it in time',
+  absent: 'no process was ready to start it in time, or the leader was unresponsive',
 } as const
 
 /** Consecutive scheduled times that passed without a run. */

@@ -32,6 +32,10 @@ export function fateWords(place: Place, fate: Exclude<Fate, 'kept'>, node: strin
   return words[fate]
 }
 
+export function idleJobWords(place: Place, node: string): string {
+  return `${placeWords(place)} stays on ${node}, and a later run of the job would need that node${waitAdvice(place)}`
+}
+
 export function shortRetirementWords(place: Place, node: string): string {
   return `${placeWords(place)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${list}`
 }

@@ -82,7 +82,7 @@ export const hostMeasures = {
     badness: 'low',
     value: ({ diskFreeBytes }) => diskFreeBytes,
     words: (free) => `has ${memory(free)} free`,
-    remedy: 'free disk space there',
+    remedy: 'free disk space there, or enlarge the disk; logs and upgrades need 2 GiB',
   },
 } as const satisfies Record<string, HostMeasure>
 

@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeWhole } from '../../base/storage/index.js'
+import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
 import { firstReleaseOf, releaseLevel, releaseVersion } from '../../base/version.js'
 
 /**
@@ -186,6 +187,7 @@ async function makeDirectory(path: string): Promise<void> {
 
 /** Wraps a file system error with the directory's path and a remedy. */
 export function unusable({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
-  const words = `dir ${path}: ${messageOf(cause)}; give a directory this user can write, or make this one writable`
+  const advice = otherOwnerAdvice(path, cause) ?? 'give a directory this user can write, or make this one writable'
+  const words = `dir ${path}: ${messageOf(cause)}; ${advice}`
   return diskFull(path, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: path }, { cause })
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { diskFull, writeWhole } from '../../base/storage/index.js'
+import { otherOwnerAdvice } from '../../base/storage/other-owner.js'
 import type { Access } from '../../model/nodes/access.js'
 import { type KeyPair, readPrivateKey, writePrivateKey } from './keys.js'
 import { seal, sealKeyBytes, unseal } from './seal.js'
@@ -107,7 +108,7 @@ export class KeyStore {
     try {
       await writeWhole(this.file, `${JSON.stringify(form)}\n`)
     } catch (cause) {
-      const words = `dir ${this.#dir}: ${messageOf(cause)}; make it writable for this user`
+      const words = `dir ${this.#dir}: ${messageOf(cause)}; ${otherOwnerAdvice(this.#dir, cause) ?? 'make it writable for this user'}`
       throw diskFull(this.#dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: this.#dir }, { cause })
     }
   }

@@ -228,3 +228,14 @@ t.test('a request outlives the holder that could not serve it', async (t) => {
   await cluster.run(5_000)
   t.match(runs, ['a5', /^b5\./])
 })
+
+t.test('times that pass while the leader is slow are not blamed on the previous run', async (t) => {
+  const cluster = await SimCluster.open()
+  const { app, warnings } = Object.assign(cluster.start('a'), { answerMs: 5_000 })
+  app.cron('tick', '* * * * * *', () => undefined)
+  await cluster.run(2_500)
+  cluster.commitMs = 1_500
+  await cluster.run(20_000)
+  t.match(warnings.join(), /skipped the time.*the leader was unresponsive/)
+  t.notMatch(warnings.join(), /previous run/)
+})

@@ -229,7 +229,7 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
   }
   t.same(titlesOf(world, facts), [
     'critical: The certificate for a.test has expired',
-    'critical: The disk of n1 is nearly full',
+    'critical: The disk of n1 has little free space',
     'warning: web needs more replicas than its maximum',
     'warning: The scheduled snapshot of the volume data has failed',
     'warning: The host of n1 fails the check of names',

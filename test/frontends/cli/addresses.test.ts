@@ -25,3 +25,12 @@ t.test('a deploy prints the URLs of HTTPS routes, and no http:// for SSH', async
     '→ git: http://h1:3000',
   ])
 })
+
+t.test('a port whose protocol is unknown is printed without a scheme', async (t) => {
+  const ports = [
+    { target: 25565, published: 25565 },
+    { target: 80, published: 81 },
+  ]
+  const lines = addressLines({ name: 'game', spec: { task: {} }, ports } as never, ['http://h1:25565', 'http://h1:81'])
+  t.same(lines, ['→ game: h1:25565', '→ game: http://h1:81'])
+})

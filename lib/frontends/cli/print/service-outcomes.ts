@@ -9,7 +9,25 @@ import { reportRollback } from './rollback-report.js'
 /** A range can publish hundreds of ports. */
 const addressesShownMax = 8
 
-export function addressLines({ name, spec }: Pick<Service, 'name' | 'spec'>, ports: readonly string[]): readonly string[] {
+/** The ports on which web servers and frameworks listen by default. */
+const webPorts = new Set([80, 3000, 4000, 4173, 5000, 5173, 8000, 8080, 8081, 8888])
+
+type Published = Pick<Service, 'name' | 'spec' | 'ports'>
+
+/** A client's URLs assume HTTP for every unknown port. It is printed only if the port's number, name or use suggests it. */
+function withoutGuessedScheme({ spec, ports = [] }: Published, url: string): string {
+  const port = ports.find(({ published, protocol }) => protocol !== 'udp' && url.endsWith(`:${published}`))
+  // Without a target, the task listens on $PORT, which is the convention of web apps.
+  if (!port?.target) return url
+  const { target, published = 0, name = '' } = port
+  const isUsedForHttp = ports.length === 1 && (spec.task.health?.http ?? spec.task.ready?.http) !== undefined
+  const isHttp = isUsedForHttp || webPorts.has(target) || webPorts.has(published) || /^(?:http|web)/.test(name)
+  return isHttp ? url : url.replace('http://', '')
+}
+
+export function addressLines(service: Published, urls: readonly string[]): readonly string[] {
+  const { name, spec } = service
+  const ports = urls.map((url) => withoutGuessedScheme(service, url))
   const secured = new Set(spec.routes?.flatMap(({ host, tls }) => (tls === undefined || host?.includes('*') ? [] : (host ?? []))))
   const routes = spec.routes?.filter(({ host = '' }) => secured.has(host)) ?? []
   const addresses = [...new Set(routes.map(({ host, path = '/' }) => `https://${host}${path}`)), ...ports]

@@ -46,7 +46,7 @@ export function* walk(roots: readonly string[], grafts: Grafts = new Map()): Gen
   for (const [index, root] of roots.entries()) {
     const stats = lstatSync(root, { bigint: true, throwIfNoEntry: false })
     if (stats?.isSymbolicLink())
-      throw new Refusal('the path is a symbolic link, which leads outside its directory; mount what it leads to')
+      throw new Refusal('the path is a symbolic link, which skein does not follow; mount the target of the link instead')
     if (stats !== undefined) yield* visit(Buffer.from(root), String(index), { device: stats.dev, linked: new Map(), grafts })
   }
 }

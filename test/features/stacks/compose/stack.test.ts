@@ -446,3 +446,11 @@ t.test('no text makes the reader throw', (t) => {
   )
   t.end()
 })
+
+t.test('restart: "no" is honoured for an awaited process', async (t) => {
+  const web = { command: 'serve', depends_on: { migrate: { condition: 'service_completed_successfully' } } }
+  const notesFor = (restart: string) =>
+    read(JSON.stringify({ services: { web, migrate: { command: 'up', restart } } })).findings.notHonoured
+  t.same(notesFor('no'), [])
+  t.match(notesFor('always'), [{ path: 'services.migrate.restart' }])
+})

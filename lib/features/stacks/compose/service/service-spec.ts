@@ -75,7 +75,7 @@ export function specOf(
       mode: ignoresReplicas ? undefined : mode,
       autoscale,
       placement: service.placement,
-      restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? { when: 'none' as const } : undefined),
+      restart: restartOf(service, findings) ?? (service.isAwaited && !mode?.job ? noRestart(service, findings) : undefined),
       ports: portsOf(service, task, findings),
       routes: unlessEmpty(given['x-skein-routes'] ?? traefikRoutes(service, middlewares, findings)),
       endpointMode: deploy.endpoint_mode,
@@ -214,4 +214,12 @@ function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: Fil
   const why =
     'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'
   if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), why, findings)
+}
+
+/** An awaited service is not restarted. So `restart: "no"` holds even for a process, whose reader has reported that key. */
+function noRestart({ field }: FileService, { notHonoured }: Findings): RestartPolicy {
+  const { path, source } = fieldAt(field, 'restart')
+  const at = notHonoured.findIndex((note) => note.path === path)
+  if (at >= 0 && source.kind === 'scalar' && ['no', 'false'].includes(source.text)) notHonoured.splice(at, 1)
+  return { when: 'none' }
 }
