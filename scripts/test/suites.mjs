@@ -48,6 +48,7 @@ const coveredInCi = [
   'system/traffic/kept-proxy', // cluster/traffic/kept-proxy
   'system/engine/exec-kills', // system/engine/docker-containers and system/engine/docker-health
   'system/engine/image-pins', // system/engine/images and features/images/pins
+  'system/engine/outside-events', // system/engine/travel and system/engine/docker-containers
   'system/engine/unobserved', // virtual/unobserved and pairs/played
   'system/overlay-namespaces', // system/packets
   'overlay/swim/targets', // overlay/swim/field-verdicts
@@ -230,6 +231,7 @@ const onEachEngine = [
   'system/engine/docker-files',
   'system/engine/image-pins',
   'system/engine/images',
+  'system/engine/outside-events',
   'system/traffic/names-containers',
   'system/traffic/names-hosts',
   'system/routed/two-hosts',
