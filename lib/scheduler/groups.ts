@@ -4,7 +4,7 @@ import type { Node } from '../model/nodes/node.js'
 import { meetsConstraints } from '../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../model/spec/service.js'
 import { isUnderWay } from '../model/tasks/rollout.js'
-import { isTerminal, rank, type Task, wasDisplaced } from '../model/tasks/task.js'
+import { isMeantToRun, isTerminal, type Task, wasDisplaced } from '../model/tasks/task.js'
 import type { VolumeHome } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
 
@@ -44,7 +44,7 @@ export function countsForSpread(task: Task): boolean {
  * slots wait, and slots that have just freed their own room go first.
  */
 export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
-  const last = [...tasks].findLast(({ node }) => node !== undefined)
+  const last = lastPlaced(tasks)
   if (last === undefined || wasDisplaced(last) || nodeIsLost(view, last)) return true
   const node = view.node(last.node as string)
   // Tasks stay on a paused node, whatever its labels.
@@ -53,7 +53,7 @@ export function isHomeless(view: View, tasks: Iterable<Task>): boolean {
 
 /** True if a slot had already lost its room when the rollout that is under way began. */
 export function lostRoomEarlier(view: View, tasks: Iterable<Task>): boolean {
-  const last = [...tasks].findLast(({ node }) => node !== undefined)
+  const last = lastPlaced(tasks)
   if (last === undefined || !isTerminal(last.observed)) return false
   const rollout = view.service(last.service)?.rollout
   return rollout !== undefined && isUnderWay(rollout) && last.observedAtMs < rollout.startedAtMs
@@ -74,8 +74,14 @@ export function nodeIsLost(view: View, task: Pick<Task, 'node'>): boolean {
   return node === undefined || node.state === 'down' || node.availability === 'drain'
 }
 
-export function isMeantToRun(task: Task): boolean {
-  return rank(task.desired) <= rank('running')
+/** True if the node takes tasks, or will as soon as it responds. */
+export function isInService(node: Node | undefined): boolean {
+  return node?.availability === 'active' && node.state !== 'down'
+}
+
+/** The newest of a slot's tasks that was assigned to a node. */
+export function lastPlaced(tasks: Iterable<Task>): Task | undefined {
+  return [...tasks].findLast(({ node }) => node !== undefined)
 }
 
 export type SpecReader = (task: Pick<Task, 'service' | 'specVersion'>) => ResolvedServiceSpec | undefined

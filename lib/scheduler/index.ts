@@ -15,7 +15,17 @@ export {
   summaryOf,
   unschedulableReason,
 } from './explain.js'
-export { groupKeyOf, isHomeless, lostRoomEarlier, maySuit, nodeIsLost, type SpecReader, specReader } from './groups.js'
+export {
+  groupKeyOf,
+  isHomeless,
+  isInService,
+  lastPlaced,
+  lostRoomEarlier,
+  maySuit,
+  nodeIsLost,
+  type SpecReader,
+  specReader,
+} from './groups.js'
 export { bindingsOfPath, tiedTo } from './neighbours.js'
 export { speaksAgainstNode } from './rank.js'
 export { obstacleFor, placementSteps, roomFor } from './scheduler.js'

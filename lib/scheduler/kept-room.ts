@@ -1,12 +1,12 @@
 /** Keeps the room of tasks that have just ended, or that a move or a restore has stopped, for their successors. Pure. */
 
 import { isHolding } from '../model/data/transfer.js'
-import { isTerminal, type Task } from '../model/tasks/task.js'
+import { isMeantToRun, isTerminal, type Task } from '../model/tasks/task.js'
 import { stopOf } from '../protocol/store/nouns/service/stopped.js'
 import { usesData } from '../protocol/store/nouns/transfer/queries.js'
 import { followsData, homeOf } from '../protocol/store/nouns/volume/queries.js'
 import type { View } from '../protocol/store/view.js'
-import { type Group, holdsResources, isMeantToRun } from './groups.js'
+import { type Group, holdsResources, isInService } from './groups.js'
 import { nothing, type PlacementStep, rowsPerStep } from './step.js'
 
 /** The orchestrator creates a delayed replacement within this time after it is due. */
@@ -23,7 +23,8 @@ export function* unreplacedTasks(view: View, nowMs: number): Generator<Placement
     if (eventful.size === 0 || view.spec(id, specVersion)?.mode.job !== undefined || stopOf(view, service) !== undefined) continue
     for (const slot of [...eventful.unordered]) {
       const tasks = [...view.tasksOfSlot(id, slot)]
-      for (const task of tasks) if (awaitsReplacement(task, tasks, nowMs) && takesTasks(view, task)) unreplaced.push(task)
+      for (const task of tasks)
+        if (awaitsReplacement(task, tasks, nowMs) && isInService(view.node(task.node ?? ''))) unreplaced.push(task)
       if (++rows % rowsPerStep === 0) yield nothing
     }
   }
@@ -38,12 +39,6 @@ function awaitsReplacement(task: Task, ofSlot: readonly Task[], nowMs: number): 
   const { observed, desired, startAfterMs } = task
   if (!isTerminal(observed) || desired === 'remove') return false
   return isMeantToRun(task) || (task === ofSlot.at(-1) && startAfterMs !== undefined && nowMs < startAfterMs + replacingMs)
-}
-
-/** Other nodes have no room to keep. The slots of global services stay as they are there. */
-function takesTasks(view: View, task: Task): boolean {
-  const node = view.node(task.node ?? '')
-  return node?.availability === 'active' && node.state !== 'down'
 }
 
 export class KeptRoom {

@@ -9,7 +9,7 @@ import { hasUnboundMounts, returnsToItsNode } from '../protocol/store/nouns/volu
 import type { View } from '../protocol/store/view.js'
 import { nodesOfFollowers } from './affinity.js'
 import { Filters } from './filters.js'
-import type { Group } from './groups.js'
+import { type Group, isInService, lastPlaced } from './groups.js'
 import { type NodeTable, status } from './node-table.js'
 import { fillPenalty, isLightPenalty } from './rank.js'
 import { hasRoomInPlaceOf } from './suitable.js'
@@ -50,7 +50,7 @@ export function awaitsNode(view: View, task: Task, id: string): boolean {
 /** Such a node takes no task now, but soon responds or is marked down. A short stall must not separate a slot from its data. */
 export function isUnresponsive(view: View, id: string): boolean {
   const node = view.node(id)
-  return node?.availability === 'active' && node.state !== 'ready' && node.state !== 'down'
+  return isInService(node) && node?.state !== 'ready'
 }
 
 /** True if a slot with data on this node waits for its boot, and then for the end of a pause. A parked slot has no giver. */
@@ -106,7 +106,7 @@ export function placeStaying(table: NodeTable, group: Group, view: View, nowMs: 
 
 /** True if this node has rejected the slot's last attempt because its engine was away. */
 function metOutage(view: View, { service, slot }: Task, node: string | undefined): boolean {
-  const last = [...view.tasksOfSlot(service, slot)].findLast((task) => task.node !== undefined)
+  const last = lastPlaced(view.tasksOfSlot(service, slot))
   return last?.observed === 'rejected' && last.node === node && endedWithNode(last)
 }
 

@@ -116,7 +116,7 @@ t.test('a rollout and its deadline freeze, and whoever waits for it learns of th
   await changeLeader(40_000)
   t.match([await services.get('web'), news().length], [{ rollout: { phase: 'pending', deadline: undefined } }, 0])
   t.match(await services.start('web', waiting), { running: 3, rollout: { phase: 'completed' } })
-  t.strictSame(news(), ['+v2', '+v2', '+v2'])
+  t.strictSame(news().sort(), ['+v1', '+v1', '+v2', '+v2', '+v2', '-v1', '-v1'], 'only one slot starts on the unproven version')
 })
 
 t.test('a stop ends the pre-deploy task, and the start runs it again', async (t) => {

@@ -10,7 +10,7 @@
  * that their drivers have answered.
  */
 import { containerWaitMs } from '../../model/tasks/outliving.js'
-import { type Gap, type Gaps, noGaps } from '../../model/tasks/reports.js'
+import { type Gap, type Gaps, inheritedMs, noGaps } from '../../model/tasks/reports.js'
 import type { Observation } from '../../protocol/contract/peers/session.js'
 import type { View } from '../../protocol/store/view.js'
 
@@ -18,8 +18,6 @@ import type { View } from '../../protocol/store/view.js'
 const quickMs = 150
 /** A worker whose heartbeat is this late was stalled or is overloaded, and gets a whole period to catch up. */
 const lateMs = 500
-/** A new leader assumes that a node had reported until this long ago. By default, a node that is silent for longer is down. */
-const inheritedMs = 60_000
 /** A worker waits for a lost engine before it reports that engine's tasks as failed. Its last request may take a second more. */
 const troubleMs = containerWaitMs + 1_500
 

@@ -8,7 +8,7 @@ import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import { breaks, rulesForStaying } from '../../scheduler/index.js'
+import { breaks, isInService, rulesForStaying } from '../../scheduler/index.js'
 import { isLingering } from './task-facts.js'
 import type { Place } from './update.js'
 
@@ -68,10 +68,6 @@ function nodesFor(view: View, spec: ResolvedServiceSpec): readonly string[] {
     .filter((node) => isInService(node) && node.description?.drivers.includes(task.driver))
     .filter((node) => meetsConstraints(node, placement.constraints) && !rules.some((rule) => breaks(rule, node.id)))
     .map(({ id }) => id)
-}
-
-function isInService(node: Node | undefined): boolean {
-  return node?.availability === 'active' && node.state !== 'down'
 }
 
 /** A paused or down node keeps its slot. A drained node keeps a lingering task, and finished work, which must not run again. */

@@ -2,6 +2,7 @@
 
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { haveSameProgram } from '../../model/spec/spec-change.js'
+import { canaryRoleOf } from '../../protocol/store/nouns/service/canary-role.js'
 import type { View } from '../../protocol/store/view.js'
 
 /**
@@ -13,4 +14,18 @@ export function isSameProgram(view: View, service: Service, spec: ResolvedServic
   if (specVersion < (service.restartedVersion ?? 0)) return false
   const own = view.spec(service.id, specVersion)
   return own !== undefined && haveSameProgram(own, spec)
+}
+
+/**
+ * True if the tasks of this earlier version run what a good version ran, with the same environment, secrets and mounts. Its number
+ * does not matter, because a rollback restores a template under a new one. A restart of all tasks may load other code.
+ */
+export function runsGoodProgram(view: View, service: Service, specVersion: number): boolean {
+  const { id, kept = [] } = service
+  const [own, replaced] = [view.spec(id, specVersion), kept.find((version) => version.specVersion >= specVersion)]
+  if (own === undefined || replaced === undefined || canaryRoleOf(view, service, specVersion) !== undefined) return false
+  return kept.some((version) => {
+    const good = version.verdict === 'good' ? view.spec(id, version.specVersion) : undefined
+    return good !== undefined && version.restartedVersion === replaced.restartedVersion && haveSameProgram(own, good)
+  })
 }

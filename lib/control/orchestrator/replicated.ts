@@ -28,8 +28,10 @@ import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
 import { Tally } from './rollout/tally.js'
+import { trialOf, trialOps } from './rollout/trial-slots.js'
 import { unobservedOps } from './rollout/unobserved.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
+import { reportWaitOf } from './shrink.js'
 import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
 import { planStarted, planStopped } from './stopping.js'
 import { Standings } from './stops/standing.js'
@@ -88,7 +90,7 @@ export function* planService(
   const reports = wasUnobserved(service) ? withoutAssumptions(given) : given
   const standings = new Standings(view, service, nowMs, reports)
   const gate = gateAt(gateOf(view, service, spec), nowMs)
-  const context: RolloutContext = {
+  const facts: RolloutContext = {
     view,
     service,
     spec,
@@ -101,6 +103,7 @@ export function* planService(
     reports,
     freshness: new Freshness(view, service, spec),
   }
+  const context = { ...facts, trial: yield* trialOf(facts) }
   const layout = yield* readLayout(context)
   const {
     moves,
@@ -117,6 +120,7 @@ export function* planService(
   yield {
     ops: [
       ...unobservedOps(context),
+      ...trialOps(context),
       ...verdict.ops,
       ...gateOps,
       ...parkingOps(context, layout.surplus),
@@ -147,6 +151,7 @@ function* steer(
   const tally = new Tally(context, resting)
   yield* inSteps(places, (place) => tally.add(place))
   const { canary } = context
+  if (undecidedUntilMs !== undefined) tally.unobserved ??= reportWaitOf(context.standings)?.why
   const canaries = canary && (yield* canariesOf(context, canary, places, tally))
   // Replace nothing while a scale-down is undecided, because the slot might be removed.
   const usual = tally.waitsUntil(undecidedUntilMs ?? 0) ? noMoves : nextMoves(context, tally, resting)

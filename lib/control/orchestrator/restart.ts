@@ -7,7 +7,7 @@
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { awaitedUntilMs } from '../../model/tasks/outliving.js'
-import { endedByNodeDeathOrStop, endedWithNode, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import { endedByNodeDeathOrStop, endedByOwnFault, isTerminal, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { defaultDrainMs, isReachable } from '../../model/traffic/port.js'
 import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
@@ -133,8 +133,7 @@ function stillAhead({ desired, startAfterMs }: Task, nowMs: number): number | un
  * reported the end only after the task had been replaced.
  */
 export function countsAsAttempt(tasks: readonly Task[], task: Task): boolean {
-  if (task.observed !== 'failed' && task.observed !== 'complete' && task.observed !== 'rejected') return false
-  if (wasDisplaced(task) || endedWithNode(task)) return false
+  if (!endedByOwnFault(task)) return false
   const next = tasks.find((other) => other.generation > task.generation && other.desired !== 'remove')
   return next === undefined || next.createdAtMs >= task.observedAtMs
 }

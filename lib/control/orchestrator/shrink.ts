@@ -3,12 +3,17 @@
  * Source: SwarmKit's replicated/slot.go, and the preference of Kubernetes' ReplicaSets for old pods.
  */
 
-import { endedWithNode, settledMs, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import { defaultClusterSettings } from '../../model/cluster.js'
+import type { Service } from '../../model/spec/service.js'
+import { awaitsReport, inheritedMs } from '../../model/tasks/reports.js'
+import { hasFailed, settledMs, type Task } from '../../model/tasks/task.js'
 import { hasSlotData } from './autoscale/parking.js'
 import { inSteps, nothing, type PlanStep } from './plan.js'
 import type { RolloutContext } from './rollout/context.js'
-import type { Slot } from './slots.js'
-import { standing } from './stops/standing.js'
+import { ableTasks, type Slot } from './slots.js'
+import { type Standings, standing } from './stops/standing.js'
+import { unreported, waitText } from './stops/uncertainty.js'
+import { isServing } from './task-facts.js'
 import type { Place } from './update.js'
 
 /**
@@ -17,6 +22,9 @@ import type { Place } from './update.js'
  * busy host reports the failure too late.
  */
 export const provenMs = 2_000
+
+/** A short stall must not decide which data is deleted. By default, a node that is silent for this long is down. */
+const reportWaitWithDataMs = 60_000
 
 export interface Kept {
   readonly places: readonly Place[]
@@ -34,6 +42,8 @@ export function* keptOf(context: RolloutContext, taken: readonly Place[]): Gener
   const { replicas } = spec.mode
   if (taken.length <= replicas) return { places: taken, undecidedUntilMs: undefined }
   if (replicas === 0) return { places: [], undecidedUntilMs: undefined }
+  const wait = reportWaitOf(context.standings)
+  if (wait !== undefined) return { places: taken, undecidedUntilMs: wait.untilMs }
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const kept = ranked.slice(0, replicas)
   // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
@@ -50,15 +60,53 @@ export function* keptOf(context: RolloutContext, taken: readonly Place[]): Gener
   return { places: taken.filter((place) => stays.has(place)), undecidedUntilMs: undefined }
 }
 
+/**
+ * A dead host counts as ready for some seconds. A scale-down that stops running tasks therefore waits until their nodes have
+ * reported, so that it keeps tasks that are alive. Undefined if there is no such wait.
+ */
+export function reportWaitOf(standings: Standings): { readonly untilMs: number; readonly why: string } | undefined {
+  const { view, service, spec, reports, nowMs } = standings
+  const sinceMs = Math.max(scaledAtMs(service), (reports.assumedUntilMs ?? Number.NEGATIVE_INFINITY) + inheritedMs)
+  // A node that is silent for this many heartbeats is degraded.
+  const { heartbeatMs, graceFactor } = view.cluster?.settings ?? defaultClusterSettings
+  const untilMs = sinceMs + Math.max(heartbeatMs * graceFactor, givesUpData(standings) ? reportWaitWithDataMs : 0)
+  const running = [...view.runningOfService(service.id)].filter(([node]) => view.node(node)?.state !== 'down')
+  if (nowMs >= untilMs || running.length < 2 || running.reduce((sum, [, count]) => sum + count, 0) <= spec.mode.replicas)
+    return undefined
+  for (const [node] of running.filter(([id]) => isLate(standings, id))) {
+    const task = [...view.tasksOfNode(node)].find((each) => each.service === service.id && isServing(each))
+    const uncertainty = task && (standings.uncertaintyOf(task) ?? unreported)
+    if (task !== undefined && uncertainty?.isBrief) return { untilMs, why: waitText(view, task, uncertainty) }
+  }
+  return undefined
+}
+
+function scaledAtMs({ updatedAtMs, autoscaled }: Service): number {
+  return Math.max(updatedAtMs, autoscaled?.atMs ?? 0)
+}
+
+/** True if the node has not reported since the replica count changed. */
+function isLate({ service, reports }: Standings, node: string | undefined): boolean {
+  return awaitsReport(reports, { node }, scaledAtMs(service) - 1, 1)
+}
+
+/** An operator's scale gives data up for good, so a passing trial or job must not choose which. */
+function givesUpData({ service, spec }: Standings): boolean {
+  return service.autoscaled === undefined && hasSlotData(service, spec)
+}
+
 /** Runs in linear time and in steps, because a service may have 100,000 slots. `placedCount` slots have a node and do not fail. */
 function* inOrderOfKeeping(
   context: RolloutContext,
   places: readonly Place[],
 ): Generator<PlanStep, { ranked: Place[]; placedCount: number }> {
-  const { service, spec, standings, nowMs } = context
-  // An operator's scale gives data up for good, so a passing trial or job must not choose which.
-  const givesUpData = service.autoscaled === undefined && hasSlotData(service, spec)
-  const worthOf = givesUpData ? (task: Task) => Number(standings.of(task) > standing.out) : standings.worthOf
+  const { spec, standings, nowMs } = context
+  const hasData = givesUpData(standings)
+  const worthOf = (task: Task): number => {
+    const isOut = standings.of(task) === standing.out
+    const isKnown = isConfirmed(standings, task)
+    return hasData ? 2 * Number(!isOut) + Number(isKnown) : standings.worthIf(task, { isKnown })
+  }
   const byWorth = new Map<number, Place[]>()
   let placedCount = 0
   yield* inSteps(places, (place) => {
@@ -86,14 +134,18 @@ function* inOrderOfKeeping(
   return { ranked: tiers.flat(), placedCount }
 }
 
-/**
- * The worth of the slot's best task. Among equals, a slot is worth least if it has failed lately, or if its node cannot observe it, as
- * during an outage of the engine. A slot without a node comes next.
- */
-function worthOfSlot(worthOf: (task: Task) => number, place: Place, { nowMs, standings }: RolloutContext): number {
-  const best = place.slot.tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
-  const isUnobserved = place.occupancy.state === 'filled' && !standings.isObserved(place.occupancy.task)
-  return 3 * best + (isUnobserved || isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
+/** Only running tasks are waited for, so only their nodes can be late. */
+function isConfirmed(standings: Standings, task: Task): boolean {
+  if (standings.uncertaintyOf(task) !== undefined) return false
+  return !isServing(task) || !isLate(standings, task.node)
+}
+
+/** The worth of the slot's best task. Among equals, a slot that has failed lately is worth least, and then one without a node. */
+function worthOfSlot(worthOf: (task: Task) => number, place: Place, { view, nowMs }: RolloutContext): number {
+  const { slot, occupancy } = place
+  const tasks = occupancy.state === 'filled' ? ableTasks(view, slot.tasks) : slot.tasks
+  const best = tasks.reduce((most, task) => Math.max(most, worthOf(task)), 0)
+  return 3 * best + (isFailing(place, nowMs) ? 0 : onNode(place) === undefined ? 1 : 2)
 }
 
 function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: Place): boolean {
@@ -123,12 +175,6 @@ function isFailing({ slot, occupancy }: Place, nowMs: number): boolean {
 
 function before(task: Task, { tasks }: Slot): Task | undefined {
   return tasks.findLast(({ generation }) => generation < task.generation)
-}
-
-/** A task that lost its node has not failed. */
-function hasFailed(task: Task | undefined): boolean {
-  if (task === undefined || (task.observed !== 'failed' && task.observed !== 'rejected')) return false
-  return !wasDisplaced(task) && !endedWithNode(task)
 }
 
 function hasRunFor(ms: number, { observed, observedAtMs }: Task, nowMs: number): boolean {

@@ -5,7 +5,7 @@ import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import { type RestartDecision, verdictAfter } from './restart.js'
-import { endedByItself, isLingering, isMeantToRun, leavesAtShutdown } from './task-facts.js'
+import { endedByItself, isLingering, isMeantToRun, isOver, leavesAtShutdown, nodeIsGone } from './task-facts.js'
 
 /** The tasks of one slot, oldest attempt first. */
 export interface Slot {
@@ -85,12 +85,24 @@ export function occupancyOf(view: View, slot: Slot, service: Service, spec: Reso
   return filled === undefined || verdict.kind === 'finished' ? { state: 'ended', last, verdict } : filled
 }
 
+/**
+ * The task that holds the slot, or that held it last. It is not the newest if that was a successor which never took over.
+ * @param tasks The tasks of one slot, oldest first.
+ */
+export function holderOf(view: View, tasks: readonly Task[]): Task | undefined {
+  const leftAtMs = (task: Task): number =>
+    task.stopAtMs ?? (isOver(task) || nodeIsGone(view, task) ? task.observedAtMs : Number.MAX_SAFE_INTEGER)
+  const kept = tasks.filter(({ desired }) => desired !== 'remove')
+  return kept.find(isMeantToRun) ?? kept.sort((a, b) => leftAtMs(b) - leftAtMs(a))[0]
+}
+
 /** If a task has outlived the successors of an abandoned version, its own end decides what follows, and not theirs. */
 function withoutAbandoned(view: View, tasks: readonly Task[], service: Service, spec: ResolvedServiceSpec): readonly Task[] {
   const last = tasks.at(-1)
   if (service.rollout === undefined || last === undefined || isMeantToRun(last)) return tasks
-  const at = tasks.findLastIndex((task) => isSameProgram(view, service, spec, task.specVersion))
-  const survivor = tasks[at]
-  const hasOutlived = survivor !== undefined && endedByItself(survivor) && survivor.observedAtMs > last.observedAtMs
-  return hasOutlived && !tasks.slice(at + 1).some(isMeantToRun) ? tasks.slice(0, at + 1) : tasks
+  const holder = holderOf(view, tasks)
+  if (holder === undefined || !endedByItself(holder) || !isSameProgram(view, service, spec, holder.specVersion)) return tasks
+  const end = tasks.indexOf(holder) + 1
+  const isAbandoned = (task: Task): boolean => !isMeantToRun(task) && !isSameProgram(view, service, spec, task.specVersion)
+  return tasks.slice(end).every(isAbandoned) ? tasks.slice(0, end) : tasks
 }

@@ -2,16 +2,13 @@
 
 import type { Node } from '../../model/nodes/node.js'
 import { isUnready } from '../../model/spec/health.js'
-import { isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
+import { endedByNodeDeathOrStop, isMeantToRun, isTerminal, rank, type Task, wasDisplaced } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
 import { runsMigration } from '../../protocol/store/nouns/service/migrations.js'
 import type { View } from '../../protocol/store/view.js'
 import { maySuit } from '../../scheduler/index.js'
 
-/** True if the desired state is `ready` or `running`. */
-export function isMeantToRun(task: Task): boolean {
-  return rank(task.desired) <= rank('running')
-}
+export { isMeantToRun }
 
 /** True if the task has ended, or was never placed and never will be. */
 export function isOver(task: Task): boolean {
@@ -39,6 +36,11 @@ export function nodeIsGone(view: View, task: Task): boolean {
   if (task.node === undefined) return false
   const node = view.node(task.node)
   return node === undefined || node.state === 'down'
+}
+
+/** True if the task's node is gone, or if the task ended with its peer or engine. */
+export function lostItsNode(view: View, task: Task): boolean {
+  return isTerminal(task.observed) ? endedByNodeDeathOrStop(task) : nodeIsGone(view, task)
 }
 
 /** A task, or a share of tasks. */

@@ -11,7 +11,15 @@ import { meetsConstraints } from '../../model/spec/constraints.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { isTerminal, type Task } from '../../model/tasks/task.js'
 import type { View } from '../../protocol/store/view.js'
-import { breaks, hasRoomFor, hasRoomInPlaceOf, isHomeless, type Rule, rulesForStaying } from '../../scheduler/index.js'
+import {
+  breaks,
+  hasRoomFor,
+  hasRoomInPlaceOf,
+  isHomeless,
+  isInService,
+  type Rule,
+  rulesForStaying,
+} from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import type { Occupancy, Slot } from './slots.js'
 import { endedByItself, type Placed } from './task-facts.js'
@@ -117,8 +125,7 @@ export class Freshness {
   }
 
   #mayServe(node: Node | undefined): boolean {
-    if (node === undefined || node.state === 'down' || node.availability !== 'active') return false
-    return meetsConstraints(node, this.#spec.placement.constraints)
+    return node !== undefined && isInService(node) && meetsConstraints(node, this.#spec.placement.constraints)
   }
 
   /** Whether the last attempt in the slot ran the same program and ended by itself. */

@@ -1,6 +1,7 @@
 /** Explains why a task is held in desired state `ready`. Pure. */
 
 import { dataWords, waitsForData } from '../../model/data/volume.js'
+import { instantReports } from '../../model/tasks/reports.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import { placementHold } from '../../protocol/store/nouns/stack/queries.js'
 import { transferHolding } from '../../protocol/store/nouns/transfer/queries.js'
@@ -10,6 +11,9 @@ import { awaitsBoot, awaitsNode, isUnresponsive, volumeGiverOf } from '../../sch
 import { fencedInMs, type Silence } from './fencing.js'
 import { deathsText, isQuarantined } from './node-death.js'
 import { startsAtMs } from './restart.js'
+import { reportWaitOf } from './shrink.js'
+import { judgeStops } from './stops/judge.js'
+import { Standings } from './stops/standing.js'
 import { isServing, nodeIsGone } from './task-facts.js'
 
 /** Returns a human-readable reason, or undefined if nothing delays the task. */
@@ -20,11 +24,17 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   if (transfer !== undefined)
     return `waits for the ${transfer.kind} of its ${dataWords(transfer.names[0] ?? '')} to ${transfer.to.nodeName}`
   if (task.observed === 'pending' && task.desired === 'running') return parkedText(view, task)
+  if (isServing(task)) return scaleDownText(view, task, silence, nowMs)
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined
   // Every delay ends by itself, but this wait needs the remedy that the task's message gives.
   if (task.observed === 'preparing' && waitsForData(task)) return undefined
   const before = [...view.tasksOfSlot(task.service, task.slot)].filter(({ generation }) => generation < task.generation)
-  if (before.some((each) => isServing(each) && !nodeIsGone(view, each))) return 'waits for its turn to replace the task before it'
+  const incumbent = before.find((each) => isServing(each) && !nodeIsGone(view, each))
+  const standings = standingsOf(view, task, silence, nowMs)
+  if (incumbent !== undefined) {
+    const verdict = standings && judgeStops(standings, [incumbent], 'replace')
+    return verdict?.awaited === undefined ? 'waits for its turn to replace the task before it' : verdict.why
+  }
   const [unfenced] = before
     .map((each) => ({ each, inMs: fencedInMs(view, each, silence) }))
     .filter(({ inMs }) => inMs > 0)
@@ -45,6 +55,19 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   return startMs === task.startAfterMs
     ? `waits ${inTime} after the attempt before it`
     : `waits for the one before it to stop, ${inTime} at most`
+}
+
+function standingsOf(view: View, task: Task, { reports = instantReports }: Silence, nowMs: number): Standings | undefined {
+  const service = view.service(task.service)
+  return service && new Standings(view, service, nowMs, reports)
+}
+
+function scaleDownText(view: View, task: Task, silence: Silence, nowMs: number): string | undefined {
+  const standings = standingsOf(view, task, silence, nowMs)
+  if (standings === undefined || standings.spec.mode.isGlobal || standings.spec.mode.job !== undefined) return undefined
+  const slots = new Set([...view.tasksOfService(task.service)].filter(isServing).map(({ slot }) => slot))
+  const wait = slots.size > standings.spec.mode.replicas ? reportWaitOf(standings) : undefined
+  return wait && `the scale-down ${wait.why}`
 }
 
 /** Why a pending task that waits for its unbound data gets no node. The scheduler has no report on it. */

@@ -6,6 +6,7 @@ import type { Proxies } from '../../control/manager/proxies.js'
 import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
 import type { Service } from '../../model/spec/service.js'
+import type { Reports } from '../../model/tasks/reports.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
@@ -14,6 +15,7 @@ interface AutoscalerWorld extends KeeperWorld {
   readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'askAll'>
   readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
+  reports(): Reports | undefined
 }
 
 interface Followed {
@@ -65,7 +67,7 @@ export class Autoscaler {
     const sleepy: Service[] = []
     for (const service of services) {
       const followed = this.#followed.get(service.id) as Followed
-      const scalable = scalableOf(view, service, store.time.peek(), whySleepless)
+      const scalable = scalableOf(view, service, store.time.peek(), whySleepless, this.#world.reports())
       if (scalable === undefined) continue
       const { traffic, ...sums } = usage.of(service.id)
       const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }

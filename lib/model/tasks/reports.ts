@@ -29,6 +29,9 @@ export interface Reports {
 /** A task, or any task without a gap on a node. */
 export type Reported = Pick<Task, 'node'> | Pick<Task, 'node' | 'service' | 'slot' | 'generation'>
 
+/** A new leader assumes that a node had reported until this long ago. By default, a node that is silent for longer is down. */
+export const inheritedMs = 60_000
+
 export const noGaps: Gaps = new Map()
 
 /** For forecasts, which assume that every node reports at once. */
@@ -70,10 +73,11 @@ export function withoutAssumptions(reports: Reports): Reports {
     reportedUntilMs: (node) => (reports.reportedUntilMs(node) > assumedUntilMs ? reports.reportedUntilMs(node) : 0),
     requestReport: (node, atMs) => reports.requestReport(node, Math.max(atMs, assumedUntilMs + 1)),
     gapsOn: (node) => reports.gapsOn(node),
+    assumedUntilMs,
   }
 }
 
 /** Why a rollout or a deploy waits. @param task Such as `web.1 on host-2`. */
-export function unobservedText(task: string, { why }: Gap): string {
+export function unobservedText(task: string, { why }: Pick<Gap, 'why'>): string {
   return `waits until ${task} can be observed again: ${why}`
 }

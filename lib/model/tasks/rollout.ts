@@ -10,6 +10,8 @@ export type RolloutPhase = (typeof rolloutPhases)[number]
 /** The default of `monitorMs`. A longer time catches later crashes, but each doubling of a rollout waits this long. */
 export const defaultMonitorMs = 5_000
 
+export const trialSlotsLevel = 9
+
 /** The change of a service to one spec version. A new leader continues it from this record and the tasks. */
 export interface Rollout {
   /** The first spec version that belongs to this rollout. A new try raises the service's version, but not this one. */
@@ -38,6 +40,8 @@ export interface Rollout {
   readonly canary?: CanaryRecord
   /** The spec versions of earlier rollouts' canaries that were never promoted, and still had tasks. Needs level 8. */
   readonly formerCanaries?: readonly number[]
+  /** The slots that try the version until it has passed in one of them. Needs `trialSlotsLevel`. */
+  readonly trialSlots?: readonly number[]
   readonly isPausedByRequest?: boolean
   /** The service was deployed or scaled after its rollback, so `converge` no longer reports the rollback. */
   readonly isDismissed?: boolean
@@ -163,11 +167,6 @@ export interface LastingChange {
 /** @param kept Oldest first. */
 export function lastGood(kept: readonly KeptVersion[] = []): KeptVersion | undefined {
   return kept.findLast(({ verdict }) => verdict === 'good')
-}
-
-/** Takes the spec version of a task. It may be older than all kept versions, because tasks that match a new version stay. */
-export function wasGood(kept: readonly KeptVersion[] | undefined, specVersion: number): boolean {
-  return kept?.find((version) => version.specVersion >= specVersion)?.verdict === 'good'
 }
 
 export const defaultDrainTimeoutMs = 60_000

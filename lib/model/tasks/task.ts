@@ -123,3 +123,18 @@ export function endedWithNode(task: Observed): boolean {
 export function endedByNodeDeathOrStop(task: Observed): boolean {
   return endedWithNode(task) || hasReason(task, 'peer-stopped')
 }
+
+/** True if the task exited or was rejected, and neither the cluster nor the loss of its node, peer or engine caused that. */
+export function endedByOwnFault(task: Observed): boolean {
+  return isTerminal(task.observed) && task.observed !== 'shutdown' && !wasDisplaced(task) && !endedByNodeDeathOrStop(task)
+}
+
+/** Like `endedByOwnFault`, but an exit with code 0 does not count. */
+export function hasFailed(task: Observed | undefined): boolean {
+  return task !== undefined && task.observed !== 'complete' && endedByOwnFault(task)
+}
+
+/** True if the desired state is `ready` or `running`. */
+export function isMeantToRun({ desired }: Pick<Task, 'desired'>): boolean {
+  return desired === 'running' || desired === 'ready'
+}

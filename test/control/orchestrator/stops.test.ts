@@ -62,7 +62,7 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
   ] as const) {
     const world = unready(worldWith(shape), ...out)
     const candidates = asked.map((slot) => taskIn(world, slot))
-    const verdict = judgeStops(new Standings(world.tables, world.web, world.nowMs), candidates, 'replace')
+    const verdict = judgeStops(new Standings(world.tables, world.web, world.nowMs, instantReports), candidates, 'replace')
     t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, asked]))
     t.equal(verdict.why === undefined, going.length === asked.length)
   }

@@ -1,6 +1,9 @@
 /** A task whose engine is away may be dead, so no other task stops on the strength of it. */
 import t from 'tap'
+import { ReportWatermarks } from '../../../lib/control/dispatcher/report-watermarks.js'
+import { Standings } from '../../../lib/control/orchestrator/stops/standing.js'
 import { stopObstacleOf } from '../../../lib/control/orchestrator/volumes/targets.js'
+import { waitsFor } from '../../../lib/control/orchestrator/waiting.js'
 import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
 import { boundVolumesOfTask } from '../../../lib/protocol/store/nouns/volume/queries.js'
@@ -61,6 +64,8 @@ for (const [shape, least] of [
     const [leaving, unobserved, endGap] = [taskIn(world, 1), taskIn(world, 2), loseSightOf(world, 2)]
     world.drain(world.tables.node(leaving.node ?? '')?.name ?? '')
     t.equal(leastBesides(world, unobserved), least)
+    const successor = world.inSlot(world.id, 1).at(-1) as Task
+    t.match(waitsFor(world.tables, successor, world.silence, world.nowMs), /waits until web.2 on n\d can be observed/)
     endGap()
     t.not(taskIn(world.run(), 1).node, leaving.node)
   })
@@ -80,6 +85,39 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
   const [moving, other] = cluster.running(id) as [Task, Task]
   const whyWith = (gap: Gap) =>
     stopObstacleOf(cluster.tables, boundVolumesOfTask(cluster.tables, moving), cluster.nowMs, reportsWith(other, gap))?.why
-  t.equal(whyWith({ sinceMs: 0, why: 'away' }), 'db.1 is the only task of db that works')
+  t.match(
+    whyWith({ sinceMs: 0, why: 'away' }),
+    /^db.1 is the only task of db that works; waits until db.2 on n\d can be observed/,
+  )
   t.equal(whyWith({ sinceMs: 0, untilMs: 1, why: 'away' }), undefined)
+})
+
+t.test('a scale-down names the task whose report it awaits, and then keeps the task that is seen', async (t) => {
+  const world = new World({ replicas: 2, update }, { level: 9 })
+  const [silent, lostAtMs] = [taskIn(world, 1), world.nowMs]
+  const reportedUntilMs = (node: string): number => (node === silent.node ? lostAtMs : world.nowMs)
+  world.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
+  world.run(100).deploy('v1', { replicas: 1 }).run(2_000)
+  t.match(waitsFor(world.tables, taskIn(world, 2), world.silence, world.nowMs), /^the scale-down waits until web.1 on n1/)
+  t.strictSame(
+    world
+      .run(2_000)
+      .running(world.id)
+      .map(({ slot }) => slot),
+    [2],
+  )
+})
+
+t.test('a new leader knows the tasks of a worker that sends no observations', async (t) => {
+  const world = new World({ replicas: 1 }, { level: 9 })
+  const [task, marks] = [taskIn(world, 1), new ReportWatermarks(world.nowMs, () => {})]
+  const reports = {
+    ...instantReports,
+    assumedUntilMs: marks.assumedUntilMs,
+    reportedUntilMs: (node: string) => marks.untilMs(node),
+  }
+  const works = () => new Standings(world.tables, world.web, world.nowMs, reports).works(task)
+  t.equal(works(), 'unknown')
+  for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', world.nowMs + afterMs, 1_000)
+  t.equal(works(), 'yes')
 })

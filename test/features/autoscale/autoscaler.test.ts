@@ -34,7 +34,14 @@ for (const [name, answers, expected] of cases)
       return [...cluster.tables.nodes()].map((node) => ({ node, idleMs }))
     }
     const usage = { of: () => ({ traffic: noTraffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
-    const keeper = new Autoscaler({ store: store as never, clock, logger: silentLogger, proxies: { askAll }, usage }).loop
+    const keeper = new Autoscaler({
+      reports: () => undefined,
+      store: store as never,
+      clock,
+      logger: silentLogger,
+      proxies: { askAll },
+      usage,
+    }).loop
     keeper.start()
     await clock.advance(7_000)
     await keeper.stop()
@@ -51,7 +58,14 @@ for (const [name, error, expected] of [
     const store = { view: () => cluster.tables, time: { peek: () => cluster.nowMs }, onChange: () => () => undefined, submit }
     const traffic = { ...noTraffic, requestsPerSecond: 100 }
     const usage = { of: () => ({ traffic, unreportedNodes: 0, ageMs: 0 }), unreported: () => [] }
-    const keeper = new Autoscaler({ store: store as never, clock, logger: silentLogger, proxies: {} as never, usage }).loop
+    const keeper = new Autoscaler({
+      reports: () => undefined,
+      store: store as never,
+      clock,
+      logger: silentLogger,
+      proxies: {} as never,
+      usage,
+    }).loop
     keeper.start()
     await clock.advance(90_000)
     await keeper.stop()

@@ -6,6 +6,7 @@ import { nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { leastAwake, type ScalingObstacle } from '../../../model/spec/autoscale.js'
 import type { Service } from '../../../model/spec/service.js'
+import { instantReports } from '../../../model/tasks/reports.js'
 import { hasEnded, isProven, lastGood } from '../../../model/tasks/rollout.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { admitService } from '../../../protocol/store/nouns/namespace/admit.js'
@@ -29,7 +30,13 @@ const ordinaryStartMs = 2_000
 export const surgeMs = 10_000
 
 /** @param nowMs The leader's time. @param whySleepless See `whyNoWaking`. */
-export function scalableOf(view: View, service: Service, nowMs: number, whySleepless: string | undefined): Scalable | undefined {
+export function scalableOf(
+  view: View,
+  service: Service,
+  nowMs: number,
+  whySleepless: string | undefined,
+  reports = instantReports,
+): Scalable | undefined {
   const { id, spec, autoscaled: count, rollout } = service
   const [{ autoscale, name }, resolved] = [spec, view.spec(id, service.specVersion)]
   if (autoscale === undefined || count === undefined || resolved === undefined || service.stopped) return undefined
@@ -55,12 +62,12 @@ export function scalableOf(view: View, service: Service, nowMs: number, whySleep
     least: Math.max(leastAwake(spec), spare),
     needed() {
       const bySlot = new Map([...view.tasksOfService(id)].filter(isServing).map((task) => [task.slot, task]))
-      const { spared } = judgeStops(new Standings(view, service, nowMs), [...bySlot.values()], 'remove')
+      const { spared } = judgeStops(new Standings(view, service, nowMs, reports), [...bySlot.values()], 'remove')
       // A stop-first trial needs a slot of its own, or it would take the place of the last good task.
       return Math.max(1, spared.length) + Number(isRolling && order === 'stop-first')
     },
     lacksStandIn:
-      isRolling && count.replicas === 1 && autoscale.max > 1 && lacksStandIn(new Standings(view, service, nowMs), nowMs),
+      isRolling && count.replicas === 1 && autoscale.max > 1 && lacksStandIn(new Standings(view, service, nowMs, reports), nowMs),
     isOnTrial: isRolling || !isProven(service),
     whySleepless,
     overQuota(replicas) {

@@ -8,6 +8,7 @@ import { SkeinError } from '../../../base/errors.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { RebalancePlan, RebalanceRecord } from '../../../model/tasks/rebalance.js'
+import { instantReports } from '../../../model/tasks/reports.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
 import { Mover } from '../../../scheduler/index.js'
@@ -83,7 +84,7 @@ function advance(pass: Pass, service: Service, spec: ResolvedServiceSpec, record
     return nowMs < untilMs ? { ops: [], wakeAtMs: untilMs } : end(obstacle.why)
   }
   const closed = new Set(record.isAutomatic ? pass.unsettled().keys() : [])
-  const { worthOf } = new Standings(view, service, nowMs)
+  const { worthOf } = new Standings(view, service, nowMs, instantReports)
   const { moves } = mover.movesFor(service, spec, { most: width, closed, worthOf })
   return moves.length === 0 ? end() : step(moves.map(({ task, node }) => ({ task: task.handle, node })))
 }
@@ -99,7 +100,7 @@ export function rebalancePlanOf(view: View, service: Service, nowMs: number): Re
   }
   const why = obstacleOf(view, service, spec)?.why
   if (why !== undefined) return { name, count: 0, moves: [], order, why }
-  const { worthOf } = new Standings(view, service, nowMs)
+  const { worthOf } = new Standings(view, service, nowMs, instantReports)
   const { count, moves } = new Mover(view, nowMs).movesFor(service, spec, { most: listedMax, worthOf })
   const nameOf = (node = ''): string => view.node(node)?.name ?? node
   const listed = moves.map(({ task, node }) => ({ task: `${name}.${task.slot}`, from: nameOf(task.node), to: nameOf(node) }))

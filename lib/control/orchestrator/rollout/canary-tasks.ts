@@ -3,11 +3,10 @@
 import { givenReplicas } from '../../../model/spec/service.js'
 import { canaryCountOf, type OpenCanary } from '../../../model/tasks/canary.js'
 import { awaitedUntilMs } from '../../../model/tasks/outliving.js'
-import { wasGood } from '../../../model/tasks/rollout.js'
-import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
+import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { inSteps, type PlanStep } from '../plan.js'
 import { ableTasks } from '../slots.js'
-import { endedByItself, isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
+import { isMeantToRun, isOver, isServing, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { hasCanariesBeside, isStopped, type RolloutContext } from './context.js'
 import { retryAtMs } from './failure.js'
@@ -86,12 +85,12 @@ export function* canariesOf(
  * True if the slot is down because its old version crashes, or has never worked. Such a slot uses up the budget for interruptions,
  * so a canary with the fix could start nowhere else.
  */
-function isBroken({ service, freshness }: RolloutContext, canary: OpenCanary, { slot }: Place): boolean {
+function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, { slot }: Place): boolean {
   const tasks = slot.tasks.filter(({ desired }) => desired !== 'remove')
   const [last, ended] = [tasks.at(-1), tasks.findLast(isOver)]
   if (last === undefined || last.specVersion >= canary.fromVersion || tasks.some(isServing)) return false
-  const hasCrashed = ended?.specVersion === last.specVersion && endedByItself(ended) && !endedByNodeDeathOrStop(ended)
-  return (hasCrashed || !wasGood(service.kept, last.specVersion)) && freshness.canReplace(last)
+  const hasCrashed = ended?.specVersion === last.specVersion && endedByOwnFault(ended)
+  return (hasCrashed || !standings.isGood(last.specVersion)) && freshness.canReplace(last)
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */

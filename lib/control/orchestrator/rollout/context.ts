@@ -3,7 +3,6 @@
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import type { OpenCanary } from '../../../model/tasks/canary.js'
 import type { Reports } from '../../../model/tasks/reports.js'
-import { isCutOff } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { PortWait } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Gate } from '../start-condition-state.js'
@@ -25,6 +24,15 @@ export interface RolloutContext {
   readonly canary?: OpenCanary | undefined
   /** Set until the version's routed ports have accepted a connection. Its running tasks prove nothing meanwhile. */
   readonly port?: PortWait | undefined
+  /** Set until the version of an update has passed in a slot. */
+  readonly trial?: Trial | undefined
+}
+
+export interface Trial {
+  /** The slots that may depend on the new version. */
+  readonly slots: ReadonlySet<number>
+  /** One of them has a task of that version that will pass or fail. */
+  readonly isActive: boolean
 }
 
 /**
@@ -46,6 +54,6 @@ export function isStopped({ service, gate }: RolloutContext): boolean {
 }
 
 /** True while the tasks cannot reach each other. An update could then stop the members that hold a quorum. A rollback goes on. */
-export function awaitsNetwork({ view, service }: RolloutContext): boolean {
-  return service.rollout?.phase === 'updating' && isCutOff(view, service)
+export function awaitsNetwork({ service, standings }: RolloutContext): boolean {
+  return service.rollout?.phase === 'updating' && standings.isCutOff
 }

@@ -3,7 +3,7 @@
 import { waitsForData } from '../../../model/data/volume.js'
 import { gapOf } from '../../../model/tasks/reports.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
-import { endedByNodeDeathOrStop, type Task } from '../../../model/tasks/task.js'
+import { endedByNodeDeathOrStop, endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { networkOutageEndMs } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -42,7 +42,7 @@ function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout
   )
   if (attempts.includes(task) && delayAfterDeathsMs(view, attempts, task, spec.restart) !== undefined)
     return 'seems to kill the nodes that run it'
-  if (!endedByItself(task) || endedByNodeDeathOrStop(task)) return undefined
+  if (!endedByOwnFault(task)) return undefined
   // A task that was cut off from the others says nothing about its version. If the version is broken, the next task fails too.
   // Without a next task, the slot would stay down and the rollout would go on to the others.
   const isRetried = task.observed === 'failed' && spec.restart.when !== 'none' && spec.restart.attemptsMax === 0

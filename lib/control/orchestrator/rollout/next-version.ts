@@ -1,14 +1,15 @@
 // Chooses the version of a slot's next task. Pure.
 
-import { hasEnded, isUnderWay, lastGood, wasGood } from '../../../model/tasks/rollout.js'
-import { endedByNodeDeathOrStop, rank, type Task } from '../../../model/tasks/task.js'
+import { hasEnded, isUnderWay, lastGood } from '../../../model/tasks/rollout.js'
+import { endedByOwnFault, isTerminal, rank, type Task } from '../../../model/tasks/task.js'
 import { homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
-import { hasRoomFor } from '../../../scheduler/index.js'
+import { hasRoomFor, nodeIsLost } from '../../../scheduler/index.js'
 import { isSameProgram } from '../program.js'
-import { ableTasks, type Slot } from '../slots.js'
-import { isAway, isMeantToRun, isServing } from '../task-facts.js'
+import { ableTasks, holderOf, type Slot } from '../slots.js'
+import { isMeantToRun, lostItsNode } from '../task-facts.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { timeToHealthMs } from './policy.js'
+import { precedesStart } from './trial-slots.js'
 
 /**
  * The spec version of a slot's next task. While an update is held, slots that it has not reached stay on their version, and new
@@ -21,18 +22,11 @@ export function versionFor(context: RolloutContext, { number, tasks }: Slot): nu
   if (context.gate.state === 'open' && hasNewData(context, number, tasks)) return specVersion
   const firstCanary = isHeld(context) ? undefined : context.canary?.fromVersion
   if (!isHeld(context) && firstCanary === undefined)
-    return versionForClients(context, tasks) ?? versionDuringTrial(context, tasks) ?? specVersion
-  const last = tasks.find(isMeantToRun) ?? lastHolder(tasks)
+    return versionForClients(context, tasks) ?? versionDuringTrial(context, number, tasks) ?? specVersion
+  const last = holderOf(context.view, tasks)
   const fallback = rollout?.phase === 'completed' ? undefined : lastGood(kept)
   if (last === undefined) return fallback?.specVersion ?? (context.gate.state === 'open' ? specVersion : undefined)
   return last.specVersion < (firstCanary ?? rollout?.specVersion ?? 0) ? last.specVersion : specVersion
-}
-
-/** The task that kept the slot longest. It is not the newest if the rollout has given up a successor, which ended before it. */
-function lastHolder(tasks: readonly Task[]): Task | undefined {
-  const leftAtMs = ({ stopAtMs, observedAtMs }: Task): number => stopAtMs ?? observedAtMs
-  const kept = tasks.filter(({ desired }) => desired !== 'remove')
-  return kept.sort((a, b) => leftAtMs(a) - leftAtMs(b)).at(-1)
 }
 
 /** True for a parked slot on whose data the new version has run. Only a rollback gives that data to an older version. */
@@ -43,9 +37,9 @@ function hasNewData({ service: { rollout, parked }, policy }: RolloutContext, nu
 }
 
 /**
- * A slot that wakes, is added for the load, loses its node, or returns with its peer or from a backup has clients waiting. While
- * the new version is unproven, the last good version starts in it, and is replaced as usual. That version may be broken by now, so
- * it gets one attempt. Undefined for all other slots.
+ * A slot that wakes, is started, is added for the load, loses its node, or returns with its peer or from a backup has clients
+ * waiting. While the new version is unproven, the last good version starts in it, and is replaced as usual. That version may be
+ * broken by now, so it gets one attempt. Undefined for all other slots.
  */
 function versionForClients(context: RolloutContext, tasks: readonly Task[]): number | undefined {
   const { view, service, spec, policy, nowMs } = context
@@ -53,28 +47,37 @@ function versionForClients(context: RolloutContext, tasks: readonly Task[]): num
   const good = rollout?.phase === 'updating' && rollout.done === 0 ? lastGood(kept)?.specVersion : undefined
   if (good === undefined) return undefined
   const cutOffAt = policy.order === 'start-first' ? lastCutOff(context, tasks, good) : -1
-  const [first, second] = tasks.slice(cutOffAt + 1).filter(({ desired }) => desired !== 'remove')
+  // An abandoned successor was no attempt, and neither was a task whose node has been drained.
+  const isGivenUp = (task: Task): boolean =>
+    cutOffAt >= 0 &&
+    (task.specVersion !== good || nodeIsLost(view, task)) &&
+    !endedByOwnFault(task) &&
+    ableTasks(view, [task]).length === 0
+  const [first, second] = tasks.slice(cutOffAt + 1).filter((task) => task.desired !== 'remove' && !isGivenUp(task))
   if (first !== undefined && (second !== undefined || first.specVersion !== good || rank(first.observed) >= rank('running')))
     return undefined
   if ((cutOffAt === -1 && !fillsByItself(context, good)) || isSameProgram(view, service, spec, good)) return undefined
   if (first !== undefined) return nowMs < attemptEndMs(context, first) ? good : undefined
   // With stop-first, the first slot must try the new version.
-  return policy.order === 'start-first' || isOnTrial(context) ? good : undefined
+  return policy.order === 'start-first' || context.trial?.isActive ? good : undefined
 }
 
 /**
- * The index of the last task that is on a down node, or that ended with its peer or engine during the rollout. -1 unless a good
- * task was among those.
+ * The index of the last task that a stop ended, that is on a down node, or that ended with its peer or engine during the rollout.
+ * The last two count only if a good task was among them. -1 if there is none.
  */
 function lastCutOff(context: RolloutContext, tasks: readonly Task[], good: number): number {
-  const { view, service } = context
-  const { rollout, kept } = service
+  const { view, service, standings } = context
+  const { rollout } = service
   const wasCutOff = (task: Task): boolean =>
-    isAway(view, task) || (task.observedAtMs >= (rollout?.startedAtMs ?? 0) && endedByNodeDeathOrStop(task))
-  // A task that the operator has stopped meanwhile has no clients.
-  const isMissed = (task: Task): boolean => !isAway(view, task) || (isMeantToRun(task) && runsElsewhere(context, tasks, good))
-  const hasLostGood = tasks.some((task) => wasCutOff(task) && wasGood(kept, task.specVersion) && isMissed(task))
-  return hasLostGood ? tasks.findLastIndex(wasCutOff) : -1
+    lostItsNode(view, task) && (!isTerminal(task.observed) || task.observedAtMs >= (rollout?.startedAtMs ?? 0))
+  // A slot whose good tasks were all stopped on purpose has no clients.
+  const isWanted = tasks.some((task) => isMeantToRun(task) && standings.isGood(task.specVersion))
+  const isMissed = (task: Task): boolean => isTerminal(task.observed) || (isWanted && runsElsewhere(context, tasks, good))
+  const hasLostGood = tasks.some((task) => wasCutOff(task) && standings.isGood(task.specVersion) && isMissed(task))
+  return tasks.findLastIndex(
+    (task) => (hasLostGood && wasCutOff(task)) || (task.desired !== 'remove' && precedesStart(service, task)),
+  )
 }
 
 const rooms = new WeakMap<RolloutContext, boolean>()
@@ -102,46 +105,11 @@ export function attemptEndMs({ policy }: RolloutContext, task: Task): number {
   return task.createdAtMs + timeToHealthMs(policy, task)
 }
 
-/**
- * While another slot tries the new version for the first time, a slot that loses its task restarts on its good version. Otherwise
- * one lost node and a bad version would take both replicas of a service. Undefined for all other slots.
- */
-function versionDuringTrial(context: RolloutContext, tasks: readonly Task[]): number | undefined {
-  const { rollout, kept } = context.service
-  const last = tasks.at(-1)
-  if (rollout?.phase !== 'updating' || rollout.done > 0 || last === undefined || last.desired === 'remove') return undefined
-  if (context.freshness.isCurrent(last)) return undefined
-  return wasGood(kept, last.specVersion) && (isOnTrial(context) || leavesTrialToAnother(context, tasks))
-    ? last.specVersion
-    : undefined
-}
-
-/** A node that goes down or reboots can take all slots at once, before any has begun the trial. Only the lowest then tries the new version. */
-function leavesTrialToAnother({ view, service }: RolloutContext, tasks: readonly Task[]): boolean {
-  // Its replacement may exist already.
-  const lost = tasks.slice(-2).find((task) => isAway(view, task) || endedByNodeDeathOrStop(task))
-  if (lost === undefined) return false
-  for (const { slot, desired } of view.tasksOfService(service.id)) if (slot < lost.slot && desired !== 'remove') return true
-  return false
-}
-
-const trials = new WeakMap<RolloutContext, boolean>()
-
-/** True if some slot has a task of the new version that waits for no other slot. The answer holds for the whole plan. */
-function isOnTrial(context: RolloutContext): boolean {
-  const { view, service } = context
-  const tries = (tasks: readonly Task[]): boolean =>
-    ableTasks(view, tasks).some(
-      ({ specVersion, node, desired }) =>
-        specVersion === service.specVersion && node !== undefined && (desired === 'running' || !tasks.some(isServing)),
-    )
-  const { cohorts, unsteady } = view.taskCounts(service.id)
-  const isTried =
-    trials.get(context) ??
-    (Boolean(cohorts.get(service.specVersion)?.steadySince.size) ||
-      [...unsteady].some((slot) => tries([...view.tasksOfSlot(service.id, slot)])))
-  trials.set(context, isTried)
-  return isTried
+/** The good version of a slot that does not have the trial. Undefined for all other slots. */
+function versionDuringTrial(context: RolloutContext, slot: number, tasks: readonly Task[]): number | undefined {
+  const { view, trial, freshness, standings } = context
+  const holder = trial === undefined || trial.slots.has(slot) ? undefined : holderOf(view, tasks)
+  return holder && !freshness.isCurrent(holder) && standings.isGood(holder.specVersion) ? holder.specVersion : undefined
 }
 
 /** The spec version of the successor of a task that leaves its node. A drain must not spread an unproven version. */

@@ -19,7 +19,8 @@ export function placeOf(context: RolloutContext, whole: Slot): Place {
   const specVersion = versionFor(context, slot) ?? service.specVersion
   const isCurrent = specVersion === service.specVersion
   const spec = isCurrent ? context.spec : (view.spec(service.id, specVersion) ?? context.spec)
-  const place = { slot, occupancy: occupancyOf(view, slot, isCurrent ? service : { ...service, specVersion }, spec, nowMs) }
+  const counted = isCurrent ? slot : withoutUntried(context, slot)
+  const place = { slot, occupancy: occupancyOf(view, counted, isCurrent ? service : { ...service, specVersion }, spec, nowMs) }
   const able = slot.tasks.length < 2 ? [] : ableTasks(view, slot.tasks)
   const [incumbent, successor] = [able.find(isServing), able.at(-1)]
   if (incumbent === undefined || successor === undefined || incumbent === successor) return place
@@ -31,6 +32,12 @@ export function placeOf(context: RolloutContext, whole: Slot): Place {
   if (isFormerCanary && context.standings.of(successor) === standing.good) return place
   // A task whose node has returned gives way to its running replacement, but never to a version that is being rolled back.
   return context.freshness.isCurrent(successor) || successor.specVersion === incumbent.specVersion ? place : { slot, occupancy }
+}
+
+/** A prepared successor does not take over from an ended task unless its slot has the trial. */
+function withoutUntried({ service: { rollout }, trial }: RolloutContext, slot: Slot): Slot {
+  if (rollout === undefined || trial === undefined || trial.slots.has(slot.number)) return slot
+  return { ...slot, tasks: slot.tasks.filter(({ specVersion }) => specVersion < rollout.specVersion) }
 }
 
 /** A drain has a deadline, so a good task does not wait for an unproven successor that may never serve. It moves as it is. */

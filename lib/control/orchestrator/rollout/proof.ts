@@ -1,7 +1,6 @@
 /** Decides whether a service's current version has proved itself. Pure. */
 import { levelOf } from '../../../model/level.js'
 import { hasEnded, isProven } from '../../../model/tasks/rollout.js'
-import { isCutOff } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { Silence } from '../fencing.js'
 import { nothing, type PlanStep } from '../plan.js'
 import type { RolloutContext } from './context.js'
@@ -26,7 +25,7 @@ export function planProof(context: RolloutContext, tally: Tally, silence: Silenc
   const { view, service, nowMs } = context
   const { id, specVersion, rollout } = service
   if (levelOf(view.cluster) < 5 || isProven(service) || (rollout !== undefined && !hasEnded(rollout))) return nothing
-  if (isCutOff(view, service)) return nothing
+  if (context.standings.isCutOff) return nothing
   const proof = proofOf(context, tally, silence)
   if (proof === 'confirmed') return { ops: [{ op: 'service.proved', id, specVersion }], wakeAtMs: undefined }
   return proof === 'none' ? nothing : { ops: [], wakeAtMs: nowMs + confirmAfterMs }

@@ -95,15 +95,24 @@ function interruptedTasks(context: RolloutContext, tally: Tally, { isFull }: { r
   const prepared = tally.replacements.filter(
     ({ successor }) => successor.desired === 'ready' && successor.observed === 'ready' && !waitsForDisk(view, successor),
   )
-  const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))].map(({ task }) => task)
+  const due = [...prepared, ...(canWait ? [] : cramped.filter(needsItsRoom))]
+    .filter((each) => !awaitsTrial(context, tally, each))
+    .map(({ task }) => task)
   const paced = inOrderOfGoing(context.standings, due).slice(0, stopsAllowed(policy, tally))
-  const { going: tasks, spared, why } = judgeStops(context.standings, paced, 'replace')
-  if (why !== undefined) tally.noteSpared(why)
+  const verdict = judgeStops(context.standings, paced, 'replace')
+  const { going: tasks, spared } = verdict
+  tally.noteSpared(verdict)
   tally.serving -= tasks.length
   // A spared task must not hold up the replacement of the broken tasks for which it stands in.
   tally.doubled -= tasks.length + spared.length
   tally.down += tasks.length
   return tasks
+}
+
+/** A slot that was spared keeps its prepared successor. It must not switch while another slot is still on trial. */
+function awaitsTrial({ service, trial, policy }: RolloutContext, tally: Tally, { task, successor }: Replacement): boolean {
+  if (!trial?.isActive || trial.slots.has(task.slot) || policy.parallelism !== undefined) return false
+  return successor.specVersion === service.specVersion && tally.done === 0 && tally.down + tally.settling > 0
 }
 
 function beginMoves(context: RolloutContext, tally: Tally, { isFull }: { readonly isFull: boolean }): Moves['begun'] {

@@ -47,7 +47,7 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
   for (const { shares, steadySince } of taskCounts.cohorts.values()) {
     const others: Share[] = []
     for (const share of shares.values()) {
-      if (nodeIsLost(view, share) || mustLeave(view, share) || hasGaps(context, share)) {
+      if (nodeIsLost(view, share) || mustLeave(view, share) || context.standings.hasGapsOn(share.node)) {
         for (const slot of share.steady.unordered) restless.push(slot)
         others.push(share)
         continue
@@ -64,12 +64,6 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
       for (const slot of steady) note(steadyTaskOf(slotAt(view, service.id, slot).tasks)?.observedAtMs ?? 0, -1)
   }
   return { resting: { ...resting, witnesses, slowest }, restless: new Uint32Array(restless).sort() }
-}
-
-/** The monitor periods of such a share differ from task to task. */
-function hasGaps({ view, service, reports }: RolloutContext, { node }: Share): boolean {
-  for (const task of reports.gapsOn(node).keys()) if (view.taskById(task)?.service === service.id) return true
-  return false
 }
 
 /** Reads the tasks only of a lagging node, which must not hold up a rollout if they have all passed their monitor period. */

@@ -3,25 +3,26 @@
 import { earlier } from '../../../base/clock.js'
 import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
-import { awaitsReport, gapOf, isOpen, periodEndMs, type Reported, unobservedText } from '../../../model/tasks/reports.js'
+import { awaitsReport, gapOf, periodEndMs } from '../../../model/tasks/reports.js'
 import { isProven, isUnderWay, type Rollout, trialFromMs } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task } from '../../../model/tasks/task.js'
 import { lastReconnectMs } from '../../../protocol/store/nouns/routed/tunnels.js'
+import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
-import { isHomeless, lostRoomEarlier } from '../../../scheduler/index.js'
+import { isHomeless, lastPlaced, lostRoomEarlier, nodeIsLost } from '../../../scheduler/index.js'
 import { drainsOutsideSlot } from '../draining.js'
 import { startsAtMs, stoppedByMs } from '../restart.js'
 import type { Slot } from '../slots.js'
-import { isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-facts.js'
+import type { StopVerdict } from '../stops/judge.js'
+import { waitText } from '../stops/uncertainty.js'
+import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline, nameOf } from './failure.js'
 import { attemptEndMs, versionFor } from './next-version.js'
-import { type Counts, settleMs } from './policy.js'
+import { type Counts, placementMs, settleMs } from './policy.js'
 import type { Resting } from './resting.js'
 
-/** A task that is pending for this long has found no room. The scheduler runs right after the plan that creates a task. */
-const placementMs = 200
 /** A rollout names the node whose report it has awaited for this long. */
 const reportMs = 3_000
 
@@ -67,7 +68,7 @@ export class Tally implements Counts {
   unready: Task | undefined
   /** The name of the first node whose report on a monitor period is overdue. */
   unresponsive: string | undefined
-  /** Says which task the rollout waits for, because its node cannot observe it. */
+  /** Says which task the rollout waits for, because it is unknown whether that task works. */
   unobserved: string | undefined
   /** Why a task may not make way for its successor. */
   whySpared: string | undefined
@@ -82,8 +83,8 @@ export class Tally implements Counts {
   readonly #rollout: Rollout | undefined
   /** A version has proved nothing while it was cut off, so its monitor periods begin again after a repair. */
   readonly #reconnectedAtMs: number
-  /** The first running task that its node cannot observe. */
-  #inGap: Task | undefined
+  /** A task of the first slot that is down while its host reboots. */
+  #rebooting: Task | undefined
 
   constructor(context: RolloutContext, { count, newCount, outdatedCount, recent, witnesses, slowest }: Resting) {
     const { rollout } = context.service
@@ -114,7 +115,7 @@ export class Tally implements Counts {
     this.noteCrash(slot)
     this.#noteDraining(slot)
     const task = occupancy.state === 'filled' ? occupancy.task : undefined
-    if (task !== undefined && isServing(task) && !this.#context.standings.isObserved(task)) this.#inGap ??= task
+    if (task !== undefined && this.#rollout !== undefined) this.#noteStopping(slot, task)
     if (occupancy.state === 'ended') this.done += occupancy.verdict.kind === 'finished' ? 1 : 0
     else if (task === undefined || !isServing(task)) this.#addDown(place, task)
     else if (successor === undefined) this.#addServing({ place, task })
@@ -135,30 +136,45 @@ export class Tally implements Counts {
   }
 
   /** True until the task's node has observed a whole period, and has reported on it. A node that never does is marked down. */
-  monitors(task: Reported, fromMs: number, periodMs: number): boolean {
+  monitors(task: Task | Pick<Task, 'node'>, fromMs: number, periodMs: number): boolean {
     const { view, reports } = this.#context
     const isUnreported = awaitsReport(reports, task, fromMs, periodMs)
     const endMs = periodEndMs(isUnreported ? gapOf(reports, task) : undefined, fromMs, periodMs)
-    if (endMs === Number.POSITIVE_INFINITY) return this.#isUnobserved(task)
+    if (endMs === Number.POSITIVE_INFINITY) return 'handle' in task && this.#awaitsUnknown(task)
     if (this.waitsUntil(endMs)) return true
     if (isUnreported && !this.waitsUntil(endMs + reportMs)) this.unresponsive ??= view.node(task.node ?? '')?.name
     this.isMoving ||= isUnreported
     return isUnreported
   }
 
-  /** Notes that a task may not make way for its successor. It may once an unobserved task proves to be alive. */
-  noteSpared(why: string): void {
-    this.whySpared = why
-    if (this.#inGap !== undefined) this.#isUnobserved(this.#inGap)
+  /** Notes a task that holds the rollout up, if its state is unknown. That wait is not the version's fault, so it has no deadline. */
+  noteUnknown(task: Task): boolean {
+    const uncertainty = this.#context.standings.uncertaintyOf(task)
+    if (uncertainty !== undefined) this.unobserved ??= waitText(this.#context.view, task, uncertainty)
+    return uncertainty !== undefined
   }
 
-  /** That wait is not the version's fault, so it has no deadline. */
-  #isUnobserved(task: Reported): boolean {
-    const gap = gapOf(this.#context.reports, task)
-    if (!isOpen(gap) || !('slot' in task)) return false
-    this.unobserved ??= unobservedText(nameOf(this.#context, task), gap)
-    this.isMoving = true
-    return true
+  /** Notes that a task may not make way for its successor. It may once an unknown task reports, or a rebooting host is back. */
+  noteSpared({ why, awaited }: StopVerdict): void {
+    this.whySpared = why
+    if (why === undefined || (awaited !== undefined && this.noteUnknown(awaited)) || this.#rebooting === undefined) return
+    this.wakeAtMs = earlier(this.wakeAtMs, this.#context.standings.rebootEndMs(this.#rebooting))
+    this.unobserved ??= `waits for ${nameOf(this.#context, this.#rebooting)}, whose host is rebooting`
+  }
+
+  #awaitsUnknown(task: Task): boolean {
+    const isUnknown = this.noteUnknown(task)
+    this.isMoving ||= isUnknown
+    return isUnknown
+  }
+
+  /** Names an unknown task for whose end the slot's task waits. */
+  #noteStopping({ tasks }: Slot, task: Task): void {
+    const { view, nowMs } = this.#context
+    // A wait for the other's capacity, or for its fence, has no time limit.
+    const isHeldBack = view.taskCounts(task.service).pendingCount > 0 || task.desired === 'ready'
+    for (const other of tasks.filter((each) => !isMeantToRun(each) && !isTerminal(each.observed)))
+      if (isHeldBack || nowMs < startsAtMs(view, [other], undefined, task.createdAtMs)) this.noteUnknown(other)
   }
 
   #noteDraining({ tasks }: Slot): void {
@@ -191,7 +207,7 @@ export class Tally implements Counts {
     else this.open++
   }
 
-  #addRunning(task: Reported & Pick<Task, 'observedAtMs'>, slots: number): void {
+  #addRunning(task: Pick<Task, 'node' | 'observedAtMs'>, slots: number): void {
     const { service, policy, port } = this.#context
     const fromMs = Math.max(trialFromMs(service, task.observedAtMs), this.#reconnectedAtMs)
     const awaitsPort = port !== undefined
@@ -219,12 +235,14 @@ export class Tally implements Counts {
   }
 
   #addDown(place: Place, task: Task | undefined): void {
-    const { freshness } = this.#context
+    const { freshness, standings } = this.#context
     const { slot } = place
+    this.#rebooting ??= slot.tasks.find((each) => standings.returnsAfterReboot(each))
     if (task !== undefined && !freshness.isCurrent(task)) {
       if (versionFor(this.#context, slot) !== task.specVersion) this.idle.push(task)
       else if (this.#rollout !== undefined && !isHeld(this.#context)) {
         this.waitsUntil(attemptEndMs(this.#context, task))
+        this.noteUnknown(task)
         // The slot keeps its version until another has tried the new one, so it must not use up the budget for that trial.
         if (this.#findsNoNode(place, task) && this.#wasUnplacedAnyway(place)) {
           this.open++
@@ -261,7 +279,11 @@ export class Tally implements Counts {
   /** True if the slot lacks a node for another reason than this rollout. Such a slot holds nothing up. */
   #wasUnplacedAnyway({ slot }: Place): boolean {
     const { view } = this.#context
-    return this.#rollout === undefined || isHomeless(view, slot.tasks) || lostRoomEarlier(view, slot.tasks)
+    if (this.#rollout === undefined || isHomeless(view, slot.tasks) || lostRoomEarlier(view, slot.tasks)) return true
+    // Another slot's successor may have taken the room of a crashed task, and then lost the node that it would have freed.
+    const last = lastPlaced(slot.tasks)
+    if (last === undefined || last.specVersion >= this.#rollout.specVersion || !endedByItself(last)) return false
+    return [...sharesOf(view.taskCounts(last.service))].some((share) => nodeIsLost(view, share))
   }
 
   isUnplaced(task: Task): boolean {
@@ -283,7 +305,7 @@ export class Tally implements Counts {
       this.waitingForData ??= task
       this.isMoving = true
     }
-    if ((task.observed !== 'running' || isFailing(task)) && this.#isUnobserved(task)) return false
+    if ((task.observed !== 'running' || isFailing(task)) && this.#awaitsUnknown(task)) return false
     const deadlineAtMs = this.#rollout && deadlineOf(this.#context, this.#rollout, task)
     if (deadlineAtMs === undefined) return false
     if (this.waitsUntil(deadlineAtMs)) {

@@ -86,12 +86,24 @@ export function verdictOn(
   }
   if (gate.state === 'open' && policy.order === 'start-first' && tally.open > 0 && tally.open <= tally.failedAgain.size)
     return pause(context, step, leftBehind(context, tally.open))
-  return stuck(
-    context,
-    rollout,
-    step,
-    gate.state === 'wait' ? gate : (unreadyIn(context, tally.unready) ?? { reason: obstacleOf(context, tally) }),
-  )
+  if (gate.state === 'wait') return stuck(context, rollout, step, gate)
+  return blocked(context, rollout, step, tally, unreadyIn(context, tally.unready))
+}
+
+/** No slot can advance. Unless a new task is to blame, no deadline runs while an unknown task may be the cause. */
+function blocked(
+  context: RolloutContext,
+  rollout: Rollout,
+  step: RolloutStep,
+  tally: Tally,
+  unready: Failure | undefined,
+): RolloutVerdict {
+  if (unready !== undefined) return stuck(context, rollout, step, unready)
+  if (tally.unobserved !== undefined && tally.failedAgain.size === 0)
+    return record(context, rollout, { ...step, reason: tally.unobserved })
+  return stuck(context, rollout, step, {
+    reason: `${context.canary ? 'a canary cannot start: ' : ''}${obstacleOf(context, tally)}`,
+  })
 }
 
 /** True if an unproven version has replaced the good tasks, and does not work. Its rollback must not wait for an operator. */
@@ -113,13 +125,7 @@ function followCanary(
   if (verdict.type === 'failed') return halt(context, step, verdict.failure)
   if (verdict.type === 'waits') return record(context, rollout, { ...step, reason: tally.unobserved ?? verdict.reason })
   if (verdict.type === 'doubted') return stuck(context, rollout, step, verdict.failure)
-  if (verdict.type === 'stuck')
-    return stuck(
-      context,
-      rollout,
-      step,
-      unreadyIn(context, verdict.task) ?? { reason: `a canary cannot start: ${obstacleOf(context, tally)}` },
-    )
+  if (verdict.type === 'stuck') return blocked(context, rollout, step, tally, unreadyIn(context, verdict.task))
   const { type: stage, ...facts } = verdict
   const advance: Op = { op: 'rollout.canary', id: context.service.id, specVersion: rollout.specVersion, stage, ...facts }
   return { ...noVerdict, ops: [...record(context, rollout, step).ops, advance] }

@@ -9,6 +9,7 @@ import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
 import { desiredOf } from '../global.js'
 import { isMeantToRun, isOver, nodeIsGone } from '../task-facts.js'
 import { type Standings, standing } from './standing.js'
+import { waitText } from './uncertainty.js'
 
 export interface StopVerdict {
   /** The tasks that may stop, all at once. Those that are missed least come first. */
@@ -16,7 +17,9 @@ export interface StopVerdict {
   readonly spared: readonly Task[]
   /** Why the first of them is spared. */
   readonly why: string | undefined
-  /** `availability.minRunning` does not let all candidates go. */
+  /** An unknown task that keeps them from going. */
+  readonly awaited?: Task | undefined
+  /** `availability.minRunning` does not let all candidates go, even if every unknown task works. */
   readonly isOverBudget: boolean
 }
 
@@ -29,11 +32,14 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
   const ranked = inOrderOfGoing(standings, candidates)
   const best = ranked.at(-1)
   if (best === undefined) return { going: [], spared: [], why: undefined, isOverBudget: false }
-  const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, new Set(ranked.map(({ slot }) => slot)))
-  let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : readySlotsOf(standings)
+  const leaving = new Set(ranked.map(({ slot }) => slot))
+  const isBestNeeded = purpose === 'remove' || isLastThatWorks(standings, best, leaving)
+  const isReady = (task: Task): boolean => standings.works(task) === 'yes'
+  let ready = policy.minRunning === 0 ? Number.POSITIVE_INFINITY : countSlots(standings, isReady)
   const obstacleTo = (task: Task): string | undefined => {
-    if (standings.countsForBudget(task) && ready <= policy.minRunning)
-      return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${ready - 1} would keep running`
+    const left = ready - Number(isReady(task))
+    if (left < policy.minRunning && standings.works(task) !== 'no' && !isInOutage(standings, task))
+      return `${spec.name} has availability.minRunning ${policy.minRunning}, but only ${left} would keep running`
     if (task === best && isBestNeeded) return `${spec.name}.${task.slot} is the only task of ${spec.name} that works`
     const isBusy = purpose === 'remove' && standings.of(task) === standing.good && standings.hasLongJob(task)
     return isBusy ? `${spec.name}.${task.slot} runs a job` : undefined
@@ -46,10 +52,26 @@ export function judgeStops(standings: Standings, candidates: readonly Task[], pu
     if (obstacle !== undefined) spared.push(task)
     else {
       going.push(task)
-      if (standings.countsForBudget(task)) ready--
+      if (isReady(task)) ready--
     }
   }
-  return { going, spared, why, isOverBudget: why !== undefined && ready <= policy.minRunning }
+  if (why === undefined) return { going, spared, why, isOverBudget: false }
+  const gone = new Set(going)
+  const mayWork = (task: Task): boolean => standings.works(task) !== 'no'
+  const isOverBudget =
+    ready <= policy.minRunning && countSlots(standings, mayWork) - going.filter(mayWork).length <= policy.minRunning
+  for (const task of standings.view.tasksOfService(standings.service.id)) {
+    const isOther = task.slot !== best.slot && isMeantToRun(task) && !isOver(task) && !gone.has(task)
+    const uncertainty = isOther ? standings.uncertaintyOf(task) : undefined
+    if (uncertainty !== undefined)
+      return { going, spared, why: `${why}; ${waitText(standings.view, task, uncertainty)}`, awaited: task, isOverBudget }
+  }
+  return { going, spared, why, isOverBudget }
+}
+
+/** Such a task may stay unknown indefinitely, so it is not kept for the sake of other unknown tasks. */
+function isInOutage(standings: Standings, task: Task): boolean {
+  return standings.uncertaintyOf(task)?.isBrief === false
 }
 
 /** Tasks of equal worth keep their order. */
@@ -60,7 +82,7 @@ export function inOrderOfGoing({ worthOf }: Standings, tasks: readonly Task[]): 
 
 /**
  * True if no slot that stays works, but one may come to. If none can, waiting would not avoid the gap, as with a lone replica.
- * A fixed `parallelism` does not wait for trials, and may ask for all slots at once. An unobserved task stands in for no observed one.
+ * A fixed `parallelism` does not wait for trials, and may ask for all slots at once.
  */
 function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<number>): boolean {
   const { view, service, spec, policy } = standings
@@ -70,7 +92,8 @@ function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<
   let isWorthWaiting = false
   for (const task of view.tasksOfService(service.id)) {
     if (leaving.has(task.slot)) continue
-    if (standings.of(task) >= working && (standings.isObserved(task) || !standings.isObserved(best))) return false
+    const works = standings.works(task, working)
+    if (works === 'yes' || (works === 'unknown' && isInOutage(standings, best))) return false
     const isAlive = task.node !== undefined && isMeantToRun(task) && !isOver(task) && !nodeIsGone(view, task)
     isWorthWaiting ||= (isAlive || standings.returnsAfterReboot(task)) && !tolerated.has(task.slot)
   }
@@ -78,11 +101,10 @@ function isLastThatWorks(standings: Standings, best: Task, leaving: ReadonlySet<
 }
 
 /** One slot stands for all steady slots of its version and node, unless a transfer may stop some, or some may be unobserved. */
-function readySlotsOf(standings: Standings): number {
+function countSlots(standings: Standings, counts: (task: Task) => boolean): number {
   const { view, service, spec } = standings
   const taskCounts = view.taskCounts(service.id)
-  const isReady = (slot: number): boolean =>
-    [...view.tasksOfSlot(service.id, slot)].some((task) => standings.countsForBudget(task))
+  const isReady = (slot: number): boolean => [...view.tasksOfSlot(service.id, slot)].some(counts)
   let count = [...taskCounts.unsteady.unordered].filter(isReady).length
   for (const { steady, node } of sharesOf(taskCounts)) {
     const [first] = steady.unordered

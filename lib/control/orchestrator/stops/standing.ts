@@ -3,15 +3,17 @@
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
-import { awaitsReport, gapOf, instantReports, isOpen, type Reports } from '../../../model/tasks/reports.js'
-import { hasEnded, restoresGood, trialFromMs, wasGood } from '../../../model/tasks/rollout.js'
+import { awaitsReport, type Reports } from '../../../model/tasks/reports.js'
+import { hasEnded, restoresGood, trialFromMs } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/index.js'
+import { cutOffNodesOf } from '../../../protocol/store/nouns/routed/tunnels.js'
 import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
 import { transferHolding } from '../../../protocol/store/nouns/transfer/queries.js'
-import { isSameProgram } from '../program.js'
+import { isSameProgram, runsGoodProgram } from '../program.js'
 import { type Policy, policyOf } from '../rollout/policy.js'
 import { isServing, nodeIsGone } from '../task-facts.js'
+import { brokenTunnel, type Uncertainty, uncertaintyOf } from './uncertainty.js'
 
 /** From the task that is missed least to the one that is missed most. */
 export const standing = {
@@ -35,19 +37,21 @@ export class Standings {
   readonly service: Service
   readonly spec: ResolvedServiceSpec
   readonly policy: Policy
-  readonly #nowMs: number
-  readonly #reports: Reports
+  readonly nowMs: number
+  readonly reports: Reports
+  readonly #isGood = new Map<number, boolean>()
+  #cutOffNodes: ReadonlySet<string> | undefined
   readonly #byVersion = new Map<number, number | 'new'>()
   /** When the oldest running job of each task began, by task id. */
   #jobs: ReadonlyMap<string, number> | undefined
 
-  constructor(view: View, service: Service, nowMs: number, reports = instantReports) {
-    this.#reports = reports
+  constructor(view: View, service: Service, nowMs: number, reports: Reports) {
+    this.reports = reports
     this.view = view
     this.service = service
     this.spec = view.spec(service.id, service.specVersion) as ResolvedServiceSpec
     this.policy = policyOf(view, service, this.spec)
-    this.#nowMs = nowMs
+    this.nowMs = nowMs
   }
 
   of(task: Task): number {
@@ -58,20 +62,47 @@ export class Standings {
     this.#byVersion.set(task.specVersion, ofVersion)
     if (ofVersion !== 'new') return ofVersion
     const fromMs = trialFromMs(service, task.observedAtMs)
-    if (this.#nowMs < fromMs + policy.monitorMs || awaitsReport(this.#reports, task, fromMs, policy.monitorMs))
+    if (this.nowMs < fromMs + policy.monitorMs || awaitsReport(this.reports, task, fromMs, policy.monitorMs))
       return standing.onTrial
     return openCanaryOf(service) === undefined ? standing.good : standing.canary
   }
 
-  /** False while the task's node cannot observe it, as during an outage of the engine. It may then be dead, whatever its standing. */
-  isObserved(task: Task): boolean {
-    return !isOpen(gapOf(this.#reports, task))
+  /** `unknown`: the task worked at its node's last report, but may be dead. @param least The lowest standing that counts. */
+  works(task: Task, least: number = standing.onTrial): 'yes' | 'no' | 'unknown' {
+    if (this.of(task) < least) return 'no'
+    return this.uncertaintyOf(task) === undefined ? 'yes' : 'unknown'
   }
 
-  /** A whole number. Of two tasks with one standing, an observed one is worth more, and then a queue's busy worker. */
-  readonly worthOf = (task: Task): number => {
+  /** Why the task's record may be out of date, whatever its state. */
+  uncertaintyOf(task: Task): Uncertainty | undefined {
+    const own = uncertaintyOf(this.view, this.reports, task)
+    return own ?? (this.isCutOff && this.#cutOffNodes?.has(task.node ?? '') ? brokenTunnel : undefined)
+  }
+
+  /** True if one of the service's tasks is at an end of a broken tunnel. */
+  get isCutOff(): boolean {
+    this.#cutOffNodes ??= cutOffNodesOf(this.view, this.service)
+    return this.#cutOffNodes.size > 0
+  }
+
+  /** See `runsGoodProgram`. */
+  isGood(specVersion: number): boolean {
+    const isGood = this.#isGood.get(specVersion) ?? runsGoodProgram(this.view, this.service, specVersion)
+    this.#isGood.set(specVersion, isGood)
+    return isGood
+  }
+
+  /**
+   * A whole number. A task that is seen to work outranks an unknown one, unless it is a canary. Then the standing decides, and
+   * among equals a known task is worth more, and then a queue's busy worker.
+   */
+  readonly worthOf = (task: Task): number => this.worthIf(task, { isKnown: this.uncertaintyOf(task) === undefined })
+
+  worthIf(task: Task, { isKnown }: { readonly isKnown: boolean }): number {
+    const own = this.of(task)
+    const isPreferred = isKnown && own >= (openCanaryOf(this.service) === undefined ? standing.onTrial : standing.good)
     const work = this.hasLongJob(task) ? 2 : Number(this.#busySinceMs(task) !== undefined)
-    return 6 * this.of(task) + 3 * Number(this.isObserved(task)) + work
+    return 6 * (isPreferred ? own + standing.good : own) + 3 * Number(isKnown) + work
   }
 
   /**
@@ -80,22 +111,23 @@ export class Standings {
    */
   hasLongJob(task: Task): boolean {
     const longMs = Math.min(this.spec.task.stopGraceMs, this.service.spec.autoscale?.downAfterMs ?? Number.POSITIVE_INFINITY) / 2
-    return this.#nowMs - (this.#busySinceMs(task) ?? Number.POSITIVE_INFINITY) >= longMs
+    return this.nowMs - (this.#busySinceMs(task) ?? Number.POSITIVE_INFINITY) >= longMs
   }
 
-  /** True if the task counts towards `availability.minRunning`. */
-  countsForBudget(task: Task): boolean {
-    return this.of(task) > standing.doubtful && this.isObserved(task)
-  }
-
+  /** True if the service's tasks on this node must be read one by one, because some have had unobserved time. */
   hasGapsOn(node: string): boolean {
-    return this.#reports.gapsOn(node).size > 0
+    for (const task of this.reports.gapsOn(node).keys()) if (this.view.taskById(task)?.service === this.service.id) return true
+    return false
   }
 
   /** True if the task's slot can be expected to run again soon, because the task's host reboots. */
-  returnsAfterReboot({ node = '', desired }: Task): boolean {
-    const { shutdownAtMs = Number.NEGATIVE_INFINITY, availability } = this.view.node(node) ?? {}
-    return desired !== 'remove' && availability === 'active' && this.#nowMs < shutdownAtMs + rebootMs
+  returnsAfterReboot(task: Task): boolean {
+    return task.desired !== 'remove' && this.nowMs < this.rebootEndMs(task)
+  }
+
+  rebootEndMs({ node = '' }: Task): number {
+    const { shutdownAtMs, availability } = this.view.node(node) ?? {}
+    return availability === 'active' && shutdownAtMs !== undefined ? shutdownAtMs + rebootMs : Number.NEGATIVE_INFINITY
   }
 
   get busyCount(): number {
@@ -109,8 +141,8 @@ export class Standings {
 
   #ofVersion(specVersion: number): number | 'new' {
     const { view, service, spec } = this
-    const { rollout, kept } = service
-    if (rollout === undefined || hasEnded(rollout) || wasGood(kept, specVersion)) return standing.good
+    const { rollout } = service
+    if (rollout === undefined || hasEnded(rollout) || this.isGood(specVersion)) return standing.good
     if (!isSameProgram(view, service, spec, specVersion)) return standing.doubtful
     if (portWaitOf(view, service) !== undefined) return standing.doubtful
     if (restoresGood(service)) return standing.good

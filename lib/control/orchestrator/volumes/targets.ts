@@ -15,7 +15,7 @@ import {
   stackMoveCommand,
   stackNodesLevel,
 } from '../../../model/stacks/stack-node.js'
-import type { Reports } from '../../../model/tasks/reports.js'
+import { instantReports } from '../../../model/tasks/reports.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { RoutedPlacement } from '../../../protocol/store/nouns/routed/queries.js'
 import { followedStackOf, hasLostItsNode, membersOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
@@ -116,8 +116,13 @@ function staysWords(view: View, stack: StackNode, to: Node): string {
     : `${stays}; move it with \`${stackMoveCommand(stack, to.name)}\``
 }
 
-/** The verdict of a service that cannot do without its tasks with this data now. */
-export function stopObstacleOf(view: View, names: readonly string[], nowMs: number, reports?: Reports): StopVerdict | undefined {
+/** The verdict of a service that cannot do without its tasks with this data now. `isOverBudget` needs no reports. */
+export function stopObstacleOf(
+  view: View,
+  names: readonly string[],
+  nowMs: number,
+  reports = instantReports,
+): StopVerdict | undefined {
   const stopping = tasksWithData(view, names).filter(isServing)
   for (const id of new Set(stopping.map(({ service }) => service))) {
     const [service, own] = [view.service(id), stopping.filter((task) => task.service === id)]

@@ -5,14 +5,14 @@ import { namesData } from '../../../model/legacy-text/tasks.js'
 import { legacyTransferText } from '../../../model/legacy-text/transfer.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { awaitsReport, type Reports } from '../../../model/tasks/reports.js'
-import { endedWithNode, isTerminal, type Task } from '../../../model/tasks/task.js'
+import { hasFailed, isTerminal, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { placementHold } from '../../../protocol/store/nouns/stack/queries.js'
 import { tasksWithData, usesData } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf, homesOfTask } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { policyOf } from '../rollout/policy.js'
-import { endedByItself, isMeantToRun, isServing } from '../task-facts.js'
+import { isMeantToRun, isServing } from '../task-facts.js'
 import { followersOf } from './targets.js'
 
 export type Trial =
@@ -53,8 +53,7 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
     const why = legacyTransferText({ code: 'task-lacks-data', task: nameOfTask(view, unwell), data: dataWords(lacking) })
     return { state: 'open', why, lacksOtherData: true }
   }
-  const isFault = (task: Task): boolean => endedByItself(task) && task.observed !== 'complete' && !endedWithNode(task)
-  const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && isFault(task))
+  const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && hasFailed(task))
   if (failed !== undefined)
     return {
       state: 'open',

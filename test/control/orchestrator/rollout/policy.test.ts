@@ -8,6 +8,7 @@ import {
 } from '../../../../lib/control/orchestrator/rollout/policy.js'
 import { Standings } from '../../../../lib/control/orchestrator/stops/standing.js'
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
+import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { defaultOrder } from '../../../../lib/model/tasks/update-order.js'
 import { served, World } from './world.js'
 
@@ -68,7 +69,7 @@ t.test('a field that is out of range or contradictory is named with its accepted
 
 t.test("a rollback that keeps the old tasks does not forget their image's VOLUME", async (t) => {
   const world = new World({ ...served, task: { image: 'db:1' } }, { level: 7, drivers: ['docker'] })
-  const order = () => new Standings(world.tables, world.web, world.nowMs).policy.order
+  const order = () => new Standings(world.tables, world.web, world.nowMs, instantReports).policy.order
   world.apply({ op: 'service.imageVolumes', id: world.id, specVersion: 1 })
   for (const image of ['db:typo', 'db:other-typo']) world.deploy('missing', { task: { image } }).run()
   t.strictSame([world.rollout.phase, world.running(world.id).map(({ specVersion }) => specVersion)], ['rolled-back', [1]])

@@ -21,6 +21,7 @@ import {
 import { wholeLayoutOf } from '../../../../lib/control/orchestrator/layout.js'
 import { planService } from '../../../../lib/control/orchestrator/replicated.js'
 import { isMeantToRun, isServing, nodeIsGone } from '../../../../lib/control/orchestrator/task-facts.js'
+import { ownSoftware } from '../../../../lib/model/level.js'
 import type { Service } from '../../../../lib/model/spec/service.js'
 import { type CanaryPolicy, canaryCountOf, openCanaryOf, periodOf } from '../../../../lib/model/tasks/canary.js'
 import { defaultMonitorMs, isUnderWay } from '../../../../lib/model/tasks/rollout.js'
@@ -75,6 +76,7 @@ const plain = {
     { minLength: 3, maxLength: 10 },
   ),
   seed: fc.nat(),
+  level: fc.constantFrom(ownSoftware.level, ownSoftware.level, 5),
 }
 const stories = fc.record(plain)
 
@@ -128,12 +130,12 @@ class Simulation {
       {
         mode: isGlobal ? 'global' : { replicas },
         task: { resources: { reserve: { cpus } } },
-        update: { ...update, ...(canary && { canary }) },
+        update: { ...update, ...(canary && { canary }), ...(canary && story.level > 5 && { skipPortCheck: true }) },
         ...(canary && { routes: [{ host: 'web.test' }] }),
         rollback: { ...update, onFailure: 'pause' },
         availability: { minRunning: this.#minRunning },
       },
-      { level: 5 },
+      { level: story.level },
     )
     this.#nowMs = this.#world.nowMs
     this.managers = new Managers(this.#world.tables)

@@ -53,8 +53,17 @@ export function networkProblemOf(view: View, { id, specVersion }: Service): stri
 
 /** True if one of the service's tasks is at an end of a broken tunnel. Other nodes' tunnels do not affect its rollouts. */
 export function isCutOff(view: View, service: Service): boolean {
-  if (networkProblemOf(view, service) === undefined) return false
-  return [...view.tasksOfService(service.id)].some((task) => !isTerminal(task.observed) && hasBrokenTunnel(view, task))
+  return cutOffNodesOf(view, service).size > 0
+}
+
+/** The nodes on which a task of the service is at an end of a broken tunnel. */
+export function cutOffNodesOf(view: View, service: Service): ReadonlySet<string> {
+  if (networkProblemOf(view, service) === undefined) return new Set()
+  // Tasks on the same node and networks have the same tunnels.
+  const samples = new Map<string, Task>()
+  for (const task of view.tasksOfService(service.id))
+    if (!isTerminal(task.observed)) samples.set([task.node, ...Object.keys(task.addresses ?? {})].join(' '), task)
+  return new Set([...samples.values()].filter((task) => hasBrokenTunnel(view, task)).flatMap(({ node }) => node ?? []))
 }
 
 /** The leader's time when the last outage of the task's own tunnels ended. Infinite while one lasts, and 0 if there was none. */

@@ -17,6 +17,7 @@ import {
   type RollbackCause,
   type Rollout,
   rolloutPhases,
+  trialSlotsLevel,
 } from '../../../../model/tasks/rollout.js'
 import { hasRollouts } from '../../../../model/tasks/rollout-policy.js'
 import type { Draft } from '../../draft.js'
@@ -78,6 +79,14 @@ export const rolloutOps = {
       failedAgain: [...new Set([...was.failedAgain, ...step.failed.filter((slot) => known.has(slot))])],
     })
   }),
+  /** Records which slots try the version. Skips a rollout that was superseded meanwhile. */
+  'rollout.trial': operation(
+    { level: trialSlotsLevel, fields: { id: string, specVersion: natural, slots: array(natural) } },
+    (draft, { id, specVersion, slots }) => {
+      const service = draft.tables.service(id)
+      if (service?.rollout?.specVersion === specVersion) writeRollout(draft, service, { ...service.rollout, trialSlots: slots })
+    },
+  ),
   /** Advances a canary. Skips a canary that was promoted or superseded meanwhile. */
   'rollout.canary': operation(
     {

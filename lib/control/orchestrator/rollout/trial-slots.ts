@@ -1,0 +1,94 @@
+/**
+ * Decides which slots try a new version until it has passed in one of them. All other slots restart on their good version.
+ * Otherwise one lost node and a bad version would take both replicas of a service. Pure.
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { levelOf } from '../../../model/level.js'
+import type { Service } from '../../../model/spec/service.js'
+import { type Rollout, trialSlotsLevel } from '../../../model/tasks/rollout.js'
+import { endedByOwnFault, type Task } from '../../../model/tasks/task.js'
+import type { Op } from '../../../protocol/store/command.js'
+import { sharesOf } from '../../../protocol/store/nouns/task/task-counts.js'
+import type { View } from '../../../protocol/store/view.js'
+import { isHomeless, lostRoomEarlier } from '../../../scheduler/index.js'
+import { inSteps, type PlanStep } from '../plan.js'
+import { ableTasks, holderOf } from '../slots.js'
+import { isMeantToRun, isServing, lostItsNode } from '../task-facts.js'
+import { isHeld, type RolloutContext, type Trial } from './context.js'
+import { placementMs } from './policy.js'
+
+/** Bounds the record. Further slots are recognised by their tasks, as they are below `trialSlotsLevel`. */
+const storedMax = 100
+
+/** Undefined unless an update waits for its first slot to pass. A canary chooses its own slots. */
+export function* trialOf(context: RolloutContext): Generator<PlanStep, Trial | undefined> {
+  const { view, service } = context
+  const { id, rollout } = service
+  if (rollout?.phase !== 'updating' || rollout.done > 0 || context.canary !== undefined || isHeld(context)) return undefined
+  const taskCounts = view.taskCounts(id)
+  const updated = [...sharesOf(taskCounts)].filter(({ specVersion }) => specVersion >= rollout.specVersion)
+  const slots = new Set(updated.flatMap(({ steady }) => [...steady.unordered]))
+  let isActive = slots.size > 0
+  const lowest = lowestSlotOf(view, id)
+  const candidates: number[] = []
+  yield* inSteps(new Set([lowest, ...taskCounts.unsteady.unordered]), (slot) => {
+    const tasks = [...view.tasksOfSlot(id, slot)].filter(({ desired }) => desired !== 'remove')
+    if (tasks.length === 0) return
+    if (triesVersion(view, rollout, slot, tasks)) {
+      slots.add(slot)
+      isActive ||= !findsNoNode(context, tasks)
+    } else if (isDownOnOldVersion(view, rollout, tasks) && (slot === lowest || !wasInterrupted(context, tasks)))
+      candidates.push(slot)
+  })
+  // The new version may be the fix for slots that are down, so they all get it unless another slot is trying it.
+  if (!isActive) for (const slot of candidates) slots.add(slot)
+  return { slots, isActive }
+}
+
+/** Stores the slots, because ended tasks do not show which slot had the trial. */
+export function trialOps({ view, service: { id, rollout }, trial }: RolloutContext): readonly Op[] {
+  if (rollout === undefined || trial === undefined || levelOf(view.cluster) < trialSlotsLevel) return []
+  const slots = [...new Uint32Array(trial.slots).sort().subarray(0, storedMax)]
+  return isDeepStrictEqual(slots, rollout.trialSlots ?? [])
+    ? []
+    : [{ op: 'rollout.trial', id, specVersion: rollout.specVersion, slots }]
+}
+
+/** True if the service was stopped and started during its rollout, after this task was created. */
+export function precedesStart({ rollout, startedAtMs = 0 }: Service, task: Task): boolean {
+  return rollout !== undefined && rollout.startedAtMs < startedAtMs && task.createdAtMs < startedAtMs
+}
+
+function lowestSlotOf(view: View, service: string): number {
+  for (const { slot, desired } of view.tasksOfService(service)) if (desired !== 'remove') return slot
+  return 1
+}
+
+/** A successor that is only prepared does not count, because its slot can still drop it. */
+function triesVersion(view: View, { specVersion, trialSlots }: Rollout, slot: number, tasks: readonly Task[]): boolean {
+  if (trialSlots?.includes(slot) && !ableTasks(view, tasks).some((task) => task.specVersion < specVersion)) return true
+  if (tasks.every(({ node }) => node === undefined)) return false
+  if (trialSlots !== undefined && !tasks.some(isMeantToRun)) return false
+  const started = tasks.findLast(({ desired, node }) => desired === 'running' && node !== undefined)
+  return [started, holderOf(view, tasks)].some((task) => task !== undefined && task.specVersion >= specVersion)
+}
+
+/** Such a slot may wait indefinitely, so it must not keep the trial from the others. */
+function findsNoNode({ view, nowMs }: RolloutContext, tasks: readonly Task[]): boolean {
+  const last = tasks.findLast(isMeantToRun)
+  if (last === undefined || last.node !== undefined || nowMs < last.createdAtMs + placementMs) return false
+  return isHomeless(view, tasks) || lostRoomEarlier(view, tasks)
+}
+
+function isDownOnOldVersion(view: View, { specVersion }: Rollout, tasks: readonly Task[]): boolean {
+  return tasks.some((task) => task.specVersion < specVersion) && !ableTasks(view, tasks).some(isServing)
+}
+
+/** True if the slot is down because of its node or a stop. That can hit all slots at once, and says nothing about their version. */
+function wasInterrupted({ view, service }: RolloutContext, tasks: readonly Task[]): boolean {
+  // Its replacement may exist already.
+  const recent = tasks.filter(({ specVersion }) => specVersion < (service.rollout?.specVersion ?? 0)).slice(-2)
+  const last = recent.findLast((task) => lostItsNode(view, task) || precedesStart(service, task))
+  return last !== undefined && !tasks.slice(tasks.indexOf(last) + 1).some(endedByOwnFault)
+}

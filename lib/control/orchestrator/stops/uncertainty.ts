@@ -1,0 +1,32 @@
+/** Says why the leader cannot tell whether a task works. Pure. */
+
+import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../../../model/tasks/reports.js'
+import type { Task } from '../../../model/tasks/task.js'
+import type { View } from '../../../protocol/store/view.js'
+
+export interface Uncertainty {
+  readonly why: string
+  /** The node will soon report or be marked down. An outage of an engine or a tunnel has no such limit. */
+  readonly isBrief: boolean
+}
+
+export const unreported: Uncertainty = { why: 'its node has not reported to the leader yet', isBrief: true }
+export const brokenTunnel: Uncertainty = { why: 'a tunnel of its routed network is broken', isBrief: false }
+const unresponsive: Uncertainty = { why: 'its node is unresponsive', isBrief: true }
+
+/** Undefined if the task's record can be trusted, or if the task has lost its node and so counts as not working. */
+export function uncertaintyOf(view: View, reports: Reports, task: Task): Uncertainty | undefined {
+  const node = view.node(task.node ?? '')
+  if (node === undefined || node.state === 'down') return undefined
+  const gap = gapOf(reports, task)
+  if (isOpen(gap)) return { why: gap.why, isBrief: false }
+  if (node.state !== 'ready') return unresponsive
+  // A new leader learns of gaps from the heartbeats. Those of a worker that sends no observations count too.
+  const { assumedUntilMs } = reports
+  return assumedUntilMs !== undefined && awaitsReport(reports, { node: node.id }, assumedUntilMs, 1) ? unreported : undefined
+}
+
+export function waitText(view: View, task: Task, uncertainty: Uncertainty): string {
+  const [service, node] = [view.service(task.service), view.node(task.node ?? '')]
+  return unobservedText(`${service?.spec.name}.${task.slot} on ${node?.name}`, uncertainty)
+}
