@@ -22,6 +22,8 @@ export const forever = new Promise<never>(() => undefined)
 export class DeploySite extends Site {
   readonly terminal = new Terminal(this)
   readonly admin = this.terminal.cluster
+  /** What the next pretended build pushes. */
+  builtDigest = `sha256:${createHash('sha256').digest('hex')}`
   readonly escaped = deferred<unknown>()
   readonly judge: Witness = { mounted: () => undefined, look: () => undefined, escaped: this.escaped.resolve }
 
@@ -66,13 +68,12 @@ export class DeploySite extends Site {
    */
   client(before: (verb: Verb) => unknown = () => undefined, level?: number, answered: (verb: Verb) => void = () => {}) {
     const inner = callerIn('team', this.terminal.caller)
-    const digest = `sha256:${createHash('sha256').digest('hex')}`
     const built = { build: 'b', node: 'n', nodeName: 'h1' }
     const call: ControlCaller['call'] = async (verb, params, head) => {
       await before(verb)
       if (verb === 'status' && level !== undefined) return { ...(await inner.call('status', {}, head)), level } as never
       if (!verb.startsWith('builds.')) return await inner.call(verb, params, head).finally(() => answered(verb))
-      return (verb === 'builds.read' ? { lines: [], next: 0, end: { digest } } : built) as never
+      return (verb === 'builds.read' ? { lines: [], next: 0, end: { digest: this.builtDigest } } : built) as never
     }
     return clusterOver({ ...inner, call }, this.time.clock)
   }

@@ -107,8 +107,10 @@ t.test("an explicit deadline fails the waiting deploy, and only a run's own dead
   await t.rejects(deploy(3, job, {}, { web }), { code: 'ERR_SKEIN_ROLLED_BACK', message: /no progress for 20 s.*previous run/ })
   t.strictSame([log, [...serving]], [['1 done'], [1]])
   await pass(110_000)
-  t.strictSame(log, ['1 done', '2 killed', '3 done'])
-  t.match((await peer.services.get('shop_migrate')).job?.runs, [{ state: 'succeeded' }, { state: 'timed-out' }])
+  t.strictSame(log, ['1 done', '2 killed'], 'the migration of the failed deploy does not run')
+  t.match((await peer.services.get('shop_migrate')).job?.runs, [{ state: 'failed', why: /cancelled/ }, { state: 'timed-out' }])
+  await deploy(3, job, {}, { web })
+  t.strictSame([log, [...serving]], [['1 done', '2 killed', '3 done'], [3]])
 })
 
 t.test('a migration that finds no node fails the deploy at the deadline', async (t) => {

@@ -178,7 +178,7 @@ t.test('a partial deploy with start leaves the other services stopped', async (t
   t.strictSame(news(), ['+web'])
 })
 
-t.test('a start brings the earlier version back beside a hung migration, and does not repeat a failed one', async (t) => {
+t.test('a start brings the earlier version back and repeats neither a failed migration nor a hung one', async (t) => {
   const { client, news, log } = await startStopping(t)
   const { stacks } = client
   await stacks.deploy(migrating(1))
@@ -196,7 +196,7 @@ t.test('a start brings the earlier version back beside a hung migration, and doe
   news()
   await stacks.start('shop', { wait: false })
   await pass(5_000)
-  t.strictSame(news().sort(), ['+m3', '+v1'])
+  t.strictSame(news().sort(), ['+v1'])
 })
 
 t.test('an unchanged service that a deploy starts waits for its new migration', async (t) => {

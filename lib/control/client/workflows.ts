@@ -2,6 +2,7 @@
 
 import { refOf } from '../../model/service-ref.js'
 import { oneOffSpec } from '../../model/spec/one-off.js'
+import { hasEnded } from '../../model/tasks/rollout.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, withoutRequestId } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -26,7 +27,10 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
     // Without a command, the task would start the service's image a second time.
     if (!Array.isArray(command) || command.length === 0)
       throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
-    return await world.cluster.jobs.run(oneOffSpec(await serviceOf(service, o), command, env), call)
+    const found = await serviceOf(service, o)
+    const warning = unpromotedText(found)
+    if (warning !== undefined) world.warnings.ofResult(warning, 'rollout', o)
+    return await world.cluster.jobs.run(oneOffSpec(found, command, env), call)
   }
   return {
     services: {
@@ -42,4 +46,13 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
     level: levelOver(world),
     waitFor: (goals, o) => waitForGoals(world, goals, o),
   }
+}
+
+/** A one-off command gets the service's newest spec, which may not be the one that serves. */
+function unpromotedText({ name, specVersion, rollout }: Service): string | undefined {
+  if (rollout === undefined || rollout.rollback !== undefined || hasEnded(rollout)) return undefined
+  const isCanary = rollout.canary !== undefined && rollout.canary.state !== 'promoted'
+  if (!isCanary && rollout.phase !== 'paused') return undefined
+  const state = isCanary ? 'which has not been promoted' : 'whose rollout is paused'
+  return `the command runs in version ${specVersion} of ${name}, ${state}; see skein rollout status ${name}`
 }

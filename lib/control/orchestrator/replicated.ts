@@ -9,6 +9,7 @@ import { levelOf } from '../../model/level.js'
 import { migrationStepsLevel } from '../../model/spec/migration.js'
 import type { Service } from '../../model/spec/service.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
+import { cancellationOf } from '../../model/tasks/job-run.js'
 import { instantReports, withoutAssumptions } from '../../model/tasks/reports.js'
 import { isUnderWay, wasUnobserved } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
@@ -33,7 +34,7 @@ import { unobservedOps } from './rollout/unobserved.js'
 import { noVerdict, type RolloutVerdict, verdictOn } from './rollout/verdict.js'
 import { reportWaitOf } from './shrink.js'
 import { gateAt, gateOf, passesDependencies } from './start-conditions.js'
-import { planStarted, planStopped } from './stopping.js'
+import { planCancelled, planStarted, planStopped } from './stopping.js'
 import { Standings } from './stops/standing.js'
 import { Freshness, nextReplacements } from './update.js'
 
@@ -85,6 +86,7 @@ export function* planService(
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined) return
   if (stopOf(view, service) !== undefined) return yield* planStopped(view, service)
+  if (cancellationOf(service) !== undefined) return yield* planCancelled(view, service, spec, nowMs)
   if (spec.mode.job !== undefined) return yield* planJob(view, service, nowMs, silence)
   const { reports: given = instantReports } = silence
   const reports = wasUnobserved(service) ? withoutAssumptions(given) : given

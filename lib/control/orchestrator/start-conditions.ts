@@ -10,6 +10,7 @@ import { type Dependency, resolveDependency } from '../../model/spec/order.js'
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { openCanaryOf } from '../../model/tasks/canary.js'
+import { cancellationOf } from '../../model/tasks/job-run.js'
 import { hasEnded, isProven, isReverted, isUnderWay } from '../../model/tasks/rollout.js'
 import type { Task } from '../../model/tasks/task.js'
 import { taskText } from '../../model/tasks/task-status.js'
@@ -33,6 +34,8 @@ const goals = { service_started: 'start', service_healthy: 'be healthy', service
 const servicesAheadMax = 64
 
 export function gateOf(view: View, service: Service, spec: ResolvedServiceSpec, seen: Seen = new Map()): Gate {
+  const cancelled = cancellationOf(service)
+  if (cancelled !== undefined) return { state: 'failed', reason: cancelled.why ?? '' }
   const own = isSkipped(service) ? open : conditionsGate(view, service, spec, seen)
   const gate = own.state === 'open' && service.starting ? startGate(view, service, seen) : own
   const migration = gate.state === 'open' ? runningMigrationOf(view, service, spec) : undefined

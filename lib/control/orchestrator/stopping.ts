@@ -3,12 +3,13 @@
  * number, the node of its data and its finished work. Pure.
  */
 
-import type { Service } from '../../model/spec/service.js'
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { dependenciesOf } from '../../model/stacks/migration-order.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import type { Op } from '../../protocol/store/command.js'
 import { isMigration } from '../../protocol/store/nouns/service/migrations.js'
 import type { View } from '../../protocol/store/view.js'
+import { runningMigrationOf } from './jobs/migration.js'
 import { newTry } from './new-try.js'
 import { inSteps, type PlanStep, TaskChanges } from './plan.js'
 import { gateOf, startGate } from './start-conditions.js'
@@ -20,6 +21,21 @@ export function* planStopped(view: View, service: Service): Generator<PlanStep, 
     if (isMeantToRun(task) && !isTerminal(task.observed)) changes.shutdown(task)
   })
   if (view.service(service.id) === service) yield { ops: changes.ops(service.id, service.specVersion), wakeAtMs: undefined }
+}
+
+/** A cancelled migration gets no task. An earlier run that it was queued behind may still finish. */
+export function* planCancelled(
+  view: View,
+  service: Service,
+  spec: ResolvedServiceSpec,
+  nowMs: number,
+): Generator<PlanStep, void> {
+  const earlier = runningMigrationOf(view, service, spec)
+  if (earlier !== undefined && nowMs < (earlier.untilMs ?? Infinity)) return yield { ops: [], wakeAtMs: earlier.untilMs }
+  // This also marks ended tasks as replaced, so that they keep no capacity.
+  const changes = new TaskChanges()
+  for (const task of view.tasksOfService(service.id)) if (isMeantToRun(task)) changes.shutdown(task)
+  yield { ops: changes.ops(service.id, service.specVersion), wakeAtMs: undefined }
 }
 
 /** Ends the wait of a start. From then on the usual rules choose the version of each slot. */

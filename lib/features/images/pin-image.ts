@@ -1,6 +1,7 @@
 /** Resolves the tag of a spec at deploy. Workers receive no credentials for this. */
 
 import { messageOf, SkeinError } from '../../base/errors.js'
+import { settlesWithin } from '../../base/pause.js'
 import type { ControlWorld } from '../../control/manager/api/world.js'
 import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
 import type { SpecWrite } from '../../control/manager/feature.js'
@@ -170,7 +171,7 @@ function lastDeployed(view: View, image: string, name: string, namespace: string
 
 /**
  * Prefers an engine, which knows the operator's certificates and proxies. Undefined if there is no way to ask yet.
- * @param nodes The next one is asked if an engine goes away. 'leader' for a driver that has no engine to wait for.
+ * @param nodes The next one is asked if an engine goes away or is slow. 'leader' for a driver that has no engine to wait for.
  */
 async function askRegistry(
   world: ImageWorld,
@@ -185,18 +186,23 @@ async function askRegistry(
   const reference = parseImage(image)
   const credentials = credentialsFor(world, reference.registry, namespace)
   if (node !== undefined && (credentials === undefined || node.role === 'manager')) {
-    return await engines
-      .ask(
-        node.id,
-        'askRegistry',
-        { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) },
-        withinMs,
-      )
-      .catch((error: unknown) => {
-        const leftMs = endMs - clock.now()
-        if (others.length > 0 && leftMs > withinMs / 2) return askRegistry(world, namespace, image, others, leftMs)
-        return { type: 'unreachable', why: messageOf(error) } as const
-      })
+    const params = { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) }
+    const asked = engines.ask(node.id, 'askRegistry', params, withinMs)
+    const own = asked.catch((error: unknown) => ({ type: 'unreachable', why: messageOf(error) }) as const)
+    const hasEnded = await settlesWithin(own, clock, withinMs / 4)
+    if (
+      others.length === 0 ||
+      (hasEnded &&
+        (await asked.then(
+          () => true,
+          () => false,
+        )))
+    )
+      return await own
+    // A slow registry looks like an unresponsive node, so the first request stays open and only two more engines are asked.
+    const next = askRegistry(world, namespace, image, hasEnded ? others : others.slice(0, 2), Math.max(1, endMs - clock.now()))
+    const reached = next.then((answer) => (answer?.type === 'found' ? answer : asked.catch(() => answer)))
+    return await Promise.race([asked.catch(() => reached), reached])
   }
   if (nodes !== 'leader' && credentials === undefined && !isLoopbackRegistry(reference.registry)) return undefined
   const { lookUpTag } = await import('./index.js')

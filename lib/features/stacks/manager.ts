@@ -4,6 +4,7 @@ import { releaseHandlers, restorationOps } from './handlers.js'
 import { memoryHandlers } from './memory-handlers.js'
 import { releaseRunHandlers } from './run/handlers.js'
 import { releaseKeeper } from './run/leader-run.js'
+import { takeoverKeeper } from './run/takeover-keeper.js'
 import { surveyHandlers } from './survey-handler.js'
 import { verdictKeeper } from './verdict-keeper.js'
 
@@ -16,7 +17,7 @@ export function stacksManager(world: FeatureWorld) {
       ...surveyHandlers(world),
       ...memoryHandlers(world),
     },
-    keepers: [() => releaseKeeper(world), () => verdictKeeper(world)],
+    keepers: [() => releaseKeeper(world), () => verdictKeeper(world), () => takeoverKeeper(world)],
     offers: { opsAfterWrite: restorationOps },
   })
 }

@@ -13,13 +13,14 @@ import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
 import { anonymousPathsOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { anonymousTemplateOf } from '../volumes/slots/choice.js'
+import { lastGoodImagesOf, rejectedImagesOf } from './rejected-images.js'
 import { lastVerdictOn } from './release-verdict.js'
 
 export function memoryHandlers({ store, writer: { submit, once } }: FeatureWorld): Handlers<keyof typeof stackMemoryVerbs> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   return {
-    'stacks.memory': async ({ stack }, context) => memoryOf(view(), stackIn(stack, context)),
+    'stacks.memory': async ({ stack }, context) => memoryOf(view(), stackIn(stack, context), store.time.peek()),
     'stacks.prepareImages': ({ stack, specs, forget }, context) =>
       once(context, () => {
         const prepared = specs.map((given) => newServiceSpec(given)).map((spec) => ({ name: spec.name, pin: pinOf(spec) }))
@@ -37,7 +38,7 @@ export function memoryHandlers({ store, writer: { submit, once } }: FeatureWorld
   }
 }
 
-function memoryOf(view: View, of: OfStack): StackMemory {
+function memoryOf(view: View, of: OfStack, nowMs: number): StackMemory {
   const [services, kept, releases] = [servicesOfStack(view, of), view.keptServicesOf(of), view.releasesOf(of)]
   const removed = kept.flatMap((each) => each.removed ?? [])
   const last = new Map([...removed, ...services.map(({ spec }) => spec)].map((spec) => [spec.name, spec]))
@@ -63,8 +64,11 @@ function memoryOf(view: View, of: OfStack): StackMemory {
     return spec === undefined || template === undefined ? [] : { service: spec.name, template }
   })
   const unfinished = unfinishedRelease(view, of)?.number
+  // Building or pulling an image again is a request to retry it.
+  const rejected = rejectedImagesOf(view, of, nowMs).filter(({ image }) => !prepared.some(({ pin }) => imageText(pin) === image))
   return {
     removed,
+    ...(rejected.length > 0 && { rejected, lastGood: lastGoodImagesOf(view, of) }),
     images: [...prepared, ...used],
     templates,
     ...(unfinished !== undefined && { unfinished }),

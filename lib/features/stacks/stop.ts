@@ -5,7 +5,7 @@ import { type ChangeKind, goalAfter } from '../../control/client/follow/goals.js
 import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
 import { followAll, throwGravest } from '../../control/client/waiting/goals.js'
 import { ServiceOutcomes } from '../../control/client/waiting/service-outcomes.js'
-import { stopGoals } from '../../control/client/waiting/stops.js'
+import { cancellationText, stopGoals } from '../../control/client/waiting/stops.js'
 import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
 import { awaitsCompletion } from '../../model/spec/migration.js'
 import { isOneOff } from '../../model/spec/one-off.js'
@@ -37,7 +37,7 @@ export async function stopStack(world: ClientWorld, stack: string, o: Options): 
     }
     if (done.size === 0) flow.throwIfOver()
     for (const service of wave) {
-      await flow.cluster.services.stop(service.id, callFor(service))
+      await flow.cluster.services.stop(service.id, { ...callFor(service), onWarning: (text) => flow.warn('rollout', text) })
       done.add(service.id)
       if (service.stopped === undefined) changed.push(service.name)
     }
@@ -59,6 +59,11 @@ export async function startStack(world: ClientWorld, stack: string, o: Options):
   const [written, changed] = [[] as Service[], [] as string[]]
   for (const service of inStartOrder([...needed])) {
     const started = await flow.cluster.services.start(service.id, callFor(service))
+    if (started.cancelled) {
+      flow.warn('rollout', cancellationText(started))
+      written.push(started)
+      continue
+    }
     const isOneShot = started.job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, service.name))
     const end = await endOfTasks(flow, started)
     const isNamed = chosen.includes(service) && (o?.services?.length ?? 0) > 0
@@ -141,7 +146,7 @@ async function awaitServices(
   for (const service of written) outcomes.add(service)
   try {
     await outcomes.wait((service) => {
-      const kind = kindOf(service)
+      const kind = service.cancelled ? undefined : kindOf(service)
       return kind && goalAfter(kind, service)
     })
   } catch (error) {

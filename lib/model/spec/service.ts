@@ -321,6 +321,8 @@ export interface Service extends InNamespace {
   readonly imagePaths?: { readonly image: string; readonly paths: readonly string[] }
   /** The latest runs of a job, oldest first. Needs level 5, as do the next two fields. */
   readonly runs?: readonly RunRecord[]
+  /** The last migration run that a stop or a failed release has cancelled. Needs level 9. */
+  readonly cancelled?: RunRecord
   /** When a run of the job last succeeded. */
   readonly succeededAtMs?: number
   readonly skipped?: SkippedTimes

@@ -158,6 +158,20 @@ export interface ReleaseRun extends RunProgress {
   readonly isCancelled?: true
   /** The name of the service whose stop has cancelled the release. Nothing more is written. Needs level 8. */
   readonly stoppedService?: string
+  /** The images that the deploy has built, as `imageText` writes them. Needs `builtImagesLevel`, as does the next field. */
+  readonly builtImages?: readonly string[]
+  /** The images that were built for earlier releases, which failed. */
+  readonly rejectedImages?: readonly RejectedImage[]
+}
+
+export const builtImagesLevel = 9
+/** Bounds both lists of images. */
+export const builtImagesMax = 100
+
+export interface RejectedImage {
+  readonly image: string
+  /** The number of the release that it was built for. */
+  readonly release: number
 }
 
 export function nextStep(run: RunProgress | undefined): Step | undefined {

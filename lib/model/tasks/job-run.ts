@@ -27,3 +27,11 @@ export interface SkippedTimes {
   readonly toMs: number
   readonly why: string
 }
+
+/** From this feature level, a cancelled migration does not run until it is deployed or restarted. */
+export const cancelledRunLevel = 9
+
+/** The record of the cancellation, if the service's current version is a cancelled migration. */
+export function cancellationOf(service: { readonly specVersion: number; readonly cancelled?: RunRecord }): RunRecord | undefined {
+  return service.cancelled?.specVersion === service.specVersion ? service.cancelled : undefined
+}

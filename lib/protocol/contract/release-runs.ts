@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { Release } from '../../model/stacks/release.js'
-import { type ReleaseIntent, type RunProgress, serviceActions } from '../../model/stacks/release-run.js'
+import { builtImagesMax, type ReleaseIntent, type RunProgress, serviceActions } from '../../model/stacks/release-run.js'
 import { returns, verb } from './define.js'
 import { count, shortText, spec } from './schemas.js'
 import type { Service } from './service-state.js'
@@ -65,6 +65,7 @@ export const releaseRunVerbs = {
       ),
       isDetached: v.boolean(),
       withinMs: v.optional(count),
+      builtImages: v.optional(v.pipe(v.array(v.pipe(v.string(), v.maxLength(1_000))), v.maxLength(builtImagesMax))),
     }),
     audit: 'refusals',
   }),

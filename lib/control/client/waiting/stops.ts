@@ -11,8 +11,13 @@ import { reachAll } from './goals.js'
 export async function stopService(world: ClientWorld, ref: string, o: WaitingCall | undefined): Promise<Service> {
   const flow = new Workflow(world, 'services.stop', o, waiting.own)
   const service = await world.call('services.stop', { ref }, o, waiting)
+  if (service.cancelled) world.warnings.ofResult(cancellationText(service), 'rollout', o)
   const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
   return outcome?.service ?? service
+}
+
+export function cancellationText({ name, why }: Service): string {
+  return `${name} has not completed, and a start does not repeat it: ${why}`
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED */

@@ -4,7 +4,7 @@
  */
 
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
-import type { RunRecord } from '../../../model/tasks/job-run.js'
+import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { TaskCounts } from '../../../protocol/store/nouns/task/task-counts.js'
@@ -32,7 +32,7 @@ export interface Run extends RunVersion {
   readonly failed: readonly Task[]
   /** Tasks of slots that the job no longer has. */
   readonly surplus: readonly Task[]
-  /** Set once the run has reached its deadline. Its unfinished slots then count as waiting, and none begins. */
+  /** Set once the run has reached its deadline or was cancelled. Its unfinished slots then count as waiting, and none begins. */
   readonly overdue?: RunRecord
 }
 
@@ -51,10 +51,10 @@ export function runVersionOf(view: View, service: Service): RunVersion | undefin
   return spec && { service: specVersion === service.specVersion ? service : { ...service, specVersion }, spec }
 }
 
-/** The record of the run that this version follows, if that run has reached its deadline. */
-export function overdueOf({ runs, specVersion }: Service): RunRecord | undefined {
-  const last = runs?.at(-1)
-  return last?.state === 'timed-out' && last.specVersion === specVersion ? last : undefined
+/** The record of the run that this version follows, if that run has reached its deadline or was cancelled. */
+export function overdueOf(service: Service): RunRecord | undefined {
+  const last = service.runs?.at(-1)
+  return last?.state === 'timed-out' && last.specVersion === service.specVersion ? last : cancellationOf(service)
 }
 
 /** True if a stack rollback has restored the job's spec without a run. */

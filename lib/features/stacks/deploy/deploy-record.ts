@@ -1,5 +1,6 @@
 /** What a deploy has done so far. Its result is made from this record, also after a failure. */
 
+import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -16,6 +17,8 @@ export class DeployRecord {
   readonly outcomes: ServiceOutcomes
   readonly release: Pick<OpenRelease, 'number'>
   unchanged: readonly string[] = []
+  /** The leader has the release, and goes on with it whatever happens to this client. */
+  isSubmitted = false
   readonly recreated: string[] = []
   /** The number of unchanged services that stay stopped, and so are not waited for. */
   stoppedCount = 0
@@ -63,6 +66,14 @@ export class DeployRecord {
       this.#flow.emit({ type: 'halted', result: this.result() })
       throw error
     }
+  }
+
+  /** `ERR_SKEIN_TIMEOUT` promises that nothing was changed, so a deploy that may still go live reports another code. */
+  errorFor(cause: unknown): unknown {
+    if (!isSkeinError(cause, 'ERR_SKEIN_TIMEOUT') || !(this.isSubmitted || this.outcomes.services.length > 0)) return cause
+    const { name } = this.#stack
+    const words = `the deploy of ${name} timed out, and may still go live: ${cause.message}; see skein stack follow ${name}`
+    return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: name, running: 0, desired: 0 }, { cause })
   }
 
   result(): DeployResult {

@@ -12,6 +12,7 @@ import { noteUnreachableNames } from '../../../control/client/waiting/unreachabl
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
+import { imageText } from '../../../model/stacks/kept-service.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { RollbackTarget } from '../../../protocol/contract/releases.js'
@@ -60,7 +61,11 @@ export async function deployStack(world: ClientWorld, source: StackSource, o: De
 }
 
 type CheckedOptions = ReturnType<typeof checkDeployOptions> &
-  PrepareOptions & { readonly place: number | undefined; readonly request?: string | undefined }
+  PrepareOptions & {
+    readonly place: number | undefined
+    readonly request?: string | undefined
+    readonly built?: readonly string[]
+  }
 
 /** @param target The release that `given` was made from, in a rollback. */
 export async function deployLoaded(
@@ -112,11 +117,13 @@ export async function deployLoaded(
   if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
   // A release that only starts services would become the target of the next rollback.
   if (prepared.starts.length > 0 && !diffOf(prepared).hasChanges && target?.isNewest !== false) {
+    // A deploy retries a cancelled migration. It does so first, or the services that await it would fail at their start.
+    for (const { id } of prepared.starts.filter(({ cancelled }) => cancelled)) await flow.cluster.services.restart(id, flow.call)
     for (const { id } of prepared.starts) await flow.cluster.services.start(id, flow.call)
     prepared = { ...(await prepareAgain()), recreated: prepared.recreated }
   }
   for (let attempt = 1; ; attempt++) {
-    const outcome = await attemptDeploy(flow, prepared, o, target)
+    const outcome = await attemptDeploy(flow, prepared, { ...o, built: builds.map(({ service }) => service) }, target)
     if ('result' in outcome) return outcome.result
     if (attempt === beginAttemptsMax) throw outcome.conflict
     // What was confirmed, and the choice of a rollback's target, hold only for the state that was read.
@@ -161,7 +168,7 @@ async function attemptDeploy(
   } catch (cause) {
     // Another deploy's write shows in many ways, such as a service that is gone.
     const conflict = isSkeinError(cause, 'ERR_SKEIN_ABORTED') ? undefined : await release.conflict()
-    const error = conflict ?? cause
+    const error = conflict ?? record.errorFor(cause)
     await release.fail(isOutdated(conflict) ? conflict : cause)
     if (isOutdated(conflict)) {
       flow.note(
@@ -231,7 +238,13 @@ async function carryOut(
     if (release.ticket !== undefined && (await leaderRunsReleases(flow))) {
       // Another deploy of the same files may have ended their reservation meanwhile.
       await sendFiles(flow, prepared.files.uploads)
-      await runOnLeader(flow, release.ticket, work)
+      const built = prepared.stack.services.filter(({ name }) => o.built?.includes(name))
+      await runOnLeader(
+        flow,
+        release.ticket,
+        work,
+        built.flatMap(({ task }) => imageText(task) ?? []),
+      )
     } else await runInClient(flow, prepared, work)
   } finally {
     // These remarks may explain a failure, and must not replace its error.

@@ -51,6 +51,7 @@ export async function followRelease(
     { number: first.number },
     first.rollbackTo,
   )
+  record.isSubmitted = first.run !== undefined
   const follower = new ReleaseFollower(flow, record, { stack, id: first.id })
   try {
     repeatWarnings(flow, first)
@@ -67,7 +68,8 @@ export async function followRelease(
     return isLive
       ? result
       : { ...result, converged: true, services: result.services.map((each) => ({ ...each, state: 'converged' })) }
-  } catch (error) {
+  } catch (cause) {
+    const error = record.errorFor(cause)
     flow.emit({ type: 'failed', error, result: record.result() })
     throw error
   }

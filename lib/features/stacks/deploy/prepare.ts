@@ -25,6 +25,7 @@ import { inStartOrder } from '../compose/service/relations.js'
 import { refuseLostRoutes } from '../compose/traefik/withheld-routes.js'
 import { outdatedImages, withKnownImages } from '../images/known.js'
 import { movedTagWarnings } from '../images/moved-tags.js'
+import { withoutRejectedImages } from '../images/rejected.js'
 import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
 import { readMemory, refuseWithoutMemory } from '../memory.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
@@ -121,7 +122,10 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   // Without builds, a service that names no image keeps the one that was last built for it.
   const unpinned = build ? builds : given.builds.filter(({ hasImage }) => !hasImage)
   const running = new Map(current.map(({ name, spec }) => [name, spec]))
-  const pinned = await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current, pull)
+  const resolved = await withImagesPinned(flow, { ...given, services: specs, builds: unpinned }, current, pull)
+  const { specs: pinned, remarks: ofImages } = o.isOneOff
+    ? { specs: resolved, remarks: [] }
+    : withoutRejectedImages(resolved, { services: files.services, builds }, memory)
   const renews = o.anonymousVolumes === 'renew'
   const volumesOf = ({ name }: ServiceSpec) => (renews && !named.includes(name) ? 'keep' : o.anonymousVolumes)
   const stack = {
@@ -159,6 +163,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...orphanNotes(orphans),
       ...accessWarnings(services, o),
       ...movedTags,
+      ...ofImages,
     ],
     stack,
     services,

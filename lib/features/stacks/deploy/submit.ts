@@ -5,9 +5,9 @@ import { encode } from '../../../base/wire/codec.js'
 import type { Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
-import type { ReleaseIntent } from '../../../model/stacks/release-run.js'
+import { builtImagesLevel, builtImagesMax, type ReleaseIntent } from '../../../model/stacks/release-run.js'
 import type { StackEvent } from '../../../protocol/contract/stacks.js'
-import { releasesOver } from '../releases.js'
+import { levelOfCluster, releasesOver } from '../releases.js'
 import type { OpenRelease } from '../run/open-release.js'
 import type { DeployRecord } from './deploy-record.js'
 import { ReleaseFollower } from './follower.js'
@@ -19,6 +19,7 @@ export async function runOnLeader(
   flow: Workflow<StackEvent>,
   { place, ...ref }: NonNullable<OpenRelease['ticket']>,
   { intent, release, record }: { readonly intent: ReleaseIntent; readonly release: OpenRelease; readonly record: DeployRecord },
+  builtImages: readonly string[],
 ): Promise<void> {
   const [releases, planner, { isDetached }] = [
     releasesOver(flow.calls),
@@ -35,6 +36,8 @@ export async function runOnLeader(
   await record.writing(async () => {
     const [specs = [], ...more] = batchesOf([...planner.specs.values()])
     for (const batch of more) await releases.stage({ ...ref, specs: batch }, await release.claim())
+    // An older manager rejects a field that it does not know.
+    const namesImages = builtImages.length > 0 && (await levelOfCluster(flow, flow.call)) >= builtImagesLevel
     const { signal: _signal, ...call } = await release.claim()
     const { remainingMs } = flow
     flow.throwIfAborted()
@@ -47,6 +50,7 @@ export async function runOnLeader(
           specs,
           services,
           isDetached,
+          ...(namesImages && { builtImages: builtImages.slice(0, builtImagesMax) }),
           ...(wait && remainingMs !== undefined && { withinMs: Math.ceil(remainingMs) }),
         },
         call,
@@ -57,6 +61,7 @@ export async function runOnLeader(
       })
   })
   release.handOver()
+  record.isSubmitted = true
   flow.emit({ type: 'submitted', stack: ref.stack, release: release.number ?? 0 })
   const follower = new ReleaseFollower(flow, record, ref)
   const reading = await follower.follow({ wait }).catch(async (error: unknown) => {

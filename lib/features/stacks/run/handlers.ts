@@ -8,19 +8,28 @@ import type { CallContext, Handlers } from '../../../control/manager/api/handler
 import { checkChange } from '../../../control/manager/api/namespace-policy.js'
 import { presentService } from '../../../control/manager/api/present/present.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { levelOf } from '../../../model/level.js'
 import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { refuseTakenAddresses } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
-import { awaitedVersions, mapSpecs, nextStep, type ReleaseRun } from '../../../model/stacks/release-run.js'
+import {
+  awaitedVersions,
+  builtImagesLevel,
+  builtImagesMax,
+  mapSpecs,
+  nextStep,
+  type ReleaseRun,
+} from '../../../model/stacks/release-run.js'
 import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { refuseObjections } from '../../../model/tenants/wall.js'
 import type { releaseRunVerbs } from '../../../protocol/contract/release-runs.js'
 import { measured } from '../../../protocol/store/nouns/release/capture.js'
 import { displaced, overtakingOfRemoval, refuseOvertaken } from '../../../protocol/store/nouns/release/fence-ops.js'
+import { rejectedImagesOf } from '../rejected-images.js'
 import { verdictOn } from '../release-verdict.js'
 import { submittedIntent } from './submission.js'
 
@@ -59,7 +68,7 @@ export function releaseRunHandlers({
       ),
     'releases.submit': (params, context) =>
       once(context, () => {
-        const { stack, id, place, withinMs } = params
+        const { stack, id, place, withinMs, builtImages } = params
         const ref = { ...stackIn(stack, context), id }
         const release = view().releasesOf(ref).at(-1)
         refuseOvertaken(view(), { ...ref, place })
@@ -68,6 +77,7 @@ export function releaseRunHandlers({
         const planner = new ReleasePlanner(submittedIntent(view(), release, { ...params, specs }))
         refuseImpossible(planner, stack, context)
         const { role: _role, ...submitter } = context.principal
+        const rejectedImages = rejectedImagesOf(view(), ref, store.time.peek()).slice(-builtImagesMax)
         const run: ReleaseRun = {
           intent: mapSpecs(planner.intent, (spec) => measured(spec).digest),
           takeovers: planner.takeovers.map((each) => ({ ...each, undo: measured(each.undo).digest })),
@@ -76,6 +86,8 @@ export function releaseRunHandlers({
           place,
           submitter: withoutUndefined(submitter),
           ...(withinMs !== undefined && { deadlineAtMs: store.time.peek() + withinMs }),
+          ...(builtImages && levelOf(view().cluster) >= builtImagesLevel && { builtImages }),
+          ...(rejectedImages.length > 0 && { rejectedImages }),
         }
         const ops = [
           { op: 'release.stage', ...ref, specs },

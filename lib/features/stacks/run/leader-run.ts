@@ -25,7 +25,9 @@ import {
   type ReleaseRun,
   type Step,
   type StepResult,
+  writtenBy,
 } from '../../../model/stacks/release-run.js'
+import { cancelledRunLevel } from '../../../model/tasks/job-run.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Call } from '../../../protocol/contract/call.js'
 import type { Cluster } from '../../../protocol/contract/cluster.js'
@@ -50,6 +52,8 @@ const transientCodes: readonly ErrorCode[] = [
   'ERR_SKEIN_STOPPED',
   'ERR_SKEIN_BUSY',
 ]
+/** A wait for migrations ends with these at its deadline, or when it is cancelled. */
+const givingUpCodes = ['ERR_SKEIN_ROLLED_BACK', 'ERR_SKEIN_UPDATE_PAUSED', 'ERR_SKEIN_NOT_CONVERGED', 'ERR_SKEIN_ABORTED']
 const callWithinMs = 30_000
 
 export function releaseKeeper(world: FeatureWorld): KeeperLoop {
@@ -90,8 +94,17 @@ class LeaderRun {
       if (release?.run === undefined || step === undefined) return
       const op = await this.#attempt(release, release.run, step)
       // A write has finished its step in its own command.
-      if (this.#read()?.run?.results.length === release.run.results.length) await this.#round.submit([op])
+      if (this.#read()?.run?.results.length === release.run.results.length)
+        await this.#round.submit([op, ...this.#cancellations(release.run, step, op)])
     }
+  }
+
+  /** A migration that has not begun when its release gives up must not change the schema later, with nobody watching. */
+  #cancellations(run: ReleaseRun, step: Step, op: Op): readonly Op[] {
+    if (op.op !== 'release.fail' || !isMigrationStep(step) || !givingUpCodes.includes(op.failure.error.code)) return []
+    if (levelOf(this.#world.store.view().cluster) < cancelledRunLevel) return []
+    const written = writtenBy(run, 'write', 'retry')
+    return step.names.flatMap((name) => written.get(name) ?? []).map((version) => ({ op: 'migration.cancel', ...version }))
   }
 
   #read(): Release | undefined {

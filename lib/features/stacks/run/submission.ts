@@ -5,7 +5,13 @@ import { levelOf } from '../../../model/level.js'
 import { migrationStepsLevel } from '../../../model/spec/migration.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Release } from '../../../model/stacks/release.js'
-import { type IntendedService, type ReleaseIntent, type Takeover, writtenBy } from '../../../model/stacks/release-run.js'
+import {
+  type IntendedService,
+  type ReleaseIntent,
+  type ReleaseRun,
+  type Takeover,
+  writtenBy,
+} from '../../../model/stacks/release-run.js'
 import { isProven, lastGood } from '../../../model/tasks/rollout.js'
 import { isSetAside } from '../../../model/traffic/handover.js'
 import { invalidOption } from '../../../protocol/contract/call-options.js'
@@ -51,7 +57,8 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
     if (found && isOutdated) return [{ name, action: 'keep', found: { ...found, specVersion: seen.specVersion } }]
     return [{ name, action, ...(spec && { spec }), ...(found && { found }) }]
   })
-  const inherited = unfinishedTakeovers(view, release).filter(({ name }) =>
+  const previous = view.releasesOf(release).findLast((each) => each.run !== undefined || each.outcome === 'succeeded')
+  const inherited = unfinishedTakeovers(view, release, previous?.run).filter(({ name }) =>
     services.every((each) => each.name !== name || each.action === 'prune'),
   )
   const left = [...new Set(inherited.flatMap(({ name, successors }) => [name, ...successors]))]
@@ -69,9 +76,8 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
   }
 }
 
-/** The services that the previous release has stopped, and that no working successor has replaced. */
-function unfinishedTakeovers(view: View, release: Release): readonly Takeover[] {
-  const { run } = view.releasesOf(release).findLast((each) => each.run !== undefined || each.outcome === 'succeeded') ?? {}
+/** The services that this run has stopped, and that no working successor has replaced. */
+export function unfinishedTakeovers(view: View, release: Release, run: ReleaseRun | undefined): readonly Takeover[] {
   if (run === undefined) return []
   const serviceOf = (name: string) => view.serviceByName(name, release.namespace)
   const written = writtenBy(run, 'write')

@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { type ImagePin, keptServicesLevel, keptServicesMax } from '../../../model/stacks/kept-service.js'
+import type { RejectedImage } from '../../../model/stacks/release-run.js'
 import { returns, verb } from '../define.js'
 import { shortText, spec } from '../schemas.js'
 
@@ -12,6 +13,9 @@ export interface StackMemory {
   readonly removed: readonly ServiceSpec[]
   /** The images that services have or last had, and those that were pulled or built for them. The latter come first. */
   readonly images: readonly { readonly service: string; readonly pin: ImagePin; readonly isPrepared?: true }[]
+  /** The images that skein built for failed releases, and then also the images of the last good release. */
+  readonly rejected?: readonly RejectedImage[]
+  readonly lastGood?: readonly { readonly service: string; readonly pin: ImagePin }[]
   /** For each service with anonymous volumes, the template by which its tasks find them. */
   readonly templates: readonly { readonly service: string; readonly template: string }[]
   /** The number of a release that the leader has yet to finish. */

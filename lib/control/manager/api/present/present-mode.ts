@@ -2,7 +2,7 @@
 
 import { levelOf } from '../../../../model/level.js'
 import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
-import type { RunRecord } from '../../../../model/tasks/job-run.js'
+import { cancellationOf, type RunRecord } from '../../../../model/tasks/job-run.js'
 import { taskId } from '../../../../model/tasks/task.js'
 import type { JobStatus, PastRun, Service } from '../../../../protocol/contract/service-state.js'
 import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
@@ -45,7 +45,7 @@ function presentRun(view: View, service: ServiceRecord, gate: Gate): Pick<Servic
 
 function presentStoppedRun(view: View, service: ServiceRecord): Pick<Service, 'job'> {
   const { job } = presentRun(view, service, { state: 'open' })
-  return job ? { job: job.state === 'running' ? { ...job, state: 'stopped' } : job } : {}
+  return job ? { job: job.state === 'running' || cancellationOf(service) ? { ...job, state: 'stopped' } : job } : {}
 }
 
 /** Below level 5 skipped times are not recorded, so the next time is not known either. */

@@ -13,6 +13,7 @@ import type { Autoscaled } from '../../../../model/spec/autoscale.js'
 import { isFailing, isUnready } from '../../../../model/spec/health.js'
 import type { Service as ServiceRecord } from '../../../../model/spec/service.js'
 import { openCanaryOf } from '../../../../model/tasks/canary.js'
+import { cancellationOf } from '../../../../model/tasks/job-run.js'
 import type { RebalanceRecord } from '../../../../model/tasks/rebalance.js'
 import { isTerminal, rank, type Task as TaskRecord, taskId } from '../../../../model/tasks/task.js'
 import { taskStatus, taskText } from '../../../../model/tasks/task-status.js'
@@ -53,7 +54,7 @@ export interface LiveFacts {
 
 export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
-  const stop = stopOf(view, service)
+  const [stop, cancelled] = [stopOf(view, service), cancellationOf(service)]
   const networkProblem = stop ? undefined : networkProblemOf(view, service)
   let running = 0
   for (const [id, count] of view.runningOfService(service.id)) {
@@ -80,6 +81,7 @@ export function presentService(view: View, service: ServiceRecord, isSilent?: Li
     ...(service.autoscaled && !stop && presentScaling(service.autoscaled)),
     ...(stop && { stopped: { by: stop.by, at: new Date(stop.atMs) } }),
     ...(service.rollout && presentRollout(view, service, service.rollout)),
+    ...(cancelled && { cancelled: true, why: cancelled.why ?? '' }),
     ...(networkProblem && { networkProblem, why: networkProblem }),
     running,
   }

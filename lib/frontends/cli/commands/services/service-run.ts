@@ -36,12 +36,13 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
   const { services } = await session.cluster()
   const service = await services.get(ref, session.call)
   if (!hasInput && world.isRedirected?.()) output.say('warning: stdin is not passed to the command; add -i to pass it')
+  const onWarning = (text: string): void => output.say(`warning: ${text}`)
   if (hasInput || hasTerminal) {
     const attend = async (streams: JobStreams) =>
-      await printRun(session, await services.run(service, command, { ...session.call, ...streams, env }))
+      await printRun(session, await services.run(service, command, { ...session.call, ...streams, env, onWarning }))
     return await withStreams(session, { hasInput, hasTerminal }, attend)
   }
-  const run = await services.run(service, command, { ...session.call, env }).catch((error: unknown) => {
+  const run = await services.run(service, command, { ...session.call, env, onWarning }).catch((error: unknown) => {
     if (session.signal.aborted || exitCodeOf(error) === exitCodes.timedOut)
       output.say(
         'the command may have started, in which case it keeps running: skein job ls lists it, and skein service rm stops it',

@@ -5,7 +5,9 @@ import { preDeployLabels } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { isMigrationStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import type { Task } from '../../../../model/tasks/task.js'
+import { cancellationOf } from '../../../../model/tasks/job-run.js'
+import { isUnderWay } from '../../../../model/tasks/rollout.js'
+import { isMeantToRun, isTerminal, type Task } from '../../../../model/tasks/task.js'
 import { inNamespace, namespaceOf } from '../../../../model/tenants/namespace.js'
 import type { View } from '../../view.js'
 
@@ -13,6 +15,16 @@ export function isMigration(view: View, service: Service): boolean {
   const spec = view.spec(service.id, service.specVersion)
   if (spec === undefined || spec.restart.when === 'any' || spec.mode.schedule !== undefined) return false
   return isAwaitedByRelease(view, service) || dependentsOf(view, service).length > 0
+}
+
+/** True if the migration runs, or waits for its first task. */
+export function isUnfinishedMigration(view: View, service: Service): boolean {
+  if (cancellationOf(service) !== undefined || !isMigration(view, service)) return false
+  const { id, specVersion, runs, rollout } = service
+  const tasks = [...view.tasksOfService(id)]
+  if (tasks.some((task) => isMeantToRun(task) && !isTerminal(task.observed))) return true
+  const isOpen = runs?.at(-1)?.state === 'running' || isUnderWay(rollout)
+  return isOpen && !tasks.some((task) => task.specVersion === specVersion && task.observed === 'complete')
 }
 
 /** A pre-deploy task serves the same purpose as a migration. */

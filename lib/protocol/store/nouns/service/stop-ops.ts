@@ -1,10 +1,12 @@
 /** Stops and starts services. The spec stays as it is, and the planner ends and creates the tasks. Pure. */
 
 import { boolean, natural, string } from '../../../../base/wire/decode.js'
+import { levelOf } from '../../../../model/level.js'
 import { leastAwake } from '../../../../model/spec/autoscale.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { nextStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { cancelledRunLevel } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
@@ -12,6 +14,7 @@ import { operation } from '../../operation.js'
 import { replaceRelease } from '../release/run-ops.js'
 import { withReplicas } from './autoscale.js'
 import { specKey } from './keys.js'
+import { isUnfinishedMigration } from './migrations.js'
 import { serviceOf } from './ops.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
@@ -23,8 +26,21 @@ export const stopOps = {
     if (was.stopped !== undefined) return
     const { atMs, version } = draft
     const record = { ...was, ...cancelledRun(was, atMs), ...frozenRollout(draft, was), stopped: { by, atMs }, version }
-    draft.write({ kind: 'service', key: id, record })
+    const cancels = levelOf(draft.tables.cluster) >= cancelledRunLevel && isUnfinishedMigration(draft.tables, was)
+    draft.write({ kind: 'service', key: id, record: cancels ? asCancelled(record, 'a stop', atMs) : record })
   }),
+  /** Cancels a migration whose release has failed. Skips one that has changed or begun meanwhile. */
+  'migration.cancel': operation(
+    { level: cancelledRunLevel, fields: { id: string, specVersion: natural } },
+    (draft, { id, specVersion }) => {
+      const was = draft.tables.service(id)
+      const hasBegun = [...draft.tables.tasksOfService(id)].some(
+        (task) => task.specVersion === specVersion && task.node !== undefined,
+      )
+      if (was?.specVersion === specVersion && !hasBegun && isUnfinishedMigration(draft.tables, was))
+        draft.write({ kind: 'service', key: id, record: asCancelled(was, 'the failure of its deploy', draft.atMs) })
+    },
+  ),
   /** `isChanged`: the same command has written the service. Skips a service that is not stopped. */
   'service.start': operation({ level: 8, fields: { id: string, isChanged: boolean } }, (draft, { id, isChanged }) => {
     const { stopped, ...was } = serviceOf(draft, id)
@@ -63,7 +79,18 @@ function cancelRelease(draft: Draft, { spec: { name, labels }, namespace, stoppe
   }
 }
 
-/** A scheduled job forgets its unfinished run, and waits for its next time. Any other job runs again when it is started. */
+/** A migration that is not a job has a rollout. It pauses, because a rollback would run the earlier migration again. */
+function asCancelled(service: Service, cause: string, atMs: number): Service {
+  const { specVersion, updatedAtMs, rollout, spec } = service
+  const why = `the migration was cancelled by ${cause}; to run it, deploy again or use skein service restart ${spec.name}`
+  return {
+    ...service,
+    ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phase: 'paused', phaseAtMs: atMs, reason: why } }),
+    cancelled: { specVersion, state: 'stopped', startedAtMs: updatedAtMs, endedAtMs: atMs, why },
+  }
+}
+
+/** A scheduled job forgets its unfinished run, and waits for its next time. Other jobs, except migrations, run again at the start. */
 function cancelledRun({ spec, runs = [], restartedVersion }: Service, atMs: number): Partial<Service> {
   const last = runs.at(-1)
   const isOpen = last?.state === 'running'

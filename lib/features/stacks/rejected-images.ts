@@ -1,0 +1,45 @@
+/** Finds the images that skein built for a stack's failed releases. Pure. */
+
+import { tagName } from '../../model/data/stored-image.js'
+import { type ImagePin, imageText, pinOf } from '../../model/stacks/kept-service.js'
+import { lastRestorable } from '../../model/stacks/release.js'
+import type { RejectedImage } from '../../model/stacks/release-run.js'
+import { servicesOfStack } from '../../protocol/store/nouns/release/capture.js'
+import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
+import type { View } from '../../protocol/store/view.js'
+import { tagOf } from './images/known.js'
+import { haveSucceeded, verdictOn } from './release-verdict.js'
+
+/** Each release passes the list on, because a tag can outlive the history. Only the newest build of a tag matters. */
+export function rejectedImagesOf(view: View, of: OfStack, nowMs: number): readonly RejectedImage[] {
+  const releases = view.releasesOf(of)
+  const last = releases.findLast(({ run }) => run !== undefined)
+  const { builtImages = [], rejectedImages = [], stoppedService } = last?.run ?? {}
+  if (last === undefined || builtImages.length + rejectedImages.length === 0) return []
+  const hasFailed = stoppedService !== undefined || verdictOn(view, last, nowMs).outcome === 'failed'
+  const good = lastGoodImagesOf(view, of).map(({ pin }) => imageText(pin))
+  return [
+    ...rejectedImages.filter(({ image }) => !builtImages.some((built) => tagOf(built) === tagOf(image))),
+    ...(hasFailed ? builtImages.map((image) => ({ image, release: last.number })) : []),
+  ].filter(({ image }) => !good.includes(image) && !wasPushed(view, of, image) && !works(view, of, image, nowMs))
+}
+
+export function lastGoodImagesOf(view: View, of: OfStack): readonly { readonly service: string; readonly pin: ImagePin }[] {
+  const release = lastRestorable(view.releasesOf(of))
+  return (release?.services ?? []).flatMap(({ name, digest }) => {
+    const spec = view.releasedSpec(of, digest)
+    const pin = spec && pinOf(spec)
+    return pin === undefined ? [] : { service: name, pin }
+  })
+}
+
+function wasPushed(view: View, { namespace }: OfStack, image: string): boolean {
+  const [name = ''] = image.split('@')
+  return view.imageTag(tagName(name), namespace)?.isBuilt === false
+}
+
+/** A release can fail because of another image. Services that all run well on this one must not be downgraded. */
+function works(view: View, of: OfStack, image: string, nowMs: number): boolean {
+  const users = servicesOfStack(view, of).filter(({ spec }) => tagOf(spec.task.image ?? '') === tagOf(image))
+  return users.length > 0 && users.every(({ spec }) => imageText(spec.task) === image) && haveSucceeded(view, users, nowMs)
+}

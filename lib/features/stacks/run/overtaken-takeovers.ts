@@ -1,0 +1,93 @@
+/**
+ * Decides how a takeover ends whose release was overtaken by `docker stack deploy` or by an older client. Those submit no release
+ * that could inherit it. Pure.
+ */
+
+import { isCurrent } from '../../../control/orchestrator/index.js'
+import type { Service, ServiceSpec } from '../../../model/spec/service.js'
+import type { Release } from '../../../model/stacks/release.js'
+import { nextStep, type ReleaseRun, type Takeover } from '../../../model/stacks/release-run.js'
+import { isProven, lastGood } from '../../../model/tasks/rollout.js'
+import { isTerminal } from '../../../model/tasks/task.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
+import { claimsOf, excludes, isSetAside } from '../../../model/traffic/handover.js'
+import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.js'
+import { servicesOfStack } from '../../../protocol/store/nouns/release/capture.js'
+import { verdictOnReplaced } from '../../../protocol/store/nouns/service/version-verdict.js'
+import type { View } from '../../../protocol/store/view.js'
+import { unfinishedTakeovers } from './submission.js'
+
+export type Ending =
+  | { readonly type: 'wait' }
+  | { readonly type: 'remove'; readonly service: Service }
+  | { readonly type: 'start'; readonly service: Service; readonly spec: ServiceSpec }
+
+interface Instant {
+  readonly nowMs: number
+  readonly wallMs: number
+}
+
+/** Docker's client sends its services one by one, and does not say when it has finished. */
+const quietMs = 20_000
+const wait: Ending = { type: 'wait' }
+
+/** The next step for each service that the release has left stopped. */
+export function endingsOf(view: View, release: Release, now: Instant): readonly Ending[] {
+  const { run } = release
+  if (run?.failure === undefined || run.takeovers.length === 0 || nextStep(run) !== undefined) return []
+  const [fence, later] = [view.stackFence(release), view.releasesOf(release).filter(({ number }) => number > release.number)]
+  const isOvertaken = [run.failure, ...run.results].some(({ error }) => error?.code === 'ERR_SKEIN_VERSION_CONFLICT')
+  if (!isOvertaken || fence === undefined || fence.place <= run.place || fence.kind === 'removal') return []
+  if (later.some((each) => each.run !== undefined)) return []
+  const isBusy =
+    later.some(({ outcome, stage }) => outcome === 'under-way' && stage !== 'written') ||
+    servicesOfStack(view, release).some(({ updatedAtMs }) => now.nowMs < updatedAtMs + quietMs)
+  return run.takeovers.flatMap((takeover) => {
+    const service = view.serviceByName(takeover.name, release.namespace)
+    if (service === undefined || service.stopped || !isSetAside(service.spec)) return []
+    return (isBusy ? wait : endingOf(view, { ...release, run }, takeover, service, now)) ?? []
+  })
+}
+
+function endingOf(
+  view: View,
+  release: Release & { readonly run: ReleaseRun },
+  { name, undo, successors }: Takeover<string>,
+  service: Service,
+  { nowMs, wallMs }: Instant,
+): Ending | undefined {
+  const { intent, submitter, takeovers } = release.run
+  const spec = view.releasedSpec(release, undo)
+  if (spec === undefined || isSetAside(spec) || takeovers.some(({ untried }) => untried.includes(name))) return undefined
+  // A service that has shared the volume all along is no rival.
+  const isNewer = (other: Service): boolean => successors.includes(other.spec.name) || other.createdAtMs >= release.startedAtMs
+  const needsSame = (other: ServiceSpec | undefined): boolean =>
+    other !== undefined && !isSetAside(other) && other.mode?.job === undefined && excludes(claimsOf(spec), claimsOf(other))
+  const others = [...view.servicesIn(namespaceOf(service))].filter(({ id }) => id !== service.id)
+  const rivals = others.filter(
+    (other) =>
+      needsSame(other.spec) && (isNewer(other) || (other.updatedAtMs >= release.startedAtMs && !needsSame(other.previous))),
+  )
+  if (rivals.length === 0) return mayStillWrite(view, service, others.filter(isNewer)) ? wait : { type: 'start', service, spec }
+  if (rivals.some((rival) => isProven(rival))) {
+    const isPruned = intent.services.some((each) => each.name === name && each.action === 'prune')
+    const isAllowed = submitter.key === undefined || refusalOfKey(view, submitter.key.id, wallMs) === undefined
+    return isPruned && isAllowed ? { type: 'remove', service } : undefined
+  }
+  // As in the release itself, only a successor that it has created, and that has never worked, makes way again.
+  const { untried = [] } = unfinishedTakeovers(view, release, release.run).find((each) => each.name === name) ?? {}
+  const hasFailed = (rival: Service): boolean =>
+    untried.includes(rival.spec.name) && lastGood(rival.kept) === undefined && verdictOnReplaced(view, rival, nowMs) === 'failed'
+  return rivals.every(hasFailed) ? { type: 'remove', service: rivals[0] as Service } : wait
+}
+
+/** True while a removed service, or an earlier version of a successor, has a task that may use the volume. */
+function mayStillWrite(view: View, stopped: Service, successors: readonly Service[]): boolean {
+  return [...view.servicesOfTasksIn(namespaceOf(stopped))].some((id) => {
+    const service = view.service(id)
+    if (service !== undefined && !successors.includes(service)) return false
+    return [...view.tasksOfService(id)].some(
+      (task) => task.node !== undefined && !isTerminal(task.observed) && !isCurrent(view, task),
+    )
+  })
+}

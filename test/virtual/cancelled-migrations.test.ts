@@ -1,0 +1,58 @@
+import t from 'tap'
+import { depends_on, endOf, job } from './migrating-shop.js'
+import { stackOf, startStopping } from './stopping.js'
+import { eventually, pass } from './support.js'
+
+for (const [kind, deploy, wait] of [
+  ['job', job, true],
+  ['job of a detached deploy', job, false],
+  ['service that does not restart', { restart_policy: { condition: 'none' } }, true],
+] as const)
+  t.test(`a stop says that it cancels a migration, and only a deploy repeats it: ${kind}`, async (t) => {
+    const { client, news, log } = await startStopping(t)
+    const { stacks, services } = client
+    const shop = (version: number) =>
+      stackOf({ migrate: { command: `work m${version} 3000`, deploy }, web: { command: `serve v${version}`, depends_on } })
+    const said: string[] = []
+    const onWarning = (text: string): void => void (text.includes('cancelled') && said.push(text))
+    await stacks.deploy(shop(1))
+    const ended = endOf(stacks.deploy(shop(2), { wait }))
+    await eventually('the migration runs', async () => log.includes('+m2'))
+    await stacks.stop('shop', { onWarning })
+    await ended
+    t.match(said.splice(0), [/shop_migrate .* cancelled by a stop; to run it, deploy again/])
+    news()
+    t.equal(await endOf(stacks.start('shop', { onWarning })), wait ? 'succeeds' : 'ERR_SKEIN_ROLLED_BACK')
+    await pass(10_000)
+    t.strictSame([news(), said.length, (await services.get('shop_migrate')).cancelled], [['+v1'], 1, true])
+    await stacks.deploy(shop(2))
+    t.strictSame(news(), ['+m2', 'm2 done', '-v1', '+v2'])
+    await stacks.stop('shop', { onWarning })
+    t.equal(said.length, 1, 'a completed migration is not cancelled')
+  })
+
+t.test('a deploy that only starts the stack retries its cancelled first migration', async (t) => {
+  const { client, log } = await startStopping(t)
+  const migrate = { command: 'work m1 3000', deploy: { restart_policy: { condition: 'none' } } }
+  const shop = stackOf({ migrate, web: { command: 'serve v1', depends_on } })
+  await client.stacks.deploy(shop, { wait: false })
+  await eventually('the migration runs', async () => log.includes('+m1'))
+  await client.stacks.stop('shop')
+  await t.rejects(client.stacks.start('shop'), /cancelled by a stop/)
+  await client.stacks.stop('shop')
+  await client.stacks.deploy(shop, { start: true })
+  t.strictSame(log, ['+m1', '-m1', '+m1', 'm1 done', '+v1'])
+})
+
+t.test('a one-off command says that its version is not promoted', async (t) => {
+  const { client } = await startStopping(t)
+  const deploy = { replicas: 2, update_config: { 'x-skein-canary': { promote: 'manual' } } }
+  const said: string[] = []
+  for (const command of ['serve v1', 'serve v2']) {
+    await endOf(client.stacks.deploy(stackOf({ web: { command, deploy } })))
+    await client.services.run('shop_web', ['work', 'console', '1'], { onWarning: (text) => void said.push(text) })
+  }
+  t.strictSame(said, [
+    'the command runs in version 2 of shop_web, which has not been promoted; see skein rollout status shop_web',
+  ])
+})
