@@ -86,10 +86,11 @@ export const exceptions: readonly Rule[] = [
   },
   {
     name: 'a fault takes the last serving task',
-    why: 'The failure must be detected before a replacement starts.',
+    why: 'The failure must be detected before a replacement starts. That does not excuse stopping a live task in favour of the dead one.',
     kinds: unserved,
     covers: (finding, world) =>
       world.outages.hadNoTask(finding.sinceMs) &&
+      !world.outages.hosts.some((outage) => wasAvoidable(outage, world)) &&
       world.outages.hosts.some(
         (outage) =>
           isUnplanned(outage) &&
@@ -301,20 +302,24 @@ export const exceptions: readonly Rule[] = [
     kinds: ['killed-migration'],
     covers: onHostWith('fault'),
   },
-  {
-    name: 'a host fails while its engine looks up an image',
-    knownIssue: 'A deploy is rejected if a node fails during its image lookup',
-    kinds: ['failure'],
-    covers: ({ reason, sinceMs }, { outages, time }) =>
-      reason === 'PRECONDITION/image-unavailable' &&
-      // An engine that fails at once is passed over.
-      time.nowMs - sinceMs > noticeMs &&
-      outages.hosts.some((outage) => outage.cause !== 'drain' && outage.sinceMs >= sinceMs),
-  },
 ]
 
 function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {
   return ({ hosts, sinceMs }, { outages }) => outages.of(hosts, sinceMs).some(({ cause }) => causes.includes(cause))
+}
+
+/** True if other tasks served on after the fault, until the leader gave them up although it could have known better. */
+function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, world: World): boolean {
+  const { records } = world
+  const gapMs = gapSinceMs(world)
+  if (cause !== 'fault' || gapMs <= sinceMs || gapMs >= untilMs) return false
+  return records.stops.some(
+    (stop) =>
+      Math.abs(gapMs - stop.atMs) <= noticeMs &&
+      stop.host !== host &&
+      stop.kept.includes(host) &&
+      ((stop.scaledAfterMs ?? sinceMs) > sinceMs || stop.unresponsive.includes(host)),
+  )
 }
 
 function lacksAllData({ sinceMs }: Located, { judge, outages }: World): boolean {

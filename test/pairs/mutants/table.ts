@@ -67,6 +67,12 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     pair: 'start-first: unready + shrink',
     promise: 'serving',
   },
+  'a scale-down keeps the task of a dead host': {
+    file: 'control/orchestrator/shrink',
+    returns: ['isLate', 'false'],
+    pair: 'start-first: shrink + long-power-cut + deploy-stalling; busy-worker @945776',
+    promise: 'serving',
+  },
   'the autoscaler does not ask the judge': {
     file: 'control/orchestrator/autoscale/scalable',
     returns: ['needed', '0'],

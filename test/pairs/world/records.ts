@@ -1,11 +1,27 @@
 /** Follows the leader's records for what the engines do not show, such as the slots that a scale-down removes. */
+
+import { isServing } from '../../../lib/control/orchestrator/task-facts.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
-import { isTerminal } from '../../../lib/model/tasks/task.js'
+import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 import { names } from './shapes.js'
 import type { World } from './world.js'
 
+/** The leader has told a running task to stop. All lists hold names of hosts. */
+interface Stop {
+  readonly atMs: number
+  readonly host: string
+  /** If its slot goes in a scale-down, the last time at which the service still had the earlier count. */
+  readonly scaledAfterMs: number | undefined
+  /** Where the other running tasks were. */
+  readonly kept: readonly string[]
+  readonly unresponsive: readonly string[]
+}
+
 export class Records {
+  readonly stops: Stop[] = []
+  #running: readonly Task[] = []
+  #count = { replicas: 0, afterMs: 0, seenAtMs: 0 }
   /** When a task of the service was last starting, stopping or failing. */
   unsteadyAtMs = Number.NEGATIVE_INFINITY
   /** When a transfer was last under way. */
@@ -68,6 +84,28 @@ export class Records {
       if (name && host && !isTerminal(observed)) this.#note(name, host)
     }
     this.#followSlots(view)
+    this.#followStops(view)
+  }
+
+  #followStops(view: View): void {
+    const { id = '', specVersion = 0 } = this.service() ?? {}
+    const [replicas, was] = [view.spec(id, specVersion)?.mode.replicas ?? 0, this.#count]
+    this.#count = { replicas, afterMs: replicas === was.replicas ? was.afterMs : was.seenAtMs, seenAtMs: this.#world.time.nowMs }
+    const running = [...view.tasksOfService(id)].filter(isServing)
+    const hostOf = ({ node = '' }: Task): string => view.node(node)?.name ?? ''
+    for (const task of this.#running.flatMap(({ handle }) => view.task(handle) ?? [])) {
+      if (task.desired === 'running' || task.observed !== 'running') continue
+      const unresponsive = [...view.nodes()].filter(({ state }) => state === 'degraded').map(({ name }) => name)
+      const scaledAfterMs = task.desired === 'remove' ? this.#count.afterMs : undefined
+      this.stops.push({
+        atMs: this.#world.time.nowMs,
+        host: hostOf(task),
+        scaledAfterMs,
+        kept: running.map(hostOf),
+        unresponsive,
+      })
+    }
+    this.#running = running
   }
 
   #note(name: string, host: string): void {
