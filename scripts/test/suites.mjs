@@ -6,7 +6,14 @@ export const tiers = ['main', 'process', 'system']
 /** The later nine tenths of the two longest simulations' seeds. */
 export const moreSeeds = ['lab/sim/raft-more-seeds', ...[2, 3, 4, 5].map((part) => `drill/simulated/seeds-${part}`)]
 
-const mutants = ['raft/mutants', 'lab/sim/mutants', 'lab/grader/mutants', 'pairs/mutants/', 'app-deploys/mutants/']
+const mutants = [
+  'raft/mutants',
+  'lab/sim/mutants',
+  'lab/grader/mutants',
+  'pairs/mutants/',
+  'app-deploys/mutants/',
+  'model-check/mutants',
+]
 
 const restoreKills = ['source', 'target', 'leader'].map((victim) => `system/restore-kills/all-${victim}`)
 
@@ -68,6 +75,7 @@ const named = {
     ...coveredInCi,
     'app-deploys/more-seeds',
     'pairs/all/',
+    'model-check/deep/',
     'task-data/all',
     'scripts/results',
     'toolchains/',
@@ -169,6 +177,7 @@ const simulations = [
   'drill/simulated',
   'fuzz/',
   'lab/grader/',
+  'model-check/',
   'control/orchestrator/converges',
   'control/orchestrator/rollout/simulation',
   'overlay/gossip/attack',

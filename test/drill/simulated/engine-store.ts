@@ -67,6 +67,6 @@ export function engineStoreOf(world: Site, engine: Engine, { cluster, node }: En
   return { calls, disk, connect: () => undefined }
 }
 
-function digestOf(text: string): string {
+export function digestOf(text: string): string {
   return `sha256:${createHash('sha256').update(text).digest('hex')}`
 }

@@ -1,0 +1,3 @@
+import { holdScope } from '../hold-scope.js'
+
+holdScope('fenced', 3)

@@ -1,0 +1,3 @@
+import { holdScope } from '../hold-scope.js'
+
+holdScope('web', 3)

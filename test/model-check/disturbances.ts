@@ -1,0 +1,145 @@
+/** The commands and faults that the search tries. A name is a verb and at most one argument, such as `lose n1`. */
+import {
+  countOp,
+  drainOps,
+  newDeploy,
+  promotionOps,
+  refuseDrainOverBudget,
+  requestedRollback,
+  startOps,
+  wakeOps,
+} from '../../lib/control/orchestrator/index.js'
+import { isServing } from '../../lib/control/orchestrator/task-facts.js'
+import { levelOf, ownSoftware } from '../../lib/model/level.js'
+import type { Node } from '../../lib/model/nodes/node.js'
+import { openCanaryOf } from '../../lib/model/tasks/canary.js'
+import { isMeantToRun, type Task, taskId } from '../../lib/model/tasks/task.js'
+import { migrationId, type State, webId } from './state.js'
+import { engineLost, hasStarted, ms, nextReport, report } from './workers.js'
+
+/** A node is passed by its id. */
+export const disturbances = {
+  deploy(s, kind) {
+    const command = [`${kind}${s.service.specVersion + 1}`]
+    for (const { id, spec: was } of [...s.tables.services()]) {
+      const spec = { ...was, task: { ...was.task, command } }
+      s.apply({ op: 'service.update', id, spec }, ...newDeploy(s.tables, id, spec))
+    }
+  },
+  scale(s, count) {
+    const { service } = s
+    const spec = { ...service.spec, mode: { replicas: Number(count) } }
+    s.apply(service.autoscaled ? countOp(service, Number(count), 'load') : { op: 'service.update', id: webId, spec })
+  },
+  rollback: (s) => s.apply(requestedRollback(s.tables, s.service, undefined)),
+  pause: (s) => s.apply({ op: 'rollout.steer', id: webId, action: 'pause' }),
+  promote: (s) => s.apply(...promotionOps(s.service)),
+  stop(s) {
+    const job = s.tables.service(migrationId)
+    const program = job && s.programOf({ ...job, service: migrationId })
+    if (program !== undefined && s.facts.migrations[program] === undefined) s.note('migrations', program, 'cancelled')
+    for (const { id } of [...s.tables.services()]) s.apply({ op: 'service.stop', id, by: 'test' })
+  },
+  start: (s) => s.apply(...startOps(s.tables, [s.service])),
+  sleep: (s) => s.apply(countOp(s.service, 0, 'idle')),
+  wake: (s) => s.apply(...wakeOps(s.service, undefined)),
+  upgrade: (s) => s.apply({ op: 'cluster.level', level: ownSoftware.level }),
+  elect: (s) => s.set({ electedAtMs: s.nowMs }),
+  drain(s, id) {
+    const node = s.tables.node(id) as Node
+    refuseDrainOverBudget(s.tables, node)
+    s.apply({ op: 'node.update', id, availability: 'drain' }, ...drainOps(s.tables, node, undefined, undefined))
+  },
+  crash(s, name) {
+    const task = s.live.find(({ slot, generation }) => `${slot}.${generation}` === name) as Task
+    s.set({ blamed: [...s.facts.blamed, s.programOf(task), s.programOf(task)] })
+    s.observe(task, 'failed')
+  },
+  /** The host becomes unresponsive. Progress marks it as degraded, and then as down. */
+  lose(s, node) {
+    blame(s, node)
+    s.note('lost', node, s.nowMs)
+  },
+  /** The engine responds to nothing. */
+  away: (s, node) => s.note('away', node, s.nowMs),
+  back,
+  /** The peer returns at once, without its tasks. */
+  reboot(s, node) {
+    blame(s, node)
+    for (const task of tasksOn(s, node).filter(hasStarted)) s.observe(task, 'failed', 'the peer restarted')
+    back(s, node)
+  },
+  /** The host shuts down in order, and stays off until it is back. */
+  'shut-down'(s, node) {
+    s.apply({ op: 'node.shutdown', id: node, isShuttingDown: true })
+    for (const task of tasksOn(s, node)) s.observe(task, 'shutdown', 'the peer stopped')
+    s.mark(node, 'down', 'stopped')
+    s.note('lost', node, s.nowMs)
+  },
+  /** The engine loses its containers, and rejects the immediate retry. */
+  'restart-engine'(s, node) {
+    blame(s, node)
+    for (const task of tasksOn(s, node).filter(hasStarted)) s.observe(task, 'failed', engineLost)
+    s.note('rejecting', node, s.nowMs + ms.step / 2)
+  },
+} satisfies Record<string, (s: State, argument: string) => void>
+
+/** The host or the engine returns with its tasks. */
+function back(s: State, node: string): void {
+  const { selfFenceAfterMs = Number.POSITIVE_INFINITY } = s.service.spec.task
+  if (s.nowMs - (s.facts.lost[node] ?? s.nowMs) >= selfFenceAfterMs)
+    for (const task of tasksOn(s, node)) s.observe(task, 'shutdown')
+  s.note('lost', node, undefined)
+  s.note('away', node, undefined)
+  for (const task of tasksOn(s, node)) {
+    const [gap, next] = [s.facts.gaps[taskId(task)], nextReport(s, task)]
+    if (gap !== undefined) s.note('gaps', taskId(task), { untilMs: s.nowMs, ...gap })
+    if (next !== undefined && next[0] <= s.nowMs) report(s, task, next[1])
+  }
+  if (s.tables.node(node)?.state !== 'ready') s.mark(node, 'ready')
+  s.apply({ op: 'node.shutdown', id: node, isShuttingDown: false })
+}
+
+/** The host may get a task of the current version before its fault is noticed. */
+function blame(s: State, node: string): void {
+  s.set({ blamed: [...s.facts.blamed, ...new Set([s.service, ...tasksOn(s, node)].map((each) => s.programOf(each)))] })
+}
+
+function tasksOn(s: State, id: string): readonly Task[] {
+  return s.allLive.filter(({ node }) => node === id)
+}
+
+/** The names of all disturbances that are possible now. */
+export function disturbancesIn(s: State): readonly string[] {
+  const crashes = s.live.filter((task) => isServing(task) && !s.isFaulty(task.node))
+  return [...commandsIn(s), 'elect', ...crashes.map(({ slot, generation }) => `crash ${slot}.${generation}`), ...nodeFaultsIn(s)]
+}
+
+function commandsIn({ service, replicas, tables, scope: { shape } }: State): readonly string[] {
+  if (service.stopped) return ['start']
+  const names = ['deploy good', 'deploy hangs', 'deploy crashes', 'stop']
+  const most = shape.replicas + Number(shape.task?.resources === undefined)
+  for (const count of replicas === 0 ? [] : [replicas - 1, replicas + 1])
+    if (count > (shape.availability?.minRunning ?? 0) && count <= most) names.push(`scale ${count}`)
+  if (service.rollout) names.push('rollback')
+  if (service.rollout?.phase === 'updating') names.push('pause')
+  if (openCanaryOf(service) !== undefined) names.push('promote')
+  if (service.autoscaled) names.push(replicas === 0 ? 'wake' : 'sleep')
+  if (levelOf(tables.cluster) < ownSoftware.level) names.push('upgrade')
+  return names
+}
+
+/** Only nodes with tasks are disturbed. One node always stays usable, unless it shuts down. */
+function nodeFaultsIn(s: State): readonly string[] {
+  const nodes = [...s.tables.nodes()]
+  return nodes.flatMap(({ id, name, availability }) => {
+    const verbs = s.isFaulty(id) ? ['back'] : []
+    if (tasksOn(s, id).some(isMeantToRun)) {
+      const hasOther = nodes.some((other) => other.id !== id && other.availability === 'active' && !s.isFaulty(other.id))
+      verbs.push('reboot')
+      if (hasOther && availability === 'active') verbs.push('drain')
+      if (!s.isFaulty(id)) verbs.push('shut-down', 'restart-engine', ...(hasOther ? ['lose', 'away'] : []))
+    }
+    return verbs.map((verb) => `${verb} ${name}`)
+  })
+}

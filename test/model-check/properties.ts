@@ -1,0 +1,181 @@
+/** What every decision must respect. The properties use the model's facts, and none of the planners' rankings. */
+import type { Service } from '../../lib/model/spec/service.js'
+import { openCanaryOf } from '../../lib/model/tasks/canary.js'
+import { hasEnded, isUnderWay } from '../../lib/model/tasks/rollout.js'
+import { isMeantToRun, isTerminal, type Task, taskId } from '../../lib/model/tasks/task.js'
+import { migrationId, type State, Violation } from './state.js'
+import { hasStarted, ms } from './workers.js'
+
+type Before = Pick<State, 'service' | 'tasks'>
+
+const serves = ({ observed, desired }: Task): boolean => observed === 'running' && desired === 'running'
+const slotsOf = (tasks: readonly Task[]): readonly number[] => [...new Set(tasks.map(({ slot }) => slot))]
+const isAble = (s: State, task: Task): boolean =>
+  isMeantToRun(task) && !isTerminal(task.observed) && s.nodeOf(task)?.state !== 'down'
+const isGood = (s: State, of: Task | Service): boolean => s.facts.good.includes(s.programOf(of))
+const hasPassed = (s: State, of: Task | Service): boolean => isGood(s, of) || s.facts.passed.includes(s.programOf(of))
+/** True if some leader has seen the task serve, and has had no reason for doubt since. */
+const isSeen = (s: State, task: Task): boolean =>
+  serves(task) && s.nodeOf(task)?.state === 'ready' && s.facts.away[task.node ?? ''] === undefined
+
+export function notePassed(s: State): void {
+  for (const task of s.tasks)
+    if (serves(task) && s.nowMs >= task.observedAtMs + ms.monitor && !hasPassed(s, task) && s.programOf(task).startsWith('good'))
+      s.set({ passed: [...s.facts.passed, s.programOf(task)] })
+}
+
+export function judgeDecision(s: State, before: Before): void {
+  if (s.service.stopped) return
+  judgeFailure(s, before)
+  if (s.replicas === 0) return
+  judgeStops(s, before)
+  judgeRisk(s, before)
+}
+
+/** No plan stops the last task that is known to work, or breaks `minRunning`, unless it was ordered to. */
+function judgeStops(s: State, before: Before): void {
+  const stopped = before.tasks.filter((task) => isSeen(s, task) && s.tables.task(task.handle)?.desired !== 'running')
+  if (stopped.length === 0) return
+  const isCurrent = (task: Task): boolean => s.programOf(task) === s.programOf(s.service)
+  const isCanary = openCanaryOf(s.service) !== undefined
+  const isPastTrial = (task: Task): boolean =>
+    hasPassed(s, task) && s.nowMs >= Math.max(task.observedAtMs, s.facts.gaps[taskId(task)]?.untilMs ?? 0) + ms.monitor
+  const left = s.tasks.filter((task) => isSeen(s, task))
+  for (const task of stopped) {
+    const isRemoved = s.tables.task(task.handle)?.desired === 'remove'
+    const isNeeded = isGood(s, task) || (isCurrent(task) && !isCanary && isPastTrial(task))
+    if (!isNeeded || s.isFaulty(task.node) || s.nodeOf(task)?.drain?.isExpired) continue
+    if (slotsOf(left).length < (s.service.spec.availability?.minRunning ?? 0) && !left.some(({ slot }) => slot === task.slot))
+      throw new Violation('breaks minRunning')
+    // A scale-down can wait for reports, so it must not keep a task on a host that was lost before it.
+    const scaledAtMs = Math.max(s.service.updatedAtMs, s.service.autoscaled?.atMs ?? 0)
+    const isDead = ({ node = '' }: Task): boolean => isRemoved && (s.facts.lost[node] ?? scaledAtMs) < scaledAtMs
+    // Which data a scale-down gives up must not depend on a trial.
+    // A drain cannot avoid stopping a stop-first task, and a canary that works serves meanwhile.
+    const isMoved = !isRemoved && s.nodeOf(task)?.availability === 'drain'
+    const counts = (other: Task): boolean =>
+      isCanary && !isMoved ? isGood(s, other) : hasPassed(s, other) || (isRemoved && s.service.spec.task.mounts !== undefined)
+    // The same plan may go on to replace the task that it has kept. That stop is judged by itself.
+    const replaced = isRemoved ? stopped.filter(({ handle }) => s.tables.task(handle)?.desired === 'shutdown') : []
+    if ([...left, ...replaced].some((other) => counts(other) && !isDead(other))) continue
+    if (isRemoved) throw new Violation('removes the last task that works')
+    if (canWait(s, task)) throw new Violation('stops the last task that works')
+  }
+}
+
+/** False if the slot must stop first, and no other slot can come to work. Waiting would then not avoid the outage. */
+function canWait(s: State, { slot }: Task): boolean {
+  const { update, task } = s.service.spec
+  if (update?.order === 'start-first' && task.resources === undefined) return true
+  const isRebooting = (other: Task): boolean =>
+    other.desired !== 'remove' && s.nowMs < (s.nodeOf(other)?.shutdownAtMs ?? 0) + 60_000
+  return s.tasks.some((other) => other.slot !== slot && ((isAble(s, other) && other.node !== undefined) || isRebooting(other)))
+}
+
+/** No plan lets more slots than allowed depend on a version that has passed nowhere. */
+function judgeRisk(s: State, before: Before): void {
+  const { rollout, spec } = s.service
+  if (rollout === undefined || rollout.rollback !== undefined || hasPassed(s, s.service)) return
+  const riskedIn = (tasks: readonly Task[]): readonly number[] => {
+    const able = tasks.filter((task) => isAble(s, task))
+    return slotsOf(able).filter((slot) => able.every((task) => task.slot !== slot || task.specVersion >= rollout.specVersion))
+  }
+  const lastOld = (slot: number): Task | undefined =>
+    s.tasks.findLast((task) => task.slot === slot && task.specVersion < rollout.specVersion && task.desired !== 'remove')
+  const hadGood = (slot: number): boolean => [lastOld(slot)].some((task) => task !== undefined && isGood(s, task))
+  const risked = riskedIn(s.tasks)
+  // A slot takes the risk when it gets a task of the version, or when such a task is told to start.
+  const isNew = (task: Task): boolean =>
+    isAble(s, task) && !before.tasks.some(({ handle, desired }) => handle === task.handle && desired === task.desired)
+  const added = slotsOf(s.tasks.filter(isNew)).filter((slot) => risked.includes(slot))
+  if (added.length === 0) return
+  const isExcused = (slot: number): boolean => s.facts.excusedSlots.includes(`${rollout.specVersion} ${slot}`)
+  // A deploy, or its resumption, replaces all tasks that are down by themselves, because it may be the fix for them.
+  if (rollout.phaseAtMs === s.nowMs && s.service.startedAtMs !== s.nowMs) {
+    const down = added.filter((slot) => !wasInterrupted(s, lastOld(slot)))
+    s.set({ excusedSlots: [...s.facts.excusedSlots, ...down.map((slot) => `${rollout.specVersion} ${slot}`)] })
+  }
+  // A slot that finds no node cannot try anything, so another slot must.
+  const isWaiting = (slot: number): boolean =>
+    s.tasks.some((task) => task.slot === slot && isAble(s, task) && task.node === undefined && task.createdAtMs < s.nowMs)
+  s.set({ excusedSlots: [...s.facts.excusedSlots, ...risked.filter(isWaiting).map((slot) => `${rollout.specVersion} ${slot}`)] })
+  if (risked.filter((slot) => hadGood(slot) && !isExcused(slot)).length > 1)
+    throw new Violation('risks a second slot on an unproven version')
+  if (spec.update?.order !== 'start-first' || spec.task.resources !== undefined || openCanaryOf(s.service)) return
+  const isWoken = (slot: number): boolean => s.service.autoscaled?.atMs === s.nowMs && lastOld(slot) === undefined
+  const wasWanted = (task: Task | undefined): boolean =>
+    s.service.startedAtMs === s.nowMs || before.tasks.some((each) => each.handle === task?.handle && isMeantToRun(each))
+  const down = added.filter((slot) => !s.tasks.some((task) => task.slot === slot && serves(task) && isAble(s, task)))
+  if (down.some((slot) => isWoken(slot) || (hadGood(slot) && wasWanted(lastOld(slot)) && wasInterrupted(s, lastOld(slot)))))
+    throw new Violation('restarts a start-first slot only on an unproven version')
+}
+
+/** True if the task has just lost its node, or if its service has just been started. */
+function wasInterrupted(s: State, task: Task | undefined): boolean {
+  if (task === undefined) return false
+  const { state, stateAtMs } = s.nodeOf(task) ?? {}
+  if (s.service.startedAtMs === s.nowMs) return true
+  return isTerminal(task.observed)
+    ? task.observedAtMs === s.nowMs && task.message !== task.observed
+    : state === 'down' && stateAtMs === s.nowMs
+}
+
+/** No good version fails without a cause. */
+function judgeFailure(s: State, { service: was }: Before): void {
+  const { rollout, specVersion } = s.service
+  const hasFailed = specVersion > was.specVersion || (rollout?.phase === 'paused' && was.rollout?.phase !== 'paused')
+  if (!hasFailed) return
+  const program = s.programOf(was)
+  if (!program.startsWith('good') || s.facts.migrations[program] === 'cancelled') return
+  if (s.facts.blamed.filter((each) => each === program).length >= 2) return
+  // No slot can try the version while the nodes with all the data are down, and a rollback then stops nothing.
+  if (was.spec.task.mounts !== undefined && !s.tasks.some((task) => isAble(s, task) && task.node !== undefined)) return
+  const reason = rollout?.phase === 'paused' ? rollout.reason : rollout?.rollback?.failure
+  throw new Violation(`fails a good version: ${reason?.replace(/\d+/g, 'N')}`)
+}
+
+export function judgeState(s: State): void {
+  const { kept = [], rollout, spec } = s.service
+  const good = [...kept.filter(({ verdict }) => verdict === 'good'), ...(rollout?.phase === 'completed' ? [s.service] : [])]
+  for (const program of good.map((version) => s.programOf(version))) {
+    if (!program.startsWith('good')) throw new Violation('records a broken version as good')
+    if (!s.facts.good.includes(program)) s.set({ good: [...s.facts.good, program] })
+  }
+  if (rollout?.done && !s.programOf(s.service).startsWith('good')) throw new Violation('counts a broken task as done')
+  if (s.scope.hasMigration) judgeMigrations(s)
+  if ((spec.task.mounts ?? spec.task.selfFenceAfterMs) !== undefined) judgeExclusion(s)
+}
+
+function judgeMigrations(s: State): void {
+  for (const task of s.allLive.filter(isMeantToRun)) {
+    const end = s.facts.migrations[s.programOf(task)]
+    if (task.service === migrationId && end === 'cancelled') throw new Violation('repeats a cancelled migration')
+    if (task.service !== migrationId && end !== 'complete') throw new Violation('starts a version before its migration')
+  }
+}
+
+/** A slot stays with its volume, and a self-fencing task is replaced only once it has certainly stopped. */
+function judgeExclusion(s: State): void {
+  const { mounts, selfFenceAfterMs } = s.service.spec.task
+  for (const task of s.live.filter(({ desired, node }) => desired === 'running' && node !== undefined))
+    for (const other of s.live.filter((each) => each.slot === task.slot && each.handle < task.handle && hasStarted(each))) {
+      if (mounts !== undefined && other.node !== task.node) throw new Violation('starts a task away from its volume')
+      if (selfFenceAfterMs !== undefined && s.nowMs < (s.facts.lost[other.node ?? ''] ?? s.nowMs) + selfFenceAfterMs)
+        throw new Violation('starts a task before its predecessor has fenced itself')
+    }
+}
+
+/** A rollout that a fault holds up says what it waits for. */
+export function judgeWait({ service: { rollout } }: State): void {
+  if (isUnderWay(rollout) && rollout?.reason === '') throw new Violation('waits without naming a task')
+}
+
+/** The service settles once the faults are over. `judgeFailure` has already accepted the cause of a pause. */
+export function judgeRest(s: State): void {
+  const { rollout } = s.service
+  if (rollout?.phase === 'paused') return
+  if (rollout !== undefined && !hasEnded(rollout)) throw new Violation(`rests while the rollout is ${rollout.phase}`)
+  const isRight = (task: Task): boolean =>
+    serves(task) && s.programOf(task) === s.programOf(s.service) && s.nodeOf(task)?.availability === 'active'
+  if (s.live.length !== s.replicas || !s.live.every(isRight)) throw new Violation('rests with the wrong tasks')
+}

@@ -1,0 +1,50 @@
+/** Plays one history, and then lets it come to rest. */
+import { disturbancesIn } from './disturbances.js'
+import { judgeRest } from './properties.js'
+import { stepsMax } from './search.js'
+import { type State, Violation } from './state.js'
+import type { Stepper } from './steps.js'
+
+export class UsageError extends Error {}
+
+/** Returns the violation, if there is one. @throws {UsageError} if a disturbance is not possible at its step */
+export function replay(stepper: Stepper, history: string, print: (line: string) => void = () => {}): string | undefined {
+  const s = stepper.state
+  const fromMs = s.nowMs
+  const take = (step: string): boolean => {
+    if (step !== '' && !disturbancesIn(s).includes(step))
+      throw new UsageError(
+        `'${step}' is not possible here; expected a number of steps, or one of: ${disturbancesIn(s).join(', ')}`,
+      )
+    try {
+      return step === '' ? stepper.progress() : stepper.disturb(step)
+    } finally {
+      print(`${(s.nowMs - fromMs) / 1000} s ${step && `${step.toUpperCase()} `}${describe(s)}`)
+    }
+  }
+  try {
+    for (const step of history.split(',').map((each) => each.trim()))
+      if (/^\d{1,3}$/.test(step)) for (let left = Number(step); left > 0; left--) take('')
+      else if (!take(step)) print('the command was refused')
+    for (let steps = 0; take(''); steps++)
+      if (steps > stepsMax) return s.service.rollout?.phase === 'paused' ? undefined : 'never rests'
+    judgeRest(s)
+    return undefined
+  } catch (error) {
+    if (error instanceof Violation) return error.message
+    throw error
+  }
+}
+
+function describe(s: State): string {
+  const { phase = '', reason = '', trialSlots, done } = s.service.rollout ?? {}
+  const nodes = [...s.tables.nodes()].flatMap(({ name, state }) => (state === 'ready' ? [] : `${name} ${state}`))
+  const tasks = s.allLive.map((task) => {
+    const { service, slot, generation, observed, desired } = task
+    const name = `${service === s.service.id ? '' : 'migrate.'}${slot}.${generation}`
+    return `${name} ${s.programOf(task)} ${s.nodeOf(task)?.name ?? '-'} ${observed}${observed === desired ? '' : `>${desired}`}`
+  })
+  return [...nodes, ...tasks, phase, trialSlots?.length && done === 0 && `trial in ${trialSlots.join()}`, reason]
+    .filter(Boolean)
+    .join(' | ')
+}

@@ -1,0 +1,34 @@
+import { existsSync } from 'node:fs'
+import t from 'tap'
+import { holdScope } from './hold-scope.js'
+import { replay } from './replay.js'
+import { type Scope, scopes } from './scopes.js'
+import { Stepper } from './steps.js'
+
+/** Histories that are deeper than this file's search, and that once violated a property. */
+const onceFailed = [
+  ['spread', 'deploy hangs,lose n1,1,crash 2.1,2'],
+  ['spread', 'deploy good,8,lose n1,2,scale 1'],
+  ['spread', 'away n2,drain n1,1,elect'],
+  ['lone', 'deploy good,drain n1,reboot n1'],
+  ['lone', 'deploy good,drain n1,lose n1,2'],
+  ['full', 'deploy good,crash 2.1,away n1'],
+  ['full', 'deploy good,crash 2.1,lose n1'],
+] as const
+
+for (const name of Object.keys(scopes)) holdScope(name, 2)
+
+t.test('the histories that once failed hold', async (t) => {
+  for (const [name, history] of onceFailed) t.equal(replay(new Stepper(scopes[name] as Scope), history), undefined, history)
+})
+
+t.test('a replay rejects a disturbance that is not possible', async (t) => {
+  t.throws(() => replay(new Stepper(scopes.lone as Scope), 'crash 2.1'), /'crash 2.1' is not possible here/)
+})
+
+t.test('every scope has a deep search', async (t) => {
+  t.strictSame(
+    Object.keys(scopes).filter((name) => !existsSync(new URL(`deep/${name}.test.js`, import.meta.url))),
+    [],
+  )
+})

@@ -1,0 +1,185 @@
+/** The real tables, and the facts that they lack: the true state of hosts and engines, and the leader's memory. */
+import { ownSoftware } from '../../lib/model/level.js'
+import type { Node } from '../../lib/model/nodes/node.js'
+import type { Service } from '../../lib/model/spec/service.js'
+import type { Gap } from '../../lib/model/tasks/reports.js'
+import { isTerminal, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
+import { attempt } from '../../lib/protocol/store/apply.js'
+import type { Op } from '../../lib/protocol/store/command.js'
+import { Draft } from '../../lib/protocol/store/draft.js'
+import { decide } from '../../lib/protocol/store/nouns/service/decide.js'
+import type { Row } from '../../lib/protocol/store/rows.js'
+import type { Tables } from '../../lib/protocol/store/tables.js'
+import { BenchCluster, specOf } from '../control/orchestrator/bench-cluster.js'
+import type { Scope } from './scopes.js'
+
+export const [webId, migrationId] = ['web000000000', 'migrate00000']
+
+export class Violation extends Error {}
+export class Refusal extends Violation {}
+
+type By<Value> = Readonly<Record<string, Value | undefined>>
+
+/** Facts are replaced and never changed, so that snapshots can share them. */
+export interface Facts {
+  /** Since when a host has been unresponsive, by node id. */
+  readonly lost: By<number>
+  /** Since when an engine has been unreachable, by node id. */
+  readonly away: By<number>
+  /** Until when a restarting engine rejects tasks, by node id. */
+  readonly rejecting: By<number>
+  /** By task id. */
+  readonly gaps: By<Gap>
+  /** The programs that have run for a whole monitor period. */
+  readonly passed: readonly string[]
+  /** The programs that the tables have called good. */
+  readonly good: readonly string[]
+  /** The programs whose tasks a disturbance has ended. A crash counts twice, and two entries excuse a failed rollout. */
+  readonly blamed: readonly string[]
+  /** The slots that may depend on an unproven version besides the one on trial, as `VERSION SLOT`. */
+  readonly excusedSlots: readonly string[]
+  /** How the migration of each program has ended. */
+  readonly migrations: By<'complete' | 'cancelled'>
+  /** Set until the workers have registered with a new leader. */
+  readonly electedAtMs: number | undefined
+  readonly wakeAtMs: number
+  /** The disturbances so far. A number stands for that many progress steps. */
+  readonly history: readonly (string | number)[]
+}
+
+export interface Snapshot {
+  readonly rows: ReadonlyMap<string, Row>
+  readonly nowMs: number
+  readonly facts: Facts
+}
+
+export class State {
+  readonly scope: Scope
+  readonly tables: Tables
+  nowMs: number
+  facts: Facts = {
+    ...{ lost: {}, away: {}, rejecting: {}, gaps: {}, migrations: {} },
+    ...{ passed: [], good: ['good1'], blamed: [], excusedSlots: [], electedAtMs: undefined, wakeAtMs: 0, history: [] },
+  }
+  /** Counts the commands that do more than record a rollout's step. */
+  commands = 0
+  #rows: Map<string, Row>
+  #programs: string[] = []
+  #tasks: readonly Task[] | undefined
+
+  constructor(scope: Scope) {
+    const { nodes = 3, level = ownSoftware.level, shape } = scope
+    const cluster = new BenchCluster({ level })
+    for (let at = 1; at <= nodes; at++) cluster.node(`n${at}`, { supports: ownSoftware.level, drivers: ['process', 'docker'] })
+    this.scope = scope
+    this.tables = cluster.tables
+    this.nowMs = cluster.nowMs
+    this.#rows = new Map(
+      [...this.tables.rows()].filter(({ kind }) => kind !== 'request' && kind !== 'event').map((row) => [keyOf(row), row]),
+    )
+    const command = ['good1']
+    if (scope.hasMigration)
+      this.apply({ op: 'service.create', id: migrationId, spec: { name: 'migrate', mode: { job: {} }, task: { command } } })
+    const update = { ...shape.update, monitorMs: 5_000, ...(shape.routes && { skipPortCheck: true }) }
+    this.apply({ op: 'service.create', id: webId, spec: specOf('web', { ...shape, update, task: { ...shape.task, command } }) })
+    if (!scope.isBusy) return
+    const ofService = () => this.live.filter(({ handle }) => handle === 1).map((task) => ({ task: taskId(task) }))
+    Object.assign(this.tables.leases, { ofService })
+    Object.assign(this.tables.queues, { heldBy: () => [{ atMs: 0 }] })
+  }
+
+  get service(): Service {
+    return this.tables.service(webId) as Service
+  }
+
+  get replicas(): number {
+    return this.tables.spec(webId, this.service.specVersion)?.mode.replicas ?? 0
+  }
+
+  /** The tasks of `web`. */
+  get tasks(): readonly Task[] {
+    this.#tasks ??= [...this.tables.tasksOfService(webId)]
+    return this.#tasks
+  }
+
+  get live(): readonly Task[] {
+    return this.tasks.filter(isLive)
+  }
+
+  /** Includes the migration's tasks. */
+  get allLive(): readonly Task[] {
+    return this.scope.hasMigration ? [...this.tables.tasks()].filter(isLive) : this.live
+  }
+
+  /** Such as `hangs2`. Takes a task, the service or one of its versions. */
+  programOf({ specVersion, service = webId }: { readonly specVersion: number; readonly service?: string }): string {
+    const known = service === webId ? this.#programs : []
+    known[specVersion] ??= this.tables.spec(service, specVersion)?.task.command[0] ?? ''
+    return known[specVersion]
+  }
+
+  nodeOf({ node = '' }: Task): Node | undefined {
+    return this.tables.node(node)
+  }
+
+  isFaulty(node = ''): boolean {
+    return (this.facts.lost[node] ?? this.facts.away[node]) !== undefined
+  }
+
+  set(facts: Partial<Facts>): void {
+    this.facts = { ...this.facts, ...facts }
+  }
+
+  note<Fact extends 'lost' | 'away' | 'rejecting' | 'gaps' | 'migrations'>(
+    fact: Fact,
+    key: string,
+    value: Facts[Fact][string],
+  ): void {
+    this.set({ [fact]: { ...this.facts[fact], [key]: value } })
+  }
+
+  /** Applies one command, without the events and the request log, which no planner reads. */
+  apply(...ops: readonly Op[]): void {
+    const decided = decide(this.tables, ops)
+    const draft = new Draft(this.tables, ++this.tables.version, { atMs: this.nowMs, by: 'test' })
+    const outcome = attempt(draft, decided)
+    if (!outcome.ok) throw new Refusal(`apply refuses: ${outcome.message}`)
+    for (const row of draft.previous) this.#rows.set(keyOf(row), this.tables.read(row))
+    if (ops.some(({ op }) => op !== 'rollout.step')) this.commands++
+    this.#tasks = undefined
+  }
+
+  observe({ handle }: Task, state: TaskState, message: string = state): void {
+    this.apply({ op: 'tasks.observe', updates: [{ task: handle, state, message }] })
+  }
+
+  mark(id: string, state: Node['state'], message: string = state): void {
+    this.apply({ op: 'node.status', id, state, message })
+  }
+
+  save(): Snapshot {
+    return { rows: new Map(this.#rows), nowMs: this.nowMs, facts: this.facts }
+  }
+
+  /** Writes only the rows that differ. The version keeps rising, because the planners cache by it. */
+  restore({ rows, nowMs, facts }: Snapshot): void {
+    for (const [key, row] of this.#rows)
+      if (row.record !== undefined && (row.kind === 'task' ? rows.get(key) !== row : !rows.has(key)))
+        this.tables.write({ ...row, record: undefined } as Row)
+    for (const [key, row] of rows) if (this.#rows.get(key) !== row) this.tables.write(row)
+    this.tables.version++
+    this.#rows = new Map(rows)
+    this.#programs = []
+    this.#tasks = undefined
+    this.nowMs = nowMs
+    this.facts = facts
+  }
+}
+
+function keyOf({ kind, key }: Row): string {
+  return `${kind} ${key}`
+}
+
+function isLive({ observed }: Task): boolean {
+  return !isTerminal(observed)
+}

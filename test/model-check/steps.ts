@@ -1,0 +1,146 @@
+/** Advances a state by one disturbance or one deterministic progress step, and runs the real planners after each. */
+import { SkeinError } from '../../lib/base/errors.js'
+import { newTry, planJobRuns, planReaping, planServices } from '../../lib/control/orchestrator/index.js'
+import type { PlanStep } from '../../lib/control/orchestrator/plan.js'
+import { openCanaryOf } from '../../lib/model/tasks/canary.js'
+import { isOpen } from '../../lib/model/tasks/reports.js'
+import { taskId } from '../../lib/model/tasks/task.js'
+import { placementSteps } from '../../lib/scheduler/index.js'
+import { disturbances } from './disturbances.js'
+import { judgeDecision, judgeState, judgeWait, notePassed } from './properties.js'
+import type { Scope } from './scopes.js'
+import { Refusal, State, Violation, webId } from './state.js'
+import { ms, nextReport, report, silenceOf } from './workers.js'
+
+/** If nothing is due for this long, a fault ends or the operator acts. */
+const restMs = 200_000
+const passesMax = 12
+
+export class Stepper {
+  readonly state: State
+  readonly #planServices: typeof planServices
+
+  constructor(scope: Scope, planner = planServices) {
+    this.state = new State(scope)
+    this.#planServices = planner
+    while (this.progress());
+    this.state.set({ history: [] })
+  }
+
+  /** Returns false if the command is refused. */
+  disturb(name: string): boolean {
+    const s = this.state
+    const [verb, argument = ''] = name.split(' ')
+    s.set({ history: [...s.facts.history, name] })
+    s.nowMs += 10
+    try {
+      disturbances[verb as keyof typeof disturbances](s, s.tables.nodeByName(argument)?.id ?? argument)
+    } catch (error) {
+      if (error instanceof SkeinError || error instanceof Refusal) return false
+      throw error
+    }
+    this.#plan()
+    return true
+  }
+
+  /** Lets the next thing happen. Returns false at rest. */
+  progress(): boolean {
+    const s = this.state
+    const { history } = s.facts
+    const last = history.at(-1)
+    s.set({ history: typeof last === 'number' ? history.with(-1, last + 1) : [...history, 1] })
+    const events = eventsIn(s)
+    // The wait for a fence is renewed for as long as the node responds, so it must not keep an engine away.
+    const isOverdue =
+      s.service.spec.task.selfFenceAfterMs &&
+      s.live.some(({ desired }) => desired === 'ready') &&
+      Object.values(s.facts.away).some((sinceMs = s.nowMs) => s.nowMs > sinceMs + restMs)
+    const nextMs = Math.max(s.nowMs + 1, Math.min(isOverdue ? Infinity : s.facts.wakeAtMs, ...events.map(([atMs]) => atMs)))
+    s.nowMs = Math.min(nextMs, s.nowMs + restMs + (s.scope.stopMs ?? 0))
+    if (s.nowMs < nextMs && !endWait(s)) return false
+    for (const [atMs, happen] of events) if (atMs <= s.nowMs) happen()
+    this.#plan()
+    return true
+  }
+
+  #plan(): void {
+    const s = this.state
+    const { tables, nowMs } = s
+    notePassed(s)
+    for (let passes = 0, isDue = true; isDue; passes++) {
+      if (passes > passesMax) throw new Violation('planning does not end')
+      openGaps(s)
+      const [silence, before] = [silenceOf(s), inputsOf(s)]
+      const wakeAtMs = Math.min(
+        carryOut(s, s.scope.hasMigration ? planJobRuns(tables, { nowMs, wallMs: nowMs }) : []),
+        carryOut(s, this.#planServices(tables, nowMs, silence)),
+        carryOut(s, s.allLive.some(({ node }) => node === undefined) ? placementSteps(tables, nowMs) : []),
+        carryOut(s, mayReap(s) ? planReaping(tables, nowMs, silence) : []),
+      )
+      s.set({ wakeAtMs })
+      isDue = inputsOf(s) !== before
+    }
+    judgeState(s)
+  }
+}
+
+/** Changes unless a pass has only recorded a rollout's reason or deadline. */
+function inputsOf({ commands, service: { rollout } }: State): string {
+  return `${commands} ${rollout?.phase} ${rollout?.done} ${rollout?.failed.length}`
+}
+
+function mayReap({ tasks, scope }: State): boolean {
+  return (
+    scope.hasMigration ??
+    tasks.some(({ desired, generation, node }) => desired === 'remove' || generation > 5 || node === undefined)
+  )
+}
+
+function eventsIn(s: State): readonly (readonly [atMs: number, happen: () => void])[] {
+  const { lost, electedAtMs } = s.facts
+  const events: [number, () => void][] = []
+  if (electedAtMs !== undefined) events.push([electedAtMs + ms.register, () => s.set({ electedAtMs: undefined })])
+  for (const task of electedAtMs === undefined ? s.allLive : []) {
+    const next = nextReport(s, task)
+    if (next !== undefined) events.push([next[0], () => report(s, task, next[1])])
+  }
+  for (const { id, state } of s.tables.nodes()) {
+    const [sinceMs, next] = [lost[id], state === 'ready' ? 'degraded' : 'down'] as const
+    if (sinceMs !== undefined && state !== 'down') events.push([sinceMs + ms[next], () => s.mark(id, next)])
+  }
+  return events
+}
+
+/** Ends one fault, or gives the command that the service waits for. Returns false if there is neither. */
+function endWait(s: State): boolean {
+  const { stopped, rollout } = s.service
+  const faulty = [...s.tables.nodes()].find(({ id }) => s.isFaulty(id))
+  if (stopped) disturbances.start(s)
+  else if (s.replicas === 0) disturbances.wake(s)
+  else if (faulty) {
+    judgeWait(s)
+    disturbances.back(s, faulty.id)
+  } else if (rollout?.isPausedByRequest) s.apply({ op: 'rollout.steer', id: webId, action: 'resume' }, ...newTry(s.tables, webId))
+  else if (openCanaryOf(s.service)?.stage === 'watching') disturbances.promote(s)
+  else return false
+  return true
+}
+
+function openGaps(s: State): void {
+  for (const task of s.allLive)
+    if (s.facts.away[task.node ?? ''] !== undefined && !isOpen(s.facts.gaps[taskId(task)]))
+      s.note('gaps', taskId(task), { sinceMs: s.facts.gaps[taskId(task)]?.sinceMs ?? s.nowMs, why: 'the engine is away' })
+}
+
+/** Returns when to plan again. */
+function carryOut(s: State, steps: Iterable<Pick<PlanStep, 'ops'> & Partial<PlanStep>>): number {
+  let earliestMs = Number.POSITIVE_INFINITY
+  for (const { ops, wakeAtMs = earliestMs } of [...steps]) {
+    earliestMs = Math.min(earliestMs, wakeAtMs)
+    if (ops.length === 0) continue
+    const before = { service: s.service, tasks: s.tasks }
+    s.apply(...ops)
+    judgeDecision(s, before)
+  }
+  return earliestMs
+}

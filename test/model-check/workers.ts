@@ -1,0 +1,60 @@
+/** Models what workers report, and when. A `hangs` program never gets healthy, and a `crashes` program exits 3 s after it does. */
+import type { Silence } from '../../lib/control/orchestrator/index.js'
+import { inheritedMs, noGaps, type Reports } from '../../lib/model/tasks/reports.js'
+import { isMeantToRun, type Task, type TaskState, taskId } from '../../lib/model/tasks/task.js'
+import { migrationId, type State } from './state.js'
+
+export const ms = {
+  step: 100,
+  start: 1_000,
+  crash: 3_000,
+  monitor: 5_000,
+  migrate: 10_000,
+  degraded: 3_000,
+  down: 7_500,
+  register: 1_000,
+}
+export const engineLost = 'its Docker engine stopped or restarted'
+
+export function hasStarted({ observed }: Task): boolean {
+  return observed === 'starting' || observed === 'running'
+}
+
+export function nextReport(s: State, task: Task): readonly [atMs: number, state: TaskState] | undefined {
+  const { node, observed, desired, observedAtMs, stopAtMs = 0 } = task
+  const { pullMs = ms.step, stopMs = ms.step } = s.scope
+  if (node === undefined || s.isFaulty(node)) return undefined
+  if (!isMeantToRun(task)) return [stopAtMs + (observed === 'running' ? stopMs : ms.step), 'shutdown']
+  if (observed === 'assigned' && observedAtMs < (s.facts.rejecting[node] ?? 0)) return [observedAtMs + ms.step, 'rejected']
+  if (observed === 'assigned') return [observedAtMs + pullMs, desired === 'running' ? 'starting' : 'ready']
+  if (observed === 'ready') return desired === 'running' ? [observedAtMs + ms.step, 'starting'] : undefined
+  if (task.service === migrationId) return [observedAtMs + ms.migrate, 'complete']
+  if (observed === 'starting') return s.programOf(task).startsWith('hangs') ? undefined : [observedAtMs + ms.start, 'running']
+  return s.programOf(task).startsWith('crashes') ? [observedAtMs + ms.crash, 'failed'] : undefined
+}
+
+export function report(s: State, task: Task, state: TaskState): void {
+  if (state === 'complete') s.note('migrations', s.programOf(task), 'complete')
+  s.observe(task, state, state === 'rejected' ? engineLost : state)
+}
+
+/** What the leader knows of its nodes. A new leader knows no gaps, and assumes old reports. */
+export function silenceOf(s: State): Silence {
+  const { nowMs, facts } = s
+  const isNew = facts.electedAtMs !== undefined
+  const assumedUntilMs = (facts.electedAtMs ?? 0) - inheritedMs
+  const gaps = (isNew ? [] : s.allLive).flatMap((task) => {
+    const gap = facts.gaps[taskId(task)]
+    return gap === undefined ? [] : { node: task.node, entry: [taskId(task), gap] as const }
+  })
+  const reports: Reports = {
+    assumedUntilMs,
+    gapsOn: (id) => (gaps.length === 0 ? noGaps : new Map(gaps.filter(({ node }) => node === id).map(({ entry }) => entry))),
+    reportedUntilMs: (node) => (isNew ? assumedUntilMs : (facts.lost[node] ?? nowMs)),
+    requestReport() {},
+  }
+  return Object.assign((node: string) => nowMs - (facts.electedAtMs ?? facts.lost[node] ?? nowMs), {
+    reports,
+    isUnheard: () => isNew,
+  })
+}
