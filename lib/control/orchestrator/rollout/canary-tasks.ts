@@ -90,7 +90,9 @@ function isBroken({ standings, freshness }: RolloutContext, canary: OpenCanary, 
   const [last, ended] = [tasks.at(-1), tasks.findLast(isOver)]
   if (last === undefined || last.specVersion >= canary.fromVersion || tasks.some(isServing)) return false
   const hasCrashed = ended?.specVersion === last.specVersion && endedByOwnFault(ended)
-  return (hasCrashed || !standings.isGood(last.specVersion)) && freshness.canReplace(last)
+  // A slot that a rollback has yet to bring up again is still down because of the version before.
+  const hasNeverWorked = tasks.slice(-2).some(({ specVersion }) => !standings.isGood(specVersion))
+  return (hasCrashed || hasNeverWorked) && freshness.canReplace(last)
 }
 
 /** True during the first start of a slot's old version. A canary that was ready sooner would get all the waiting clients. */
