@@ -91,7 +91,7 @@ const outages: readonly DrillException[] = [
   },
   {
     name: 'several replicas were all on the failed host',
-    knownIssue: 'Replicas stay on one node after a failover',
+    why: 'An earlier failover put them there. As in Swarm and Kubernetes, they move back only on request; skein lists a warning.',
     covers: { outage: (outage, at) => lastReplicasLost(outage, at) > 1 },
   },
   {

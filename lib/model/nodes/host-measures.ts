@@ -1,10 +1,12 @@
 /** The figures that a node reports about its host, and from which value on each is a problem. `doctor` and the list of problems share them. */
 
-import { stalledAfterMs } from '../../base/storage/disk-watch.js'
 import { memory } from '../../base/text/size-text.js'
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 const mebibyte = 1024 ** 2
+
+/** A disk is stalled once a write has waited this long. A merely slow disk finishes several writes in that time. */
+export const stalledAfterMs = 10_000
 
 /** The thresholds at which a value needs attention (`watch`) and at which it blocks stopping a peer (`stop`). */
 export const limits = {

@@ -1,7 +1,6 @@
 /** Judges whether a node's disk has stopped taking writes, for the quorum, the planners and `doctor`. Pure. */
 
-import { stalledAfterMs } from '../../base/storage/disk-watch.js'
-import { listOf } from './host-measures.js'
+import { listOf, stalledAfterMs } from './host-measures.js'
 
 /** The first feature level with `Node.isStalled`. */
 export const stalledLevel = 9

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises'
 import type { Clock } from '../../base/clock.js'
-import { DiskWatch } from '../../base/storage/disk-watch.js'
 import { LevelStorage, MemoryStorage, type Storage } from '../../base/storage/index.js'
+import { DiskWatch } from '../../runtime/agent/stored/disk-watch.js'
 import { DirGuard } from './dir-guard.js'
 import { ignoreInGit } from './git-ignore.js'
 import { openStateDir, type StateDir } from './state-dir.js'

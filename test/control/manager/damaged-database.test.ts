@@ -11,7 +11,7 @@ import { openReplica, type Replica, type ReplicaOptions } from '../../../lib/con
 import { makeSealKey } from '../../../lib/protocol/security/index.js'
 import { snapshotChunks } from '../../../lib/protocol/store/index.js'
 import type { Tables } from '../../../lib/protocol/store/tables.js'
-import { TaskDb, type TaskRow } from '../../../lib/runtime/agent/task-db.js'
+import { TaskDb, type TaskRow } from '../../../lib/runtime/agent/stored/task-db.js'
 import { found, node, put, service } from '../../protocol/store/harness.js'
 import { aTask } from '../../runtime/agent/fakes.js'
 

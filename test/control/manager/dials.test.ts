@@ -58,6 +58,7 @@ function surveyOf(size: number) {
     leaderNode: () => 'n0',
     voters: () => ids.slice(0, 3),
     answering: () => ids.slice(0, 3),
+    load: () => undefined,
   } as unknown as SurveyWorld)
   survey.start()
   /** Resolves with the most dials in one second. */

@@ -2,7 +2,7 @@ import t from 'tap'
 import { LevelStorage, MemoryStorage } from '../../../lib/base/storage/index.js'
 import { makeKey } from '../../../lib/base/storage/keyspace.js'
 import { encode } from '../../../lib/base/wire/codec.js'
-import { TaskDb, type TaskRow } from '../../../lib/runtime/agent/task-db.js'
+import { TaskDb, type TaskRow } from '../../../lib/runtime/agent/stored/task-db.js'
 import { aTask } from './fakes.js'
 
 const row = (id: string): TaskRow => ({ task: aTask(id), report: { id, state: 'running', message: 'started' } })

@@ -163,7 +163,14 @@ t.test('over a link a watch ends once there was no leader for a few elections, a
   const clock = new ManualClock()
   let leader: string | undefined = 'm2'
   const watchers = new Watchers(clock, 5)
-  const world = { clock, leaderWaitMs, leaderNode: () => leader, store: { watch: (o: WatchOptions) => watchers.watch(o) } }
+  const world = {
+    clock,
+    leaderWaitMs,
+    leading: () => false,
+    load: () => undefined,
+    leaderNode: () => leader,
+    store: { watch: (o: WatchOptions) => watchers.watch(o) },
+  }
   const server = serverOf(world)
   const stop = new AbortController()
   const watch = server.streamWhileLed('watch', {}, stop.signal)[Symbol.asyncIterator]()
@@ -194,7 +201,14 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
   const clock = new ManualClock()
   let leader: string | undefined
   const watchers = new Watchers(clock, 5)
-  const world = { clock, leaderWaitMs, leaderNode: () => leader, store: { watch: (o: WatchOptions) => watchers.watch(o) } }
+  const world = {
+    clock,
+    leaderWaitMs,
+    leading: () => false,
+    load: () => undefined,
+    leaderNode: () => leader,
+    store: { watch: (o: WatchOptions) => watchers.watch(o) },
+  }
   const stop = new AbortController()
   const watch = serverOf(world).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()
   t.match(await watch.next(), { value: { type: 'mark' } }, 'where it begins')

@@ -15,6 +15,7 @@ function leader() {
   const world = {
     node: 'a',
     logger: silentLogger,
+    features: () => ({ all: [] }),
     raft: {
       status: () => ({
         id: 1,

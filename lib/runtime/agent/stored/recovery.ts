@@ -1,14 +1,14 @@
 /** What becomes of stored tasks when the agent starts again. */
 
-import { effectiveHealth } from '../../model/spec/health.js'
-import { isTerminal, rank, type TaskState } from '../../model/tasks/task.js'
-import { taskStatus } from '../../model/tasks/task-status.js'
-import { type AssignedTask, reportedStates, type TaskReport } from '../../protocol/contract/peers/session.js'
-import type { RuntimeDriver, Unit } from '../drivers/driver.js'
-import { byTask, callDriver, type DriverCaller } from './driver-calls.js'
+import { effectiveHealth } from '../../../model/spec/health.js'
+import { isTerminal, rank, type TaskState } from '../../../model/tasks/task.js'
+import { taskStatus } from '../../../model/tasks/task-status.js'
+import { type AssignedTask, reportedStates, type TaskReport } from '../../../protocol/contract/peers/session.js'
+import type { RuntimeDriver, Unit } from '../../drivers/driver.js'
+import { byTask, callDriver, type DriverCaller } from '../driver-calls.js'
+import { assignedOf } from '../task-runner.js'
+import { isStopWanted } from '../task-states.js'
 import type { TaskRow } from './task-db.js'
-import { assignedOf } from './task-runner.js'
-import { isStopWanted } from './task-states.js'
 
 const reportable: ReadonlySet<TaskState> = new Set(reportedStates)
 

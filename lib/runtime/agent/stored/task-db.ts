@@ -1,10 +1,10 @@
 import { crc32 } from 'node:zlib'
-import { compareBytes } from '../../base/bytes.js'
-import { isSkeinError } from '../../base/errors.js'
-import { emptiedKey } from '../../base/storage/emptied.js'
-import { keysUnder, makeKey } from '../../base/storage/keyspace.js'
-import type { Storage, Write } from '../../base/storage/storage.js'
-import { decode, encode } from '../../base/wire/codec.js'
+import { compareBytes } from '../../../base/bytes.js'
+import { isSkeinError } from '../../../base/errors.js'
+import { emptiedKey } from '../../../base/storage/emptied.js'
+import { keysUnder, makeKey } from '../../../base/storage/keyspace.js'
+import type { Storage, Write } from '../../../base/storage/storage.js'
+import { decode, encode } from '../../../base/wire/codec.js'
 import {
   anything,
   array,
@@ -20,11 +20,11 @@ import {
   record,
   refine,
   string,
-} from '../../base/wire/decode.js'
-import { readTaskReason } from '../../model/reasons/read-task.js'
-import { rank, taskStates } from '../../model/tasks/task.js'
-import { defaultNetwork } from '../../model/traffic/network.js'
-import type { AssignedTask, TaskReport } from '../../protocol/contract/peers/session.js'
+} from '../../../base/wire/decode.js'
+import { readTaskReason } from '../../../model/reasons/read-task.js'
+import { rank, taskStates } from '../../../model/tasks/task.js'
+import { defaultNetwork } from '../../../model/traffic/network.js'
+import type { AssignedTask, TaskReport } from '../../../protocol/contract/peers/session.js'
 
 /** A stored task: its assignment and its last observed state. */
 export interface TaskRow {

@@ -3,9 +3,9 @@
  * node whose disk hangs still follows route changes, stops tasks and reports their ends.
  */
 
-import { type Deferred, deferred } from '../../base/async/deferred.js'
-import type { Clock } from '../../base/clock.js'
-import { settlesWithin } from '../../base/pause.js'
+import { type Deferred, deferred } from '../../../base/async/deferred.js'
+import type { Clock } from '../../../base/clock.js'
+import { settlesWithin } from '../../../base/pause.js'
 import { noTaskRows, type TaskRow, type TaskRows } from './task-db.js'
 
 interface TaskWritesOptions {

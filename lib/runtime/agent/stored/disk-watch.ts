@@ -1,9 +1,8 @@
 /** Detects a disk that takes no writes. Averages of finished writes cannot, because a hung write never finishes. */
 
-import type { Clock } from '../clock.js'
+import type { Clock } from '../../../base/clock.js'
+import { stalledAfterMs } from '../../../model/nodes/host-measures.js'
 
-/** A disk is stalled once a write has waited this long. A merely slow disk finishes several writes in that time. */
-export const stalledAfterMs = 10_000
 const tickMs = 2_000
 /** An idle node writes nothing, so a test write is made this often. */
 const probeEveryTicks = 5
