@@ -216,7 +216,10 @@ export class Agent implements AsyncDisposable {
     if (this.#stopped !== undefined) return
     const { signal } = this.#stopping
     // The leader moves unstarted tasks away during a stall. The next session's assignment says which ones are left.
-    this.#options.disk?.onChange((isStalled) => (isStalled ? this.#worker.writes.holdStarts() : this.#statusChanged()))
+    this.#options.disk?.onChange((isStalled) => {
+      this.#worker.setDiskStalled(isStalled)
+      if (!isStalled) this.#statusChanged()
+    })
     // A disk fault ends the sessions: a node that cannot store task states must not be given work.
     const failed = this.#fault.promise.then((error) => {
       this.#stopping.abort()

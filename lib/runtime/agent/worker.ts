@@ -136,6 +136,11 @@ export class Worker {
     this.#fence.look()
   }
 
+  setDiskStalled(isStalled: boolean): void {
+    if (isStalled) this.writes.holdStarts()
+    for (const { unit } of this.#runners.values()) unit?.setDiskStalled?.(isStalled)
+  }
+
   /** Records contact with the leader. See `Fence.confirmContact`. */
   confirmContact(sent: Moment, ledAgoMs: number): void {
     this.#fence.confirmContact(sent, ledAgoMs)
@@ -448,6 +453,7 @@ export class Worker {
       record: (report) => {
         this.#noteMeasurable(runner)
         noteServing(runner)
+        if (this.#options.disk?.isStalled) runner.unit?.setDiskStalled?.(true)
         return this.#record(runner, report)
       },
       clock,

@@ -155,6 +155,8 @@ export interface Unit {
   usage?(): Promise<UnitUsage | undefined>
   /** Takes whether the task runs and passes its checks, and so counts towards `minRunning`. @internal */
   setServing?(isServing: boolean): void
+  /** While the node's disk is stalled, the unit reports its exit without waiting for its cleanup. @internal */
+  setDiskStalled?(isStalled: boolean): void
   /** True if the driver has paused the task during the last `ms`. A probe that failed in that time is not counted. */
   wasPausedWithin?(ms: number): boolean
   /** The health check that the task's image declares. The agent runs it. */

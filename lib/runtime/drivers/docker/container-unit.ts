@@ -10,6 +10,7 @@ import { driverPhrases, legacyTaskText } from '../../../model/legacy-text/tasks.
 import type { HealthCheck } from '../../../model/spec/health.js'
 import { containerWaitMs } from '../../../model/tasks/outliving.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
+import { DiskWaits } from '../disk-waits.js'
 import type { Assigned, Unit, UnitEnd, UnitFiles, UnitStreams, UnitUsage } from '../driver.js'
 import type { LogStore } from '../log-store.js'
 import { blamed } from '../probe-failure.js'
@@ -66,6 +67,7 @@ export class ContainerUnit implements Unit {
   readonly imageHealth: HealthCheck | undefined
   readonly #parts: ContainerParts
   readonly #log: ContainerLog
+  readonly #disk = new DiskWaits()
   readonly #ended = deferred<UnitEnd>()
   #inspected: Inspected | undefined
   #starting: Promise<void> | undefined
@@ -124,6 +126,10 @@ export class ContainerUnit implements Unit {
   start(signal: AbortSignal): Promise<void> {
     this.#starting ??= this.#start(signal)
     return this.#starting
+  }
+
+  setDiskStalled(isStalled: boolean): void {
+    this.#disk.setStalled(isStalled)
   }
 
   wait(): Promise<UnitEnd> {
@@ -264,7 +270,8 @@ export class ContainerUnit implements Unit {
         if (found === undefined) return { code: killedCode, why: 'its container was removed from the engine' }
         if (!found.State.Running) {
           const isLost =
-            lostAtMs !== undefined || (!this.#isSignalled && !this.#evictedWhy && (await endedWithHost(engine, found.State)))
+            lostAtMs !== undefined ||
+            (!this.#isSignalled && !this.#evictedWhy && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
           return isLost ? { code: found.State.ExitCode, why: engineLost } : this.#endOf(found)
         }
         lostAtMs = undefined
@@ -307,20 +314,24 @@ export class ContainerUnit implements Unit {
     this.#hasExited = true
     this.#attached.resolve(undefined)
     this.#parts.entered('ended')
-    const { task, logger, release } = this.#parts
     // A lost engine may take minutes to answer, and the replacement must not wait for that.
     if (this.#isEngineAway) {
       this.#log.close()
       this.#ended.resolve(end)
       return await this.#parts.abandon(this.#log)
     }
+    await this.#disk.unlessStalled(this.#cleanUp())
+    this.#ended.resolve(end)
+  }
+
+  async #cleanUp(): Promise<void> {
+    const { task, logger, release } = this.#parts
     if (this.#inspected !== undefined)
       await this.#log
         .copy()
         .catch((error: unknown) => logger.warn({ task: task.id, why: messageOf(error) }, "could not store a container's log"))
     this.#log.close()
     await release()
-    this.#ended.resolve(end)
   }
 }
 

@@ -171,11 +171,12 @@ class ProcessDriver implements RuntimeDriver {
       },
       ended: async (group) => {
         this.#running.delete(task.id)
+        const swept = this.#sweep()
         try {
           await this.#files.remove(id)
           if (dir !== undefined) await rm(join(dir, recordFile), { force: true })
         } finally {
-          await this.#sweep()
+          await swept
           this.#guardian.forget(group)
         }
       },

@@ -7,6 +7,7 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { real } from '../../../base/timers.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { ExecOptions, LogOptions, UnitLogLine, UnitStats } from '../../../model/tasks/task-io.js'
+import { DiskWaits } from '../disk-waits.js'
 import type { RecordSink, Unit, UnitEnd, UnitStreams, UnitUsage } from '../driver.js'
 import { LineSplitter } from '../line-splitter.js'
 import type { TaskLog } from '../task-log.js'
@@ -53,6 +54,7 @@ export class ProcessUnit implements Unit {
   readonly #rests = new Map<UnitLogLine['stream'], { readonly at: Date; readonly rest: Uint8Array }>()
   readonly #log: TaskLog
   readonly #host: UnitHost
+  readonly #disk = new DiskWaits()
   readonly #ended = deferred<UnitEnd>()
   readonly #exited = deferred()
   #state: 'prepared' | 'started' | 'ended' = 'prepared'
@@ -123,6 +125,10 @@ export class ProcessUnit implements Unit {
     return this.#exited.promise
   }
 
+  setDiskStalled(isStalled: boolean): void {
+    this.#disk.setStalled(isStalled)
+  }
+
   wait(): Promise<UnitEnd> {
     return this.#ended.promise
   }
@@ -130,7 +136,7 @@ export class ProcessUnit implements Unit {
   async stop(graceMs: number): Promise<void> {
     if (this.#state === 'prepared') {
       this.#end({ code: 128 + osConstants.signals.SIGTERM, why: legacyTaskText({ code: 'never-started' }) })
-      await this.#host.notSpawned()
+      await this.#disk.unlessStalled(this.#host.notSpawned())
     }
     // Never signal an empty group, because its id may have been reused.
     if (this.#state === 'started' && !this.#isGroupEmpty) this.#askToStop(graceMs)
@@ -203,7 +209,8 @@ export class ProcessUnit implements Unit {
     }
   }
 
-  async #watch({ stdout, stderr, exited }: TaskProcess): Promise<void> {
+  async #watch(started: TaskProcess): Promise<void> {
+    const { stdout, stderr, exited } = started
     const group = this.#group
     assert(group !== undefined, 'what has started has a group')
     const pumped = Promise.all([this.#pump(stdout, 'stdout'), this.#pump(stderr, 'stderr')])
@@ -214,6 +221,13 @@ export class ProcessUnit implements Unit {
     this.#isGroupEmpty = true
     this.#host.trees.delete(group)
     real.clearTimeout(this.#stop?.timer)
+    const cleaned = this.#cleanUp(started, group, pumped).then(() => true)
+    // Even on a stalled disk, the cleanup gets time to kill the processes that have left the group.
+    if (!(await this.#disk.unlessStalled(cleaned))) await Promise.race([cleaned, sleep(settleMs)])
+    this.#end(this.#endOf(exit))
+  }
+
+  async #cleanUp({ stdout, stderr }: TaskProcess, group: number, pumped: Promise<unknown>): Promise<void> {
     try {
       await this.#host.ended(group)
     } catch {
@@ -226,7 +240,6 @@ export class ProcessUnit implements Unit {
     await pumped
     await this.#log.close().catch(() => undefined) // a disk error may lose lines, but must not fail the task
     this.#host.closed()
-    this.#end(this.#endOf(exit))
   }
 
   /** Ends the rest of the group after its leader has exited: at once, or within the grace period if a stop was requested. */
@@ -235,7 +248,7 @@ export class ProcessUnit implements Unit {
     const isForced = (): boolean => this.#forced || this.#stop === undefined
     let forcedAtMs = isForced() ? performance.now() : undefined
     const watch = new GroupWatch(group)
-    while (await watch.isAlive()) {
+    while ((await this.#disk.unlessStalled(watch.isAlive())) ?? true) {
       if (isForced()) forcedAtMs ??= performance.now()
       if (forcedAtMs !== undefined && performance.now() - forcedAtMs > settleMs) return
       await sleep(groupPollMs)
