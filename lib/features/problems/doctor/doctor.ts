@@ -16,7 +16,7 @@ import { problemsIfKnown } from '../service-health.js'
 import { findCopies, findFailedCopies, findMissedSchedules, findUnsaved } from './copies.js'
 import { type Facts, listedWarning } from './findings.js'
 import { findHosts } from './hosts.js'
-import { findScope, withOutages } from './outages.js'
+import { findScope, problemsForHealth, withOutages } from './outages.js'
 import { findOverload } from './overload.js'
 import { findPlatform } from './platform.js'
 import { findSafety } from './safety.js'
@@ -59,7 +59,7 @@ async function findAll(
 ): Promise<readonly Finding[]> {
   const { cluster, calls, call } = flow
   const list = everywhere.problems(call)
-  const listed = problemsIfKnown(list)
+  const listed = health ? problemsForHealth(list) : problemsIfKnown(list)
   // Run the calls concurrently: without a leader, each of them waits for an election.
   const [next, { items, stale }, authority, services, problems, dials] = await Promise.all([
     ref === undefined ? undefined : cluster.nodes.get(ref, call),

@@ -212,7 +212,7 @@ function findDisks(facts: Facts): Finding {
   return findMeasured(facts, {
     check: 'disks',
     fine: (least) => `at least ${memory(least)} free`,
-    without: 'no node stores data on disk',
+    without: 'no node reports its free disk space',
   })
 }
 

@@ -4,6 +4,7 @@ import { createHmac } from 'node:crypto'
 import type { Clock } from '../../../base/clock.js'
 import { releaseVersion } from '../../../base/version.js'
 import type { WebhookSpec } from '../../../protocol/contract/insight/problems.js'
+import { lookupWithFallback } from './lookup.js'
 
 /** Slack allows its own receivers 3 s. A test must end within the default deadline of its call. */
 export const answerMs = 5_000
@@ -26,7 +27,13 @@ export async function post(
     ...(secret !== undefined && { 'x-skein-signature': `sha256=${createHmac('sha256', secret).update(body).digest('hex')}` }),
   }
   return await new Promise<string | undefined>((resolve, reject) => {
-    const sent = request(url, { method: 'POST', headers, agent: false, ...(signal && { signal }) })
+    const sent = request(url, {
+      method: 'POST',
+      headers,
+      agent: false,
+      lookup: lookupWithFallback(clock),
+      ...(signal && { signal }),
+    })
     const end = (failure: string | undefined): void => {
       cancel()
       sent.destroy()

@@ -1,0 +1,26 @@
+import dns from 'node:dns'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { SkeinError } from '../../../lib/base/errors.js'
+import { problemsForHealth } from '../../../lib/features/problems/doctor/outages.js'
+import { answerMs, post } from '../../../lib/features/problems/webhook/post.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
+
+t.test("an alert is delivered while the system's lookup hangs", async (t) => {
+  const clock = new ManualClock()
+  const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
+  t.teardown(() => server.close())
+  await once(server, 'listening')
+  Object.assign(dns, {
+    lookup: () => setImmediate(() => clock.advance(answerMs - 1)),
+    resolve4: (_: string, callback: (error: null, addresses: string[]) => void) => callback(null, ['127.0.0.1']),
+  })
+  t.equal(await post({ url: `http://chat.test:${(server.address() as AddressInfo).port}/` }, '{}', clock), undefined)
+})
+
+t.test('a health check does not pass without the problem list', async (t) => {
+  const error = new SkeinError('ERR_SKEIN_STOPPED', 'the manager has stopped', { what: 'peer' })
+  await t.rejects(problemsForHealth(Promise.reject(error)), { code: error.code })
+})
