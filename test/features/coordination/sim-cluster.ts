@@ -84,7 +84,8 @@ export class SimCluster {
       confirm().then(() =>
         this.commitMs === 0 ? real.submit(ops, o) : pause(base, this.commitMs).then(() => real.submit(ops, o)),
       )
-    const store = { view: () => real.view(), submit, time: real.time, onWrite: real.onWrite.bind(real) } as Store
+    const [onWrite, onChange] = [real.onWrite.bind(real), real.onChange.bind(real)]
+    const store = { view: () => real.view(), submit, time: real.time, onWrite, onChange } as Store
     const dial = async (address: string) => this.processes.get(address.slice(0, -2))?.dialFinding ?? 'refused'
     const membership = { presentStart: (id: string) => this.processes.get(id)?.epoch }
     const keeper = new LeaseKeeper({ store, clock, confirm, dial, membership })
@@ -99,6 +100,7 @@ export class SimCluster {
     const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
     const ofQueues = queueHandlers({
       store,
+      clock,
       leaderWaitMs: 0,
       leading: () => true,
       linearizable: confirm,

@@ -147,9 +147,20 @@ t.test('the namespace with the most notes loses its oldest', async (t) => {
   t.strictSame(kept, [1, 1, 0, 1])
 })
 
+t.test('events wait while the managers of a new cluster report their levels', async (t) => {
+  const { cluster, queue } = await open(1)
+  const { seen, events } = listen(queue)
+  await cluster.run(1_000)
+  await cluster.harness.submit({ op: 'cluster.level', level: 8 })
+  await cluster.settle(events.ready)
+  await cluster.settle(queue.add(null, { id: 'j' }))
+  await cluster.run(300)
+  t.strictSame(seen, ['waiting j'])
+})
+
 t.test('below level 8, events are refused, and notes are dropped with one warning', async (t) => {
   const { cluster, queue, a, job, jobOf } = await running(7)
-  await t.rejects(cluster.settle(listen(queue).ended), { code: 'ERR_SKEIN_PRECONDITION', message: /events need feature level 8/ })
+  await t.rejects(cluster.settle(listen(queue).ended), { code: 'ERR_SKEIN_PRECONDITION', message: /events: .* level 8/ })
   job.progress(1)
   await cluster.run(3_000)
   job.log('one')

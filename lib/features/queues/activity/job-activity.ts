@@ -1,14 +1,11 @@
 /** The leader's side of progress, logs and events. None of it enters the log, and only events are handed over to the next leader. */
 import type { Clock } from '../../../base/clock.js'
-import { SkeinError } from '../../../base/errors.js'
 import { packData, unpackData } from '../../../base/wire/app-data.js'
 import type { LabelledBacklog } from '../../../model/apps/backlog-pages.js'
 import { progressBytesMax } from '../../../model/apps/job-notes.js'
-import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { keyIn } from '../../../model/apps/lease.js'
 import type { JobRecord } from '../../../model/apps/queue.js'
 import { tenantsBacklogBytesMax } from '../../../model/apps/topic.js'
-import { levelOf } from '../../../model/level.js'
 import { namespaceRemoved } from '../../../model/tenants/namespace.js'
 import type { EventPage, EventPosition, JobNote, QueueEvent } from '../../../protocol/contract/apps/queues.js'
 import { quotaOf } from '../../../protocol/store/nouns/namespace/quotas.js'
@@ -107,17 +104,13 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
     }
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_PRECONDITION below the level, ERR_SKEIN_NOT_FOUND once the namespace is removed */
+  /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND once the namespace is removed */
   async *follow(
     namespace: string,
     name: string,
     from: EventPosition | undefined,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<EventPage> {
-    if (levelOf(this.#view().cluster) < jobSchedulesLevel) {
-      const words = `queue ${name}: events need feature level ${jobSchedulesLevel}; see skein level show`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
-    }
     const id = this.#view().namespace(namespace)?.id
     for await (const page of this.events.follow(keyIn(namespace, name), from, signal)) {
       // A later namespace of this name may belong to another tenant.

@@ -4,6 +4,7 @@ import type { CallContext, Handlers } from '../../../control/manager/api/handler
 import { requestIdIn } from '../../../control/manager/api/visibility.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
+import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -11,6 +12,7 @@ import type { queueVerbs } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Op } from '../../../protocol/store/command.js'
+import { levelReached } from '../../../protocol/store/level-reached.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
 import { emptyQueue } from '../../../protocol/store/nouns/queue/moves.js'
 import { hasJobControl, jobAsOf } from '../../../protocol/store/nouns/queue/queries.js'
@@ -20,7 +22,7 @@ import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
 import type { QueueKeeper } from './queue-keeper.js'
 
-export interface QueueWorld extends Pick<ControlWorld, 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
+export interface QueueWorld extends Pick<ControlWorld, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   queueKeeper(): QueueKeeper
   readonly handover: Pick<Handover<JobActivity>, 'ready' | 'page'>
@@ -122,6 +124,7 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     },
     'queues.handover': (params) => world.handover.page(params),
     async *'queues.events'(request, { namespace, signal }) {
+      await levelReached(store, [{ what: `queue ${request.queue}: events`, level: jobSchedulesLevel }], world.clock, { signal })
       // A deposed leader must not tell a reader that it is listening.
       await world.linearizable(world.leaderWaitMs)
       await world.handover.ready()
