@@ -1,6 +1,6 @@
 /** The two places in which `skein/keyv` keeps entries. */
 
-import { isSkeinError, SkeinError } from '../../base/errors.js'
+import { batchError, isSkeinError, SkeinError } from '../../base/errors.js'
 import { packData, unpackData } from '../../base/wire/app-data.js'
 import { valueBytesMax } from '../../model/apps/cache.js'
 import { transactionBytesMax, transactionItemsMax } from '../../model/apps/kv.js'
@@ -118,10 +118,10 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
     async setMany(given) {
       // An invalid entry must fail the call before anything is written.
       const [entries, keys] = [given.map(encoded), given.map(({ key }) => key)]
-      return await inOrder(keys, 'batch', () => inParts(entries, transactionPart, writeTogether, bytesOf))
+      return await inOrder(keys, 'batch', () => inTransactions('setMany', entries, writeTogether, bytesOf))
     },
     delete: (key) => inOrder([key], 'delete', () => remove(key)),
-    deleteMany: (keys) => inOrder(keys, 'batch', () => inParts(keys, transactionPart, removeTogether)),
+    deleteMany: (keys) => inOrder(keys, 'batch', () => inTransactions('deleteMany', keys, removeTogether)),
     async clear(prefix) {
       const writes: { readonly key: string; readonly delete: true }[] = []
       const flush = () => kv.transaction([], writes.splice(0), call)
@@ -142,6 +142,26 @@ function encoded({ key, value: data, ttlMs }: Entry): Entry<Uint8Array> {
   if (value.sizeBytes === undefined) throw invalidOption('value', `keyvStore: ${value.words}`, undefined)
   const words = `keyvStore: ${value.words}; nothing was changed. Split the value across several keys`
   throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size: value.sizeBytes, limit: valueBytesMax })
+}
+
+/** Earlier transactions are not undone after a failure, because other processes may have read or overwritten their keys. */
+async function inTransactions<Item>(
+  call: string,
+  items: readonly Item[],
+  write: (part: readonly Item[]) => Promise<boolean[]>,
+  bytesOf?: (item: Item) => number,
+): Promise<boolean[]> {
+  let done = 0
+  const writeAndCount = async (part: readonly Item[]) => {
+    const results = await write(part)
+    done += part.length
+    return results
+  }
+  try {
+    return await inParts(items, transactionPart, writeAndCount, bytesOf)
+  } catch (error) {
+    throw batchError(`keyvStore: ${call}`, done, items.length, error)
+  }
 }
 
 async function inParts<Item, Result>(

@@ -3,6 +3,7 @@ import { customAlphabet } from 'nanoid'
 import { awaitStop } from '../../base/async/handler-group.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { copyInput } from '../../base/copy.js'
+import { batchError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
 import { refuseGenerator } from '../../base/user-code.js'
 import { checkLongDeadline } from '../../control/client/calls.js'
@@ -147,11 +148,12 @@ export function createQueue<Data = unknown, Result = unknown>(
       const added: AddedJob<Result>[] = []
       while (added.length < jobs.length) {
         const part = jobs.slice(added.length, added.length + fitting(weights, added.length))
-        added.push(
-          ...(await send(part, replaces.slice(added.length, added.length + part.length), undefined, head, {
-            onWarning: o?.onWarning,
-          })),
-        )
+        const partReplaces = replaces.slice(added.length, added.length + part.length)
+        try {
+          added.push(...(await send(part, partReplaces, undefined, head, { onWarning: o?.onWarning })))
+        } catch (error) {
+          throw batchError(manyLabel, added.length, jobs.length, error)
+        }
       }
       return added
     },

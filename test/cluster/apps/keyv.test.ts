@@ -9,6 +9,7 @@ import Keyv6 from 'newest-keyv'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { keyvStore } from '../../../lib/features/cache/keyv.js'
+import { createQueue } from '../../../lib/features/queues/index.js'
 import { connect } from '../../../lib/index.js'
 import { eventually, startPeer } from '../support.js'
 
@@ -143,6 +144,18 @@ await t.test('a rejected durable batch changes nothing', async (t) => {
     await t.rejects(store.setMany([{ key: 'a', value: 'new' }, ...entries]), { code })
     t.strictSame(await store.getMany(['a', 'b']), ['old', undefined])
   }
+})
+
+await t.test('the error of a partly written batch counts what was written, as for a queue', async (t) => {
+  await peer.namespaces.create({ name: 'partial', quota: { keys: 1, queueJobs: 1_000 } })
+  const [store, queue] = [keyvStore(peer.namespace('partial'), { durable: true }), createQueue(peer.namespace('partial'), 'q')]
+  const code = 'ERR_SKEIN_OVER_QUOTA'
+  const entries = ['a', 'b'].map((key) => ({ key, value: 'x'.repeat(700_000) }))
+  await t.rejects(store.setMany(entries), { code, message: /setMany: the first 1 of 2 items/, detail: { quota: 'keys' } })
+  t.strictSame(await store.hasMany(['a', 'b']), [true, false])
+  await t.rejects(store.setMany(entries.toReversed()), { code, message: /^key / }, 'nothing was written')
+  await t.rejects(queue.addMany(Array(1_001).fill({ data: 1 })), { code, message: /addMany: the first 1000 of 1001 items/ })
+  t.equal((await queue.status()).counts.waiting, 1_000)
 })
 
 await t.test('a store that is shared between namespaces warns once', async (t) => {
