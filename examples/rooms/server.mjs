@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { createServer, STATUS_CODES } from 'node:http'
+import { finished } from 'node:stream'
 import { createProxyServer } from 'httpxy'
 import { createPeer } from 'skein'
 import { WebSocketServer } from 'ws'
@@ -19,6 +20,10 @@ const owners = createOwners(peer, {
   onError: (error) => console.error(error.message),
 })
 const proxy = createProxyServer({ headers: { 'x-room-forwarded': '1' }, proxyTimeout: 20_000 })
+// httpxy leaves its connection to the owner open when the browser's socket is destroyed, which keeps this process from exiting.
+proxy.on('proxyReqWs', (outgoing, _request, socket) => {
+  outgoing.on('upgrade', (_response, upstream) => finished(socket, () => upstream.destroy()))
+})
 const webSockets = new WebSocketServer({ noServer: true, maxPayload: documentBytesMax })
 
 /** Resolves with the local `room`, the owner's `address`, or an error `status`. */

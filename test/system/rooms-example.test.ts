@@ -5,7 +5,8 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import t from 'tap'
-import { WebSocket } from 'ws'
+import { WebSocket, WebSocketServer } from 'ws'
+import { connect } from '../../lib/index.js'
 import { eventually, freshDir } from '../cluster/support.js'
 import { blocks, read, root } from '../documents.js'
 import { launchBrowser, noBrowser, openPage } from '../support/browser.js'
@@ -21,11 +22,11 @@ interface Ownership {
 
 t.setTimeout(slow.timeout)
 t.test('two windows converge through a kill and a rolling deploy', { ...slow, skip: noBrowser }, async (t) => {
-  const [cwd, ports] = [freshDir(t), await freePorts(6)]
+  const [cwd, ports] = [freshDir(t), await freePorts(7)]
   cpSync(join(root, 'examples/rooms'), cwd, { recursive: true })
   await runPrinted(cwd, blocks(read('examples/rooms/README.md'), 'sh')[0]!)
   const token = (await run(cwd, ['npx', '--no', 'skein', 'token', 'new'])).trim()
-  const peers = ports.slice(3).map((port) => `127.0.0.1:${port}`)
+  const peers = ports.slice(3, 6).map((port) => `127.0.0.1:${port}`)
   const urlOf = (instance: number, path: string) => `http://127.0.0.1:${ports[instance]}${path}`
   const textAt = async (instance: number) => (await fetch(urlOf(instance, '/documents/notes'))).text()
   const owners: Ownership[] = []
@@ -81,6 +82,12 @@ t.test('two windows converge through a kill and a rolling deploy', { ...slow, sk
   await apps[0]!.end('SIGKILL')
   await editsFlow()
   apps[0] = await start(0)
+  // This owner never closes an idle connection, so a leaked one would keep the first instance from exiting.
+  const idleOwner = new WebSocketServer({ host: '127.0.0.1', port: ports[6]! })
+  t.teardown(() => idleOwner.close())
+  const client = await connect(`skein://${token}@${peers}`)
+  await client.kv.put('owners/idle', urlOf(6, '')).finally(() => client.stop())
+  await once(new WebSocket(urlOf(0, '/documents/idle')), 'open')
   for (const [instance, app] of apps.entries()) {
     t.equal(await app.end('SIGTERM'), 0, 'an instance exits although WebSockets are open')
     apps[instance] = await start(instance)
