@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../base/errors.js'
 import { dataWords } from '../../../model/data/volume.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
-import { isFailing, isUnready } from '../../../model/spec/health.js'
+import { isUnready } from '../../../model/spec/health.js'
 import { type KeptVersion, lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
 import { type Task, taskId } from '../../../model/tasks/task.js'
 import { hasReason, taskText } from '../../../model/tasks/task-status.js'
@@ -15,7 +15,8 @@ import { obstacleFor, summaryOf } from '../../../scheduler/index.js'
 import type { Silence } from '../fencing.js'
 import { isIdle } from '../global.js'
 import type { PlanStep } from '../plan.js'
-import { isLeftUnhealthy, isServing } from '../task-facts.js'
+import { standing } from '../stops/standing.js'
+import { isLeftUnhealthy } from '../task-facts.js'
 import type { CanaryVerdict } from './canary-verdict.js'
 import { awaitsNetwork, type RolloutContext } from './context.js'
 import { type Failure, nameOf } from './failure.js'
@@ -107,12 +108,15 @@ function blocked(
 }
 
 /** True if an unproven version has replaced the good tasks, and does not work. Its rollback must not wait for an operator. */
-function isDownOnSuperseded({ view, service, policy, nowMs }: RolloutContext): boolean {
+function isDownOnSuperseded({ view, service, standings }: RolloutContext): boolean {
   const good = lastGood(service.kept)?.specVersion ?? Number.POSITIVE_INFINITY
   const tasks = [...view.tasksOfService(service.id)].filter(({ desired }) => desired !== 'remove')
-  const works = (task: Task): boolean =>
-    isServing(task) && !isFailing(task) && (task.specVersion <= good || nowMs - task.observedAtMs >= policy.monitorMs)
-  return tasks.some(({ specVersion }) => specVersion > good) && !tasks.some(works)
+  // A superseded version stays doubtful however well it runs, so its task's own monitor period decides.
+  const isDown = (task: Task): boolean => {
+    const works = standings.works(task, standing.doubtful)
+    return works === 'no' || (works === 'yes' && standings.of(task) < standing.good && !standings.hasPassedMonitor(task))
+  }
+  return tasks.some(({ specVersion }) => specVersion > good && !standings.isGood(specVersion)) && tasks.every(isDown)
 }
 
 function followCanary(

@@ -55,16 +55,20 @@ export class Standings {
   }
 
   of(task: Task): number {
-    const { view, service, policy } = this
+    const { view, service } = this
     if (!isServing(task) || isUnready(task) || nodeIsGone(view, task) || transferHolding(view, task)) return standing.out
     if (isFailing(task)) return standing.doubtful
     const ofVersion = this.#byVersion.get(task.specVersion) ?? this.#ofVersion(task.specVersion)
     this.#byVersion.set(task.specVersion, ofVersion)
     if (ofVersion !== 'new') return ofVersion
-    const fromMs = trialFromMs(service, task.observedAtMs)
-    if (this.nowMs < fromMs + policy.monitorMs || awaitsReport(this.reports, task, fromMs, policy.monitorMs))
-      return standing.onTrial
+    if (!this.hasPassedMonitor(task)) return standing.onTrial
     return openCanaryOf(service) === undefined ? standing.good : standing.canary
+  }
+
+  /** True if a running task is healthy, and its node has observed it for `monitorMs`. */
+  hasPassedMonitor(task: Task): boolean {
+    const [fromMs, { monitorMs }] = [trialFromMs(this.service, task.observedAtMs), this.policy]
+    return !isFailing(task) && this.nowMs >= fromMs + monitorMs && !awaitsReport(this.reports, task, fromMs, monitorMs)
   }
 
   /** `unknown`: the task worked at its node's last report, but may be dead. @param least The lowest standing that counts. */
