@@ -31,6 +31,39 @@ for (const [kind, deploy, wait] of [
     t.equal(said.length, 1, 'a completed migration is not cancelled')
   })
 
+for (const [failure_action, code] of [
+  ['rollback', 'ERR_SKEIN_ROLLED_BACK'],
+  ['pause', 'ERR_SKEIN_UPDATE_PAUSED'],
+  ['rollback', undefined],
+] as const)
+  t.test(`a stop says that it cancels a pre-deploy task, and only a deploy repeats it: ${code ?? 'no start'}`, async (t) => {
+    const { client, news, log } = await startStopping(t)
+    const { stacks } = client
+    const deploy = { update_config: { failure_action } }
+    const shop = (version: number) =>
+      stackOf({
+        web: { command: `serve v${version}`, deploy, 'x-skein-pre-deploy': { command: ['work', `m${version}`, '3000'] } },
+      })
+    const said: string[] = []
+    await stacks.deploy(shop(1))
+    const ended = endOf(stacks.deploy(shop(2)))
+    await eventually('the command runs', async () => log.includes('+m2'))
+    await stacks.stop('shop', { onWarning: (text) => void said.push(text) })
+    await ended
+    t.match(said, [/shop_web .* the pre-deploy task was cancelled by a stop/])
+    news()
+    if (code !== undefined) {
+      t.equal(await endOf(stacks.start('shop')), code)
+      await pass(10_000)
+      t.strictSame(news(), ['+v1'])
+    }
+    await stacks.deploy(shop(2), { start: true })
+    t.strictSame(
+      news().filter((line) => !line.endsWith('v1')),
+      ['+m2', 'm2 done', '+v2'],
+    )
+  })
+
 t.test('a deploy that only starts the stack retries its cancelled first migration', async (t) => {
   const { client, log } = await startStopping(t)
   const migrate = { command: 'work m1 3000', deploy: { restart_policy: { condition: 'none' } } }

@@ -119,7 +119,7 @@ t.test('a rollout and its deadline freeze, and whoever waits for it learns of th
   t.strictSame(news().sort(), ['+v1', '+v1', '+v2', '+v2', '+v2', '-v1', '-v1'], 'only one slot starts on the unproven version')
 })
 
-t.test('a stop ends the pre-deploy task, and the start runs it again', async (t) => {
+t.test('a stop ends the pre-deploy task, and a restart runs it again', async (t) => {
   const { client, changeLeader, news, log } = await startStopping(t)
   await client.services.create(spec('web', 'serve web', { preDeploy: { command: ['work', 'schema', '20000'] } }))
   await eventually('it runs', async () => log.length > 0)
@@ -127,7 +127,9 @@ t.test('a stop ends the pre-deploy task, and the start runs it again', async (t)
   await client.services.stop('web', waiting)
   t.strictSame(news(), ['+schema', '-schema'])
   await changeLeader(40_000)
-  await client.services.start('web', waiting)
+  await t.rejects(client.services.start('web', waiting), { message: /cancelled by a stop/ })
+  t.strictSame(news(), [])
+  await client.services.restart('web', waiting)
   t.strictSame(news(), ['+schema', 'schema done', '+web'])
 })
 

@@ -10,6 +10,7 @@ import type { Op } from '../../protocol/store/command.js'
 import { isMigration } from '../../protocol/store/nouns/service/migrations.js'
 import type { View } from '../../protocol/store/view.js'
 import { runningMigrationOf } from './jobs/migration.js'
+import { cancelledPreDeployOf } from './jobs/pre-deploy.js'
 import { newTry } from './new-try.js'
 import { inSteps, type PlanStep, TaskChanges } from './plan.js'
 import { gateOf, startGate } from './start-conditions.js'
@@ -54,7 +55,8 @@ export function startOps(view: View, services: readonly Service[]): readonly Op[
   return [...needed].flatMap((service): readonly Op[] => {
     const { id, stopped } = service
     if (stopped === undefined) return []
-    return [...(isMigration(view, service) ? [] : newTry(view, id)), { op: 'service.start', id, isChanged: false }]
+    const wouldMigrate = isMigration(view, service) || cancelledPreDeployOf(view, service) !== undefined
+    return [...(wouldMigrate ? [] : newTry(view, id)), { op: 'service.start', id, isChanged: false }]
   })
 }
 

@@ -59,8 +59,8 @@ export async function startStack(world: ClientWorld, stack: string, o: Options):
   const [written, changed] = [[] as Service[], [] as string[]]
   for (const service of inStartOrder([...needed])) {
     const started = await flow.cluster.services.start(service.id, callFor(service))
-    if (started.cancelled) {
-      flow.warn('rollout', cancellationText(started))
+    if (started.cancelled) flow.warn('rollout', cancellationText(started))
+    if (isCancelledMigration(started)) {
       written.push(started)
       continue
     }
@@ -132,6 +132,11 @@ async function endOfTasks(flow: Workflow, { id, running, spec }: Service): Promi
   return last.some(({ exhausted }) => exhausted) ? 'failed' : 'completed'
 }
 
+/** Such a service gets no task. After a cancelled pre-deploy task, the earlier version starts and is waited for. */
+function isCancelledMigration({ cancelled, spec }: Service): boolean {
+  return cancelled === true && spec.preDeploy === undefined
+}
+
 function inStartOrder(services: readonly Service[]): readonly Service[] {
   return removalWaves(services).toReversed().flat()
 }
@@ -146,7 +151,7 @@ async function awaitServices(
   for (const service of written) outcomes.add(service)
   try {
     await outcomes.wait((service) => {
-      const kind = service.cancelled ? undefined : kindOf(service)
+      const kind = isCancelledMigration(service) ? undefined : kindOf(service)
       return kind && goalAfter(kind, service)
     })
   } catch (error) {

@@ -40,7 +40,7 @@ export interface Service extends Meta {
   readonly asleep?: true
   /** Set while the service is stopped: by whom, and since when. `desired` is then 0, and the spec keeps the count. */
   readonly stopped?: { readonly by: string; readonly at: Date }
-  /** The service is a migration whose run was cancelled. It runs again only after a deploy or a restart. */
+  /** The service's migration run or pre-deploy task was cancelled. It runs again only after a deploy or a restart. */
   readonly cancelled?: true
   /** Only with `spec.autoscale`. `desired` is the count that it has chosen. */
   readonly scaling?: Scaling

@@ -16,8 +16,8 @@ export async function stopService(world: ClientWorld, ref: string, o: WaitingCal
   return outcome?.service ?? service
 }
 
-export function cancellationText({ name, why }: Service): string {
-  return `${name} has not completed, and a start does not repeat it: ${why}`
+export function cancellationText({ name, spec, why }: Service): string {
+  return `${spec.preDeploy ? 'the deploy of ' : ''}${name} has not completed, and a start does not repeat it: ${why}`
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_ABORTED */

@@ -21,19 +21,12 @@ import type { serviceVerbs } from '../../../protocol/contract/services.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findService, transact } from '../../../protocol/store/index.js'
 import { decide } from '../../../protocol/store/nouns/service/decide.js'
+import { preDeployJobOf } from '../../../protocol/store/nouns/service/migrations.js'
 import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
-import {
-  dependenciesIn,
-  newDeploy,
-  newTry,
-  preDeployJobOf,
-  refuseUpdateOverBudget,
-  startOps,
-  wakeOps,
-} from '../../orchestrator/index.js'
+import { dependenciesIn, newDeploy, newTry, refuseUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'

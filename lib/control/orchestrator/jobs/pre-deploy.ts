@@ -8,9 +8,11 @@ import { oneOffSpec, preDeployLabels, preDeployNameOf } from '../../../model/spe
 import type { PreDeploy } from '../../../model/spec/order.js'
 import type { Service } from '../../../model/spec/service.js'
 import { specFields } from '../../../model/spec/spec-fields.js'
+import { cancellationOf, type RunRecord } from '../../../model/tasks/job-run.js'
 import { isTerminal, rank } from '../../../model/tasks/task.js'
 import { taskStatus, taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
+import { preDeployJobOf } from '../../../protocol/store/nouns/service/migrations.js'
 import { resolveIn } from '../../../protocol/store/nouns/service/ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { PlanStep } from '../plan.js'
@@ -20,15 +22,15 @@ import { runOf } from './run.js'
 
 const timeoutDefaultMs = specFields.preDeploy.fields.timeoutMs.default
 
-/** The pre-deploy job of this or an earlier version of the service. */
-export function preDeployJobOf(view: View, service: Service): Service | undefined {
-  const job = view.serviceByName(preDeployNameOf(service), service.namespace)
-  return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
-}
-
 /** True if the job runs the command of the service's current version. */
 export function isAwaited(job: Service, service: Service): boolean {
   return job.id === jobIdOf(service)
+}
+
+/** The record of the cancellation, if a stop has interrupted the command of the service's current version. */
+export function cancelledPreDeployOf(view: View, service: Service): RunRecord | undefined {
+  const job = service.spec.preDeploy && preDeployJobOf(view, service)
+  return job && isAwaited(job, service) ? cancellationOf(job) : undefined
 }
 
 /** Closed until the command has succeeded for the current version. */
@@ -46,6 +48,8 @@ export function preDeployGate(view: View, service: Service): Gate {
     const earlier = `waits for the pre-deploy task of an earlier version; to stop that task, use skein service rm ${job.spec.name}`
     return { state: 'wait', reason: earlier, ops: [] }
   }
+  const cancelled = cancellationOf(job)
+  if (cancelled) return { state: 'failed', reason: cancelled.why ?? '' }
   if (failed) return { state: 'failed', reason: `the pre-deploy task failed: ${taskText(failed)}`, task: failed }
   if (run?.succeeded.length) {
     const output = levelOf(view.cluster) >= migrationStepsLevel && { job: job.id }

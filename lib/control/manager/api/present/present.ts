@@ -30,7 +30,16 @@ import { networkProblemOf } from '../../../../protocol/store/nouns/routed/tunnel
 import { portWaitOf } from '../../../../protocol/store/nouns/service/port-wait.js'
 import { stopOf } from '../../../../protocol/store/nouns/service/stopped.js'
 import type { View } from '../../../../protocol/store/view.js'
-import { delayText, heldUpdate, isAway, isNodeAway, isSuspended, slotEnd, unreadyTasksOf } from '../../../orchestrator/index.js'
+import {
+  cancelledPreDeployOf,
+  delayText,
+  heldUpdate,
+  isAway,
+  isNodeAway,
+  isSuspended,
+  slotEnd,
+  unreadyTasksOf,
+} from '../../../orchestrator/index.js'
 import { waitsForDisk } from '../../../orchestrator/stalled-nodes.js'
 import { presentMode } from './present-mode.js'
 import { presentRollout } from './present-rollout.js'
@@ -54,7 +63,7 @@ export interface LiveFacts {
 
 export function presentService(view: View, service: ServiceRecord, isSilent?: LiveFacts['isSilent']): Service {
   const ports = view.spec(service.id, service.specVersion)?.ports
-  const [stop, cancelled] = [stopOf(view, service), cancellationOf(service)]
+  const [stop, cancelled] = [stopOf(view, service), cancellationOf(service) ?? cancelledPreDeployOf(view, service)]
   const networkProblem = stop ? undefined : networkProblemOf(view, service)
   let running = 0
   for (const [id, count] of view.runningOfService(service.id)) {

@@ -1,7 +1,7 @@
 /** Finds the services that are migrations, and the tasks that must not be interrupted for that reason. Pure. */
 
 import { awaitsCompletion } from '../../../../model/spec/migration.js'
-import { preDeployLabels } from '../../../../model/spec/one-off.js'
+import { preDeployLabels, preDeployNameOf } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
 import { isMigrationStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
@@ -25,6 +25,12 @@ export function isUnfinishedMigration(view: View, service: Service): boolean {
   if (tasks.some((task) => isMeantToRun(task) && !isTerminal(task.observed))) return true
   const isOpen = runs?.at(-1)?.state === 'running' || isUnderWay(rollout)
   return isOpen && !tasks.some((task) => task.specVersion === specVersion && task.observed === 'complete')
+}
+
+/** The pre-deploy job of this or an earlier version of the service. */
+export function preDeployJobOf(view: View, service: Service): Service | undefined {
+  const job = view.serviceByName(preDeployNameOf(service), service.namespace)
+  return job?.spec.labels?.[preDeployLabels.service] === service.id ? job : undefined
 }
 
 /** A pre-deploy task serves the same purpose as a migration. */

@@ -8,13 +8,14 @@ import { nextStep } from '../../../../model/stacks/release-run.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { cancelledRunLevel } from '../../../../model/tasks/job-run.js'
 import { isUnderWay } from '../../../../model/tasks/rollout.js'
+import { isMeantToRun, isTerminal } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import { operation } from '../../operation.js'
 import { replaceRelease } from '../release/run-ops.js'
 import { withReplicas } from './autoscale.js'
 import { specKey } from './keys.js'
-import { isUnfinishedMigration } from './migrations.js'
+import { isUnfinishedMigration, preDeployJobOf } from './migrations.js'
 import { serviceOf } from './ops.js'
 import { verdictOnReplaced } from './version-verdict.js'
 
@@ -27,7 +28,8 @@ export const stopOps = {
     const { atMs, version } = draft
     const record = { ...was, ...cancelledRun(was, atMs), ...frozenRollout(draft, was), stopped: { by, atMs }, version }
     const cancels = levelOf(draft.tables.cluster) >= cancelledRunLevel && isUnfinishedMigration(draft.tables, was)
-    draft.write({ kind: 'service', key: id, record: cancels ? asCancelled(record, 'a stop', atMs) : record })
+    draft.write({ kind: 'service', key: id, record: cancels ? asCancelled(record, whyCancelled(was, 'a stop'), atMs) : record })
+    cancelPreDeploy(draft, was)
   }),
   /** Cancels a migration whose release has failed. Skips one that has changed or begun meanwhile. */
   'migration.cancel': operation(
@@ -38,7 +40,11 @@ export const stopOps = {
         (task) => task.specVersion === specVersion && task.node !== undefined,
       )
       if (was?.specVersion === specVersion && !hasBegun && isUnfinishedMigration(draft.tables, was))
-        draft.write({ kind: 'service', key: id, record: asCancelled(was, 'the failure of its deploy', draft.atMs) })
+        draft.write({
+          kind: 'service',
+          key: id,
+          record: asCancelled(was, whyCancelled(was, 'the failure of its deploy'), draft.atMs),
+        })
     },
   ),
   /** `isChanged`: the same command has written the service. Skips a service that is not stopped. */
@@ -79,10 +85,24 @@ function cancelRelease(draft: Draft, { spec: { name, labels }, namespace, stoppe
   }
 }
 
+/** A command that has not reached a node yet is not interrupted, so it runs at the start. */
+function cancelPreDeploy(draft: Draft, service: Service): void {
+  const { tables, atMs } = draft
+  const job = levelOf(tables.cluster) >= cancelledRunLevel ? preDeployJobOf(tables, service) : undefined
+  if (job === undefined) return
+  const tasks = [...tables.tasksOfService(job.id)]
+  if (!tasks.some((task) => task.node !== undefined && isMeantToRun(task) && !isTerminal(task.observed))) return
+  const why = 'the pre-deploy task was cancelled by a stop; to run it, deploy or update the service again'
+  draft.write({ kind: 'service', key: job.id, record: asCancelled(job, why, atMs) })
+}
+
+function whyCancelled({ spec }: Service, cause: string): string {
+  return `the migration was cancelled by ${cause}; to run it, deploy again or use skein service restart ${spec.name}`
+}
+
 /** A migration that is not a job has a rollout. It pauses, because a rollback would run the earlier migration again. */
-function asCancelled(service: Service, cause: string, atMs: number): Service {
-  const { specVersion, updatedAtMs, rollout, spec } = service
-  const why = `the migration was cancelled by ${cause}; to run it, deploy again or use skein service restart ${spec.name}`
+function asCancelled(service: Service, why: string, atMs: number): Service {
+  const { specVersion, updatedAtMs, rollout } = service
   return {
     ...service,
     ...(rollout && isUnderWay(rollout) && { rollout: { ...rollout, phase: 'paused', phaseAtMs: atMs, reason: why } }),
