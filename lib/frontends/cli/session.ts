@@ -40,6 +40,8 @@ const stopGraceMs = 1_000
 
 /** One run of one command: its output, its time limit, and a connection once it asks for one. */
 export class Session implements AsyncDisposable {
+  /** Set once the leader has this stack's release, which may then go live after a timeout. */
+  submittedStack: string | undefined
   readonly world: CliWorld
   readonly options: SharedOptions
   readonly output: Output
@@ -65,12 +67,12 @@ export class Session implements AsyncDisposable {
       hintNamespace: options.namespace,
     })
     const timeoutMs = options.timeout
+    const words = `no result within ${timeoutMs} ms; a change that was sent may still take effect`
     const timedOut = (): void =>
       this.#stopping.abort(
-        new SkeinError('ERR_SKEIN_TIMEOUT', `no result within ${timeoutMs} ms; a change that was sent may still take effect`, {
-          what: 'command',
-          timeoutMs: timeoutMs ?? 0,
-        }),
+        this.submittedStack === undefined
+          ? new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'command', timeoutMs: timeoutMs ?? 0 })
+          : new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: this.submittedStack, running: 0, desired: 0 }),
       )
     this.#cancelTimer =
       timeoutMs === undefined ? () => undefined : world.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { Session } from '../../../lib/frontends/cli/session.js'
+import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { fakeWorld, run } from './fake-world.js'
 
 t.test('wrong usage exits 2, says what was expected on stderr, and asks no cluster', async (t) => {
@@ -188,4 +189,12 @@ t.test('neither a closed stdout nor requested help is a failure', async (t) => {
   world.signal('SIGPIPE')
   t.same([await code, world.err()], [0, ''])
   t.equal(await run(fakeWorld(), 'help'), 0)
+})
+
+t.test('a timeout after a release was submitted does not claim that nothing changed', async (t) => {
+  const clock = new ManualClock()
+  await using session = new Session({ ...fakeWorld(), clock }, { timeout: 1_000 })
+  session.submittedStack = 'shop'
+  clock.advance(2_000)
+  t.match(session.signal.reason, { code: 'ERR_SKEIN_NOT_CONVERGED' })
 })

@@ -37,6 +37,8 @@ export function shownStackCall(session: Session, onFailed?: (result: DeployResul
   const onProgress = (event: StackEvent): void => {
     switch (event.type) {
       case 'submitted':
+        session.submittedStack = event.stack
+        break
       case 'change':
         break // the result lists them
       case 'build':
