@@ -40,6 +40,10 @@ const coveredInCi = [
   'virtual/callbacks/all', // virtual/callbacks/sample
   'virtual/rolling-deploys-all', // virtual/rolling-deploys
   'virtual/elections', // features/problems/failovers
+  'virtual/stack-nodes', // virtual/compose-mode
+  'virtual/absent-nodes', // virtual/returning and peer/keys/certificate-renewal
+  'virtual/hung-disk', // pairs/played
+  'virtual/machine-deploys', // virtual/app-deploys
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention
   'virtual/bug-report', // cluster/insight/bug-report
