@@ -32,7 +32,7 @@ function refuseAfterwards(t: Test, verb: string): void {
 
 t.test("a balancer that does not know a canary's percent breaks the promise of shares", async (t) => {
   replace(t, Catalog.prototype, 'service', () => undefined)
-  t.equal(await brokenBy('stop-first: canary-abort + neighbour'), 'share')
+  t.equal(await brokenBy('stop-first: canary-abort; canary-promote'), 'share')
 })
 
 t.test('an autoscaler that does nothing breaks the promise of what is due', async (t) => {
