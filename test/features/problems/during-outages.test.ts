@@ -13,6 +13,8 @@ t.test("an alert is delivered while the system's lookup hangs", async (t) => {
   const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
   t.teardown(() => server.close())
   await once(server, 'listening')
+  const { lookup, resolve4 } = dns
+  t.teardown(() => void Object.assign(dns, { lookup, resolve4 }))
   Object.assign(dns, {
     lookup: () => setImmediate(() => clock.advance(answerMs - 1)),
     resolve4: (_: string, callback: (error: null, addresses: string[]) => void) => callback(null, ['127.0.0.1']),
