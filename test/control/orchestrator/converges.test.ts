@@ -167,7 +167,7 @@ class Story {
     this.cluster.update(service, shapeOf({ ...wish, ...change }))
   }
 
-  /** A rollback takes back a part of what was wished. */
+  /** The desired state. After a rollback, the replica count and the zone come from the restored spec. */
   #wishOf(id: string): Wish {
     const [wish, service] = [this.wishes.get(id) as Wish, this.cluster.tables.service(id)]
     if (service?.rollout?.rollback === undefined) return wish

@@ -5,7 +5,7 @@ import type { Peer } from '../../../lib/index.js'
 
 export interface Data {
   readonly value: unknown
-  /** So many attempts throw. */
+  /** The number of attempts in which the handler throws. */
   readonly failures?: number
   readonly isFinal?: boolean
 }

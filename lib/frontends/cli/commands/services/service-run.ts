@@ -36,7 +36,7 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
   const { services } = await session.cluster()
   const service = await services.get(ref, session.call)
   if (!hasInput && world.isRedirected?.()) output.say('warning: stdin is not passed to the command; add -i to pass it')
-  const onWarning = (text: string): void => output.say(`warning: ${text}`)
+  const onWarning = output.warn
   if (hasInput || hasTerminal) {
     const attend = async (streams: JobStreams) =>
       await printRun(session, await services.run(service, command, { ...session.call, ...streams, env, onWarning }))

@@ -20,7 +20,7 @@ export function addServiceStopCommands(service: Command, act: Act): void {
 async function stop(session: Session, refs: readonly string[], { detach = false }: WaitOptions): Promise<ExitCode> {
   const { services } = await session.cluster()
   const stopped: Service[] = []
-  const onWarning = (text: string): void => session.output.say(`warning: ${text}`)
+  const onWarning = session.output.warn
   for (const id of await idsOf(session, refs)) stopped.push(await services.stop(id, { ...session.call, onWarning }))
   if (!detach) await showWait(session, stopped, 'stop')
   const items = detach ? stopped : await Promise.all(stopped.map(({ id }) => services.get(id, session.call)))
