@@ -67,10 +67,7 @@ export const reasonsByCode: { readonly [Code in Overloaded]: Reasons<Code> } = {
   ERR_SKEIN_OTHER_CLUSTER: {
     directory: ['no', 'The data directory or its log belongs to another cluster.'],
     peer: ['no', 'The other end identified itself as part of another cluster.'],
-    unrecognized: [
-      'no',
-      'The other end does not recognize this cluster or access key. Workers do not accept access keys, and managers before 0.7.0 do not accept them while starting.',
-    ],
+    unrecognized: ['no', 'The other end does not recognize this cluster or access key. Workers do not accept access keys.'],
   },
   ERR_SKEIN_CONF_CHANGE: {
     'in-progress': ['later', 'Another membership change has not finished.'],

@@ -7,7 +7,14 @@ import { generatedNote, linkTo, pageOf, prose, table } from './markdown.mjs'
 import { innerMembersOf, membersOf, nameOf } from './members.mjs'
 import { commentOf, entries } from './program.mjs'
 
-const tagTitles = { throws: 'Throws', param: 'Parameter', returns: 'Returns', see: 'See', deprecated: 'Deprecated' }
+const tagTitles = {
+  throws: 'Throws',
+  param: 'Parameter',
+  returns: 'Returns',
+  see: 'See',
+  since: 'Since',
+  deprecated: 'Deprecated',
+}
 
 /** Pairs of a path below docs/reference and a text. */
 export function apiPages(program, items, complain) {
@@ -50,6 +57,8 @@ function indexPage(items, examples) {
       'from outside. Both give a `Cluster`. The [fields of a spec](spec.md) and the [error codes](errors.md) have pages of their own.',
     'In the examples, `peer` is what `createPeer` gave, `cluster` is a peer or a client, and `signal` is an `AbortSignal`. ' +
       'The signatures leave out `readonly`.',
+    '"Since" names the release that added a call or field. Until a cluster has reached that release\'s ' +
+      '[feature level](../guides/upgrade.md#feature-levels), the call can be rejected, and the field can be absent.',
     table(['page', 'import from', 'calls with an example'], pages),
     [...entries.keys()].map((entry) => [`## Exports of ${entry}`, exportsOf(entry).join(',\n')]),
   ])
@@ -108,6 +117,7 @@ function described(name, place, declaration, { from, examples }) {
 }
 
 function noteOf({ name, text }, from) {
+  if (name === 'since') return `${tagTitles.since} ${text}.`
   const words = name === 'param' ? text.replace(/^\w+(\.\w+)*/, '`$&`:') : text.replace(/^\{(\w+)\}/, '`$1`')
   if (name === 'throws' && /^Never\b/.test(text)) return prose(text.replace('Never', 'Never throws'), from)
   const continued = name === 'throws' ? words.replace(/^[A-Z](?=[a-z]+\b)/, (first) => first.toLowerCase()) : words

@@ -37,7 +37,7 @@ const retrying = [
 const requestIds = [
   '## Request ids',
   'A write with the `requestId`, method and target of an earlier write is a retry. It returns the first outcome, even if its payload has changed. The target is what the call names, such as a service, the keys that a transaction writes, or a queue and its job ids. Name it the same way in a retry.',
-  'From feature level 7, a write that reuses the id with another method or target is either carried out, or rejected with `ERR_SKEIN_INVALID_OPTION`, whose `detail.option` is `requestId`. Each namespace has its own ids. To make a handler with several writes repeatable, derive an id for each, such as `invoice-17/revoke/laptop`.',
+  'A write that reuses the id with another method or target is either carried out, or rejected with `ERR_SKEIN_INVALID_OPTION`, whose `detail.option` is `requestId`. Each namespace has its own ids. To make a handler with several writes repeatable, derive an id for each, such as `invoice-17/revoke/laptop`.',
 ]
 
 export function errorsPage(items, complain) {
@@ -56,7 +56,7 @@ export function errorsPage(items, complain) {
     table(['code', 'what it means', 'retry', 'detail'], rows),
     ...retrying,
     '## Reasons',
-    'These codes have several causes, which `detail.reason` distinguishes. An error from a peer before 0.7.0 may have no reason, and later releases may add reasons. Do not retry in either case.',
+    'These codes have several causes, which `detail.reason` distinguishes. During an upgrade, the reason can be missing or unknown to your program. Do not retry in either case.',
     ...Object.entries(reasonsByCode).flatMap(([code, reasons]) => [
       `### ${code}`,
       table(

@@ -56,8 +56,8 @@ These tables say what each operation does to each kind of storage. skein decides
 | kept | The next task sees the data, or the snapshot or backup holds it. After a removal, it stays on its node. |
 | moved | It is copied to the task's next node. |
 | waits | The task waits for the data's node. A deploy that would hide the data is rejected. |
-| named | It stays where it is. The next task or the backup lacks it, and skein says so. |
-| retired | It is [kept for seven days](../guides/task-data.md#restore-a-retired-volume), and can be restored. |
+| left behind | It stays where it is. The next task or the backup lacks it, and skein says so. The API calls this \`named\`. |
+| retired | It is kept for [a limited time](limits.md#history-and-tools), and can be [restored](../guides/task-data.md#restore-a-retired-volume). |
 | erased | It is deleted. |
 
 A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A container's own file system is always erased.`
@@ -68,7 +68,7 @@ export function fatesPage(complain) {
   for (const each of dataOperations) if (!described.includes(each)) complain(`the operation ${each} has no description`)
   const tables = Object.entries(sections).map(([title, operations]) => {
     const names = Object.keys(operations)
-    const rows = placeKinds.map((kind) => [`\`${kind}\``, ...names.map((name) => fateOf({ kind }, name))])
+    const rows = placeKinds.map((kind) => [`\`${kind}\``, ...names.map((name) => labelOf(fateOf({ kind }, name)))])
     const legend = Object.entries(operations).map(([name, words]) => `- \`${name}\`: ${words}`)
     return `## ${title}\n\n${legend.join('\n')}\n\n${table(['Kind', ...names.map((name) => `\`${name}\``)], rows)}`
   })
@@ -77,6 +77,10 @@ export function fatesPage(complain) {
     placeKinds.map((kind) => [`\`${kind}\``, kinds[kind]]),
   )
   return `${[head, `## Kinds of storage\n\n${legend}`, ...tables].join('\n\n')}\n`
+}
+
+function labelOf(fate) {
+  return fate === 'named' ? 'left behind' : fate
 }
 
 function table(heads, rows) {

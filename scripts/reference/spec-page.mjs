@@ -2,6 +2,7 @@
 import { inspect } from 'node:util'
 import ts from 'typescript'
 
+import { firstReleaseOf } from '../../dist/lib/base/version.js'
 import { specFields } from '../../dist/lib/model/spec/spec-fields.js'
 import { generatedNote, pageOf, prose, table } from './markdown.mjs'
 import { commentOf, isOurs } from './program.mjs'
@@ -22,8 +23,8 @@ export function specPage(program, items, complain) {
     '# The fields of a spec',
     generatedNote,
     'A `ServiceSpec` says what should run. `services.create` takes one, and each service of a [stack file](compose-keys.md) becomes one.',
-    'In the tables, `[]` stands for the items of a list. A field needs the [feature level](../guides/upgrade.md#feature-levels) in its row; ' +
-      'a new cluster has the highest level. The last column says what a change of the field does:',
+    'In the tables, `[]` stands for the items of a list. During an upgrade, a field needs the ' +
+      '[feature level](../guides/upgrade.md#feature-levels) of the release that added it. The last column says what a change of the field does:',
     table(['a change', 'effect'], Object.values(changes)),
     sectionsOf('', [checker.getDeclaredTypeOfSymbol(symbol)], { fields: specFields, level: 1 }, { checker, complain }),
   ])
@@ -58,14 +59,14 @@ function sectionsOf(path, types, parent, context) {
         `\`${typeText}\``,
         fallback,
         prose(rest, 'spec.md'),
-        String(row.level),
+        firstReleaseOf(row.level),
         changes[row.change]?.[0] ?? 'see its fields',
       ],
       below: sectionsOf(isList ? `${fullName}[]` : fullName, variantTypes, row, context),
     }
   })
   if (fields.length === 0) return []
-  const head = ['field', 'type', 'default', 'meaning', 'level', 'a change']
+  const head = ['field', 'type', 'default', 'meaning', 'since', 'a change']
   return [
     `## ${path || 'The service'}`,
     table(

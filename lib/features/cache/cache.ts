@@ -48,7 +48,7 @@ const sharedByWorld = new WeakMap<BatcherWorld, Shared>()
 const writeOptions = ['ttlMs']
 
 /**
- * Returns a handle for the cache with this name. It makes no network call.
+ * Returns a handle for the cache with this name. It makes no network call. The cache is a preview (docs/reference/stability.md).
  * @param cluster A peer, a client, or one of their namespaces
  * @param name 1 to 128 letters, digits and `_.:@-`
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION

@@ -1,5 +1,5 @@
 /**
- * cache: an app's side of the shared cache, and the entry `skein/cache`.
+ * cache: an app's side of the shared cache, and the entry `skein/cache`. It is a preview; see docs/reference/stability.md.
  * @module
  */
 export { createCache } from './cache.js'

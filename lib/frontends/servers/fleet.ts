@@ -22,7 +22,10 @@ export interface ServerContext {
   readonly connect: string
   /** The servers, as `user@host`. Without any, the cluster is dialled directly. */
   readonly targets: readonly string[]
-  /** By target, the id of its node. It identifies a server that no longer responds. Absent in contexts from release 0.6.0. */
+  /**
+   * By target, the id of its node. It identifies a server that no longer responds.
+   * @since 0.7.0
+   */
   readonly nodes?: Readonly<Record<string, string>> | undefined
 }
 

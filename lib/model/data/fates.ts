@@ -32,7 +32,7 @@ export type DataOperation = (typeof dataOperations)[number]
  * - `moved`: it is copied to the task's next node.
  * - `waits`: the task, or the deploy, waits until the data is there.
  * - `named`: it stays where it is, the next task or the backup lacks it, and skein says so.
- * - `retired`: it is kept for seven days, and can be restored.
+ * - `retired`: it is kept for a limited time (docs/reference/limits.md), and can be restored.
  * - `erased`: it is deleted.
  */
 export type Fate = 'kept' | 'moved' | 'waits' | 'named' | 'retired' | 'erased'

@@ -9,7 +9,10 @@ export interface HostProblem {
   readonly check: 'rights' | 'firewall' | 'names'
   /** What is wrong, for a person to read. */
   readonly text: string
-  /** `text` for programs. Absent if the manager is older than 0.7.0. */
+  /**
+   * `text` for programs.
+   * @since 0.7.0
+   */
   readonly reason?: HostReason
   /** The line to add, or the command to run. */
   readonly remedy: string

@@ -31,7 +31,10 @@ export interface DriverStatus {
   readonly runtime?: string
   /** Why the driver cannot accept new tasks now. Absent while it can. */
   readonly trouble?: string
-  /** A problem that does not block new tasks, such as probes that cannot reach their tasks. Recorded from feature level 6. */
+  /**
+   * A problem that does not block new tasks, such as probes that cannot reach their tasks.
+   * @since 0.6.0
+   */
   readonly warning?: string
   /** With false, the scheduler places no privileged container on this node. Absent if the driver does not run containers. */
   readonly allowsPrivileged?: boolean
@@ -41,7 +44,7 @@ export interface DriverStatus {
 
 /** A peer's release, and the highest feature level that it supports. */
 export interface Software {
-  /** The release of skein, such as `0.5.0`. */
+  /** The version of the skein package. */
   readonly version: string
   /** The highest feature level that the release supports. */
   readonly level: number
@@ -59,15 +62,27 @@ export interface NodeDescription {
   readonly pid: number
   /** What the node offers to tasks. */
   readonly resources: Resources
-  /** How many generic resources, such as GPUs, the node has of each kind. Recorded from feature level 5 on. */
+  /**
+   * How many generic resources, such as GPUs, the node has of each kind.
+   * @since 0.5.0
+   */
   readonly generic?: Readonly<Record<string, number>>
   /** Names of the runtime drivers that the peer offers. */
   readonly drivers: readonly string[]
-  /** By driver name, for the drivers that report a status. Recorded from feature level 3 on. */
+  /**
+   * By driver name, for the drivers that report a status.
+   * @since 0.3.0
+   */
   readonly driverStatus?: Readonly<Record<string, DriverStatus>>
-  /** By driver name, what the drivers declare. Built-in drivers need no entry. Recorded from feature level 5 on. */
+  /**
+   * By driver name, what the drivers declare. Built-in drivers need no entry.
+   * @since 0.5.0
+   */
   readonly driverAbilities?: Declarations
-  /** Absent if the peer, or the manager that recorded the description, runs release 0.1.0. */
+  /**
+   * The peer's version and feature level.
+   * @since 0.2.0
+   */
   readonly software?: Software | undefined
 }
 
@@ -98,13 +113,20 @@ export interface Node {
   readonly isEphemeral?: boolean | undefined
   /** The node paused or drained itself while it was active. Only in that case may a worker reactivate itself. */
   readonly isOwnAvailability?: boolean | undefined
-  /** The manager has begun to stop, and gets no vote until it restarts. Recorded from level 7 on. */
+  /**
+   * The manager has begun to stop, and gets no vote until it restarts.
+   * @since 0.7.0
+   */
   readonly isStopping?: true
-  /** The node's disk takes no writes, so no task can start there. Recorded from level 9 on. */
+  /**
+   * The node's disk takes no writes, so no task can start there.
+   * @since 0.9.0
+   */
   readonly isStalled?: true
   /**
    * When the node's host began to shut down. Until the peer's next start, the node gets no tasks and its stateless tasks move.
-   * It is independent of `availability`, which stays the operator's. Recorded from level 7 on.
+   * It is independent of `availability`, which stays the operator's.
+   * @since 0.7.0
    */
   readonly shutdownAtMs?: number
   /** Present only while `availability` is 'drain'. */

@@ -1,6 +1,6 @@
 /** Why a task is in its state. Code decides by the reason, so the sentences in this file can be reworded freely. Pure. */
 
-/** What keeps nodes from taking a task. A manager before 0.7.0 reports only some of these. */
+/** What keeps nodes from taking a task. */
 export type PlacementObstacle =
   | 'node-down'
   | 'node-unknown'

@@ -36,7 +36,8 @@ export interface HealthCheck {
   readonly startIntervalMs?: number
   /**
    * An unhealthy task is reported and keeps running, as under Docker Compose. A task that misses its start deadline counts as
-   * running and unhealthy. Needs feature level 7. Default false.
+   * running and unhealthy. Default false.
+   * @since 0.7.0
    */
   readonly reportOnly?: boolean
 }

@@ -211,7 +211,7 @@ export interface ServiceSpec {
   readonly availability?: AvailabilityBudget
 }
 
-/** A spec with every default filled in. Optional fields came with level 3: they are absent where unused, and hold no `undefined`. */
+/** A spec with every default filled in. Optional fields are absent where unused, and hold no `undefined`. */
 export interface ResolvedServiceSpec {
   /** The service's name. */
   readonly name: string

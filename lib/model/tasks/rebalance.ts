@@ -16,7 +16,10 @@ export interface RebalancePlan {
   readonly order: UpdateOrder
   /** Why nothing moves. Absent if the service is as even as the nodes allow. */
   readonly why?: string
-  /** Set if an earlier rebalance is still moving tasks, by managers from 0.7.0 on. */
+  /**
+   * Set if an earlier rebalance is still moving tasks.
+   * @since 0.7.0
+   */
   readonly reason?: RebalanceReason
 }
 

@@ -24,7 +24,10 @@ export interface CertificateAuthority {
   }[]
   /** During a rotation, the live nodes that still use a certificate from the old root. */
   readonly waitingFor: readonly string[]
-  /** The certificates of HTTP routes. Absent if no route has `tls`, and before release 0.5.0. */
+  /**
+   * The certificates of HTTP routes. Absent if no route has `tls`.
+   * @since 0.5.0
+   */
   readonly routes?: readonly RouteCertificate[]
 }
 

@@ -26,7 +26,7 @@ export interface Call extends WarningOptions {
   /** The call's timeout in milliseconds, at most an hour. Default 10,000. */
   readonly deadlineMs?: number | undefined
   /**
-   * Makes a write safe to repeat: the same id, method and target give the first outcome. From feature level 7, a call with another
+   * Makes a write safe to repeat: the same id, method and target give the first outcome. A call with another
    * method or target is carried out, or rejected with ERR_SKEIN_INVALID_OPTION. At most 128 characters. Default: a new id.
    */
   readonly requestId?: string | undefined

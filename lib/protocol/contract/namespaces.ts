@@ -45,7 +45,10 @@ export interface EarlierData {
 export interface NamespaceSpec extends SettingsChange {
   /** 1 to 40 small letters, digits and `-`. */
   readonly name: string
-  /** The id of an earlier namespace of this name, whose volumes and copies the new one gets. Needs feature level 6. */
+  /**
+   * The id of an earlier namespace of this name, whose volumes and copies the new one gets.
+   * @since 0.6.0
+   */
   readonly adopt?: string | undefined
   /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined

@@ -65,14 +65,18 @@ export interface NetworkSpec {
   readonly name: string
   /**
    * Gives each container an address that works on every node, through WireGuard. It cannot be changed later. `engine.subnet` and
-   * the driver option `com.docker.network.driver.mtu` apply to all nodes. A preview that needs feature level 9.
+   * the driver option `com.docker.network.driver.mtu` apply to all nodes. This is a preview.
+   * @since 0.9.0
    */
   readonly routed?: boolean | undefined
   /** Applies to containers only. */
   readonly engine?: EngineNetwork | undefined
   /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
-  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs feature level 5. */
+  /**
+   * Up to 8,192 characters that skein stores and never reads. They are not kept secret.
+   * @since 0.5.0
+   */
   readonly note?: string | undefined
 }
 

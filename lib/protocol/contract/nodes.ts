@@ -67,8 +67,9 @@ export interface NodeLoad {
   /** How late the process's timers are, a moving average in milliseconds. */
   readonly lagMs: number
   /**
-   * Free bytes on the data directory's disk. Absent for a node without a directory. Release 0.1.0 omits this field and the
-   * following fields. Lists of over 5,000 nodes include them only for managers.
+   * Free bytes on the data directory's disk. Absent for a node without a directory. Lists of over 5,000 nodes include this field
+   * and the following ones only for managers.
+   * @since 0.2.0
    */
   readonly diskFreeBytes?: number
   /** Managers only: the time to write and sync the Raft log, as a moving average in whole milliseconds. */
@@ -79,7 +80,10 @@ export interface NodeLoad {
    * @since 0.9.0
    */
   readonly writeAgeMs?: number
-  /** The mean event loop lag of the last 30 s in milliseconds, ignoring isolated stalls. Absent before release 0.7.0. */
+  /**
+   * The mean event loop lag of the last 30 s in milliseconds, ignoring isolated stalls.
+   * @since 0.7.0
+   */
   readonly sustainedLagMs?: number
   /** Whether the node can exchange datagrams with other nodes. Absent with `datagrams: false`. */
   readonly datagrams?: boolean
@@ -87,7 +91,10 @@ export interface NodeLoad {
   readonly certificateEnds?: Date
   /** How far the node's clock is ahead of the leader's, negative if behind. Accurate to about a second. Absent until measured. */
   readonly clockAheadMs?: number
-  /** The version of Node.js that runs the peer. Absent on other runtimes, and before release 0.7.0. */
+  /**
+   * The version of Node.js that runs the peer. Absent on other runtimes.
+   * @since 0.7.0
+   */
   readonly nodeVersion?: string
   /** The MTU of the host's default route, and the largest MTU of its Docker bridges. Absent while no bridge is in use. */
   readonly mtu?: { readonly host: number; readonly containers: number }

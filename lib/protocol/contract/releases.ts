@@ -39,7 +39,10 @@ export interface StackRelease {
   readonly outcome: ReleaseOutcome
   /** Why the release did not succeed. */
   readonly reason?: string
-  /** What the deploy warned of, except the notes about its files. Needs feature level 8. */
+  /**
+   * What the deploy warned of, except the notes about its files.
+   * @since 0.8.0
+   */
   readonly warnings?: readonly Note[]
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number
@@ -47,7 +50,10 @@ export interface StackRelease {
   readonly selection?: readonly string[]
   /** The stack ran before it had a history. This release is what the first recorded deploy found, and has that deploy's time. */
   readonly isFound?: boolean
-  /** The mode of its services. Absent for `swarm`, and from managers before 0.8.0. */
+  /**
+   * The mode of its services. Absent for `swarm`.
+   * @since 0.8.0
+   */
   readonly mode?: 'compose'
   /** Compose's name for the project, if the files were read by Compose's rules. */
   readonly project?: string

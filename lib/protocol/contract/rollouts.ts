@@ -81,7 +81,8 @@ export interface ServiceRollouts {
   ): Promise<readonly ServicePlan[]>
   /**
    * Moves the fewest running tasks that spread the service evenly again, replacements first. Resolves with the planned moves,
-   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay. It needs feature level 5.
+   * with `wait: true` once the rebalance has ended. Tasks with data or ports on their nodes stay.
+   * @since 0.5.0
    * @throws ERR_SKEIN_PRECONDITION during a rollout, while tasks start or stop, or if the budget allows no move
    * @throws ERR_SKEIN_NOT_CONVERGED with `wait`, if a move fails or the deadline passes
    * @example

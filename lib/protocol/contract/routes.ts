@@ -26,7 +26,10 @@ export interface PathStep {
   readonly unknown?: boolean
   /** What was found, for a person to read. */
   readonly text: string
-  /** Set for a published port and for a sleeping service, by managers from 0.7.0 on. */
+  /**
+   * Set for a published port and for a sleeping service.
+   * @since 0.7.0
+   */
   readonly reason?: PathStepReason
 }
 

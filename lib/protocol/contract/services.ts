@@ -22,7 +22,8 @@ export interface ReplaceOptions extends WaitingCall {
   /**
    * The services from which to take over the routes and published ports that the new spec uses. The handover is atomic,
    * so no request finds a route missing, and open TCP connections stay with the old service. The call rejects with
-   * ERR_SKEIN_PRECONDITION if it would also replace tasks, or if the service's last rollout is unfinished. Needs feature level 5.
+   * ERR_SKEIN_PRECONDITION if it would also replace tasks, or if the service's last rollout is unfinished.
+   * @since 0.5.0
    */
   readonly takeFrom?: readonly ServiceRef[] | undefined
   /** Writes the spec even if neither a registry nor a node has its new image. Its tasks then fail. Default false. */
@@ -31,7 +32,10 @@ export interface ReplaceOptions extends WaitingCall {
 
 /** Chooses lines from the output of a service's tasks, or from its access log. */
 export interface ServiceLogOptions extends LogSearchOptions {
-  /** Yields one line of JSON for each request by route, instead of the tasks' output. It needs feature level 5. Default false. */
+  /**
+   * Yields one line of JSON for each request by route, instead of the tasks' output. Default false.
+   * @since 0.5.0
+   */
   readonly access?: boolean | undefined
 }
 
@@ -153,13 +157,17 @@ export interface Services extends ServiceRollouts {
   restart(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Stops the service's tasks, and keeps its spec, data and routes. Services that depend on it keep running. With `wait: true`,
-   * resolves once the tasks have exited. Needs feature level 8.
+   * resolves once the tasks have exited.
+   * @since 0.8.0
    * @throws ERR_SKEIN_PRECONDITION if it waits, and a task's node is offline. The stop is stored all the same.
    * @example
    * await cluster.services.stop('web', { wait: true })
    */
   stop(ref: ServiceRef, o?: WaitingCall): Promise<Service>
-  /** Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs. It needs feature level 8. */
+  /**
+   * Starts a stopped service, after its stopped dependencies. With `wait: true`, resolves once it runs.
+   * @since 0.8.0
+   */
   start(ref: ServiceRef, o?: WaitingCall): Promise<Service>
   /**
    * Pauses the service's traffic: every node's proxy queues new requests and connections for `forMs`. The default and maximum is

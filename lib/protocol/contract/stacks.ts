@@ -46,14 +46,16 @@ export interface Stacks {
   plan(source: StackSource, o?: PlanOptions): Promise<StackPlan>
   /**
    * Looks up the stack's tags, and records their digests for a deploy with `pull: 'missing'`. Nothing restarts, and nodes download
-   * an image when its task starts. It needs feature level 8.
+   * an image when its task starts.
+   * @since 0.8.0
    * @example
    * for (const { service, isNew } of await cluster.stacks.pull({ file: 'compose.yaml' })) console.log(service, isNew)
    * @throws ERR_SKEIN_INVALID_STACK, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a registry did not deliver; nothing is recorded)
    */
   pull(source: StackSource, o?: StackPullOptions): Promise<readonly PreparedImage[]>
   /**
-   * Builds the stack's images, and records them for a deploy with `build: 'missing'`. Nothing restarts. It needs feature level 8.
+   * Builds the stack's images, and records them for a deploy with `build: 'missing'`. Nothing restarts.
+   * @since 0.8.0
    * @example
    * await cluster.stacks.build({ file: 'compose.yaml' }, { services: ['web'], pull: true })
    * @throws ERR_SKEIN_INVALID_STACK, ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (a build failed), ERR_SKEIN_TIMEOUT
@@ -61,7 +63,8 @@ export interface Stacks {
   build(source: StackSource, o?: StackBuildOptions): Promise<readonly PreparedImage[]>
   /**
    * Waits for a release that any client has started, and reports as `deploy` does. Aborting this call does not cancel the release.
-   * It needs the role `deployer` and feature level 7.
+   * It needs the role `deployer`.
+   * @since 0.7.0
    * @example
    * const { converged } = await cluster.stacks.follow('shop', { release: 12 })
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the cluster's level is below 7), and the later errors of `deploy`
@@ -87,14 +90,17 @@ export interface Stacks {
   planRollback(name: string, o?: RollbackPlanOptions): Promise<StackPlan>
   /**
    * Stops services, each after those that depend on it, and waits until their tasks have ended. Specs, data and routes stay. A
-   * release in progress is cancelled. It needs feature level 8.
+   * release in progress is cancelled.
+   * @since 0.8.0
    * @example
    * await cluster.stacks.stop('shop', { services: ['web'] })
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_PRECONDITION (the stop is stored, but a task's node is offline)
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_NOT_CONVERGED, ERR_SKEIN_PRECONDITION (the stop is stored, but a task's node is
+   *   offline)
    */
   stop(name: string, o?: StackServicesOptions): Promise<StackServicesResult>
   /**
-   * Starts stopped services and their dependencies, and waits until they run. It needs feature level 8.
+   * Starts stopped services and their dependencies, and waits until they run.
+   * @since 0.8.0
    * @example
    * const { changed } = await cluster.stacks.start('shop')
    * @throws ERR_SKEIN_NOT_FOUND, and as `services.wait`
@@ -109,7 +115,8 @@ export interface Stacks {
   restart(name: string, o?: StackServicesOptions): Promise<StackServicesResult>
   /**
    * Moves a stack in Compose mode to another node, with its volumes and project files, and waits until its services run there.
-   * The data is copied while they run. A repeated call finds the move under way. It needs feature level 8.
+   * The data is copied while they run. A repeated call finds the move under way.
+   * @since 0.8.0
    * @example
    * const { from, files, warnings } = await cluster.stacks.move('shop', 'h2')
    * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_ALREADY_EXISTS (the node has such a volume), ERR_SKEIN_PRECONDITION (the node does not
@@ -117,8 +124,9 @@ export interface Stacks {
    */
   move(name: string, node: string, o?: StackMoveOptions): Promise<StackMove>
   /**
-   * Runs a command once, as `jobs.run` does, in a fresh task of a service as the files define it. The service need not be deployed.
-   * Missing and stopped dependencies are started, and running ones are left alone. It needs feature level 8.
+   * Runs a command once, as `jobs.run` does, in a fresh task of a service as the files define it. The service need not be
+   * deployed. Missing and stopped dependencies are started, and running ones are left alone.
+   * @since 0.8.0
    * @param command Default: the service's own.
    * @example
    * const run = await cluster.stacks.run({ file: 'compose.yaml' }, 'web', ['node', 'migrate.mjs'])
@@ -214,9 +222,15 @@ export interface PlanOptions extends LongCall<StackEvent> {
   readonly shareVolumes?: boolean | undefined
   /** Starts the stopped services that the source names. Without it, they and their dependents may not change. Default false. */
   readonly start?: boolean | undefined
-  /** Routes the networks that this deploy and later ones create, unless they have `x-skein-routed: false`. Needs feature level 9. */
+  /**
+   * Routes the networks that this deploy and later ones create, unless they have `x-skein-routed: false`.
+   * @since 0.9.0
+   */
   readonly routed?: boolean | undefined
-  /** Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`. `compose` needs feature level 7. */
+  /**
+   * Whose defaults the file gets. Default: its `x-skein-mode`, or the stack's current mode, or `swarm`.
+   * @since 0.7.0
+   */
   readonly mode?: StackMode | undefined
   /** With false, uses the images that exist instead of building. `missing` builds only those that the stack lacks. Default true. */
   readonly build?: boolean | 'missing' | undefined
@@ -293,19 +307,34 @@ export interface RollbackPlanOptions extends LongCall<StackEvent> {
 /** The release to which `stacks.rollback` returns, with the conditions and the wait of a deploy. */
 export interface StackRollbackOptions extends RollbackPlanOptions, Pick<DeployOptions, 'wait' | 'ifVersion' | 'confirm'> {}
 
-/** What `stacks.remove` removes, and whether it waits for the tasks to end. All options but `wait` need feature level 8. */
+/** What `stacks.remove` removes, and whether it waits for the tasks to end. */
 export interface RemoveStackOptions extends LongCall<StackEvent> {
   /** With false, does not wait for the end of the last processes. Default true. */
   readonly wait?: boolean | undefined
-  /** Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history. */
+  /**
+   * Removes only these services of one stack, named as in the file or in the cluster. While others stay, so does the history.
+   * @since 0.8.0
+   */
   readonly services?: readonly string[] | undefined
-  /** Keeps the mode, the node, the images and the networks of the option `routed` for the next deploy. Default false. */
+  /**
+   * Keeps the mode, the node, the images and the networks of the option `routed` for the next deploy. Default false.
+   * @since 0.8.0
+   */
   readonly keepSettings?: boolean | undefined
-  /** Keeps those settings, and also the history, secrets and configs. Default false. */
+  /**
+   * Keeps those settings, and also the history, secrets and configs. Default false.
+   * @since 0.8.0
+   */
   readonly keepHistory?: boolean | undefined
-  /** Also deletes the stack's named volumes, or exactly the listed ones, unless another service uses them. Default false. */
+  /**
+   * Also deletes the stack's named volumes, or exactly the listed ones, unless another service uses them. Default false.
+   * @since 0.8.0
+   */
   readonly volumes?: boolean | readonly string[] | undefined
-  /** Called before anything is removed. Unless it returns true, the call rejects with ERR_SKEIN_ABORTED. */
+  /**
+   * Called before anything is removed. Unless it returns true, the call rejects with ERR_SKEIN_ABORTED.
+   * @since 0.8.0
+   */
   readonly confirm?:
     | ((doomed: { readonly services: readonly string[]; readonly volumes: readonly string[] }) => boolean | Promise<boolean>)
     | undefined
@@ -395,7 +424,10 @@ export interface StackPlan extends StackDiff {
 export interface DeployResult extends StackNotes {
   /** The stack's name. */
   readonly stack: string
-  /** The number of the new release. Absent if nothing has changed, and below feature level 5. */
+  /**
+   * The number of the new release. Absent if nothing has changed.
+   * @since 0.5.0
+   */
   readonly release?: number
   /** For a rollback, the release that it restores. */
   readonly rollbackTo?: number

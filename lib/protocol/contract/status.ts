@@ -47,8 +47,8 @@ export interface Status {
    */
   readonly diskStalled?: boolean
   /**
-   * The feature level that all managers support. Newer commands are unavailable until every manager is upgraded. Release 0.1.0
-   * has level 1 and omits the field.
+   * The feature level that all managers support. Newer commands are unavailable until every manager is upgraded.
+   * @since 0.2.0
    */
   readonly level?: number
 }

@@ -125,18 +125,25 @@ export interface Tasks {
    * const exitCode = await cluster.tasks.exec('web.1', ['nginx', '-t'], { onOutput: (stream, data) => process[stream].write(data) })
    */
   exec(ref: string, command: readonly string[], o?: TaskExecOptions): Promise<number>
-  /** Says what is at an absolute path in a running container. It needs feature level 8. @throws ERR_SKEIN_PRECONDITION */
+  /**
+   * Says what is at an absolute path in a running container.
+   * @since 0.8.0
+   * @throws ERR_SKEIN_PRECONDITION
+   */
   statPath(ref: string, path: string, o?: Pick<Call, 'signal'>): Promise<PathStat>
   /**
-   * Yields a tar archive of a file or directory in a running container. The image needs no `tar`. It needs feature level 8.
-   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_BAD_MESSAGE (the archive is cut), ERR_SKEIN_LINK_LOST, ERR_SKEIN_ABORTED
+   * Yields a tar archive of a file or directory in a running container. The image needs no `tar`.
+   * @since 0.8.0
+   * @throws ERR_SKEIN_PRECONDITION, ERR_SKEIN_BUSY, ERR_SKEIN_BAD_MESSAGE (the archive is cut), ERR_SKEIN_LINK_LOST,
+   *   ERR_SKEIN_ABORTED
    * @example
    * for await (const chunk of cluster.tasks.readArchive('web.1', '/etc/nginx')) process.stdout.write(chunk)
    */
   readArchive(ref: string, path: string, o?: Pick<Call, 'signal'>): AsyncIterable<Uint8Array>
   /**
    * Unpacks an uncompressed tar archive into a directory of a running container. After a failure, some files may have been
-   * written. It needs feature level 8.
+   * written.
+   * @since 0.8.0
    * @throws as `readArchive`; ERR_SKEIN_BAD_MESSAGE also for a device, and for an entry that leads outside the directory
    */
   writeArchive(ref: string, dir: string, archive: Uint8Array | AsyncIterable<Uint8Array>, o?: Pick<Call, 'signal'>): Promise<void>

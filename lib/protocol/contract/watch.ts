@@ -18,7 +18,10 @@ export type Kind = 'service' | 'task' | 'node' | 'network' | 'kv'
 
 /** A key in a watch event. Keys store no dates, so both dates are the time of the change, also in `was`. */
 export interface KeyObject extends Meta {
-  /** Absent if the change comes from a manager of release 0.1.0. */
+  /**
+   * The key's value.
+   * @since 0.2.0
+   */
   readonly value?: Uint8Array
 }
 

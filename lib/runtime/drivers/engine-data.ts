@@ -10,7 +10,8 @@ export interface DataPlace {
   readonly source: string
   /** For a snapshot, the index of the copied volume or path within it. Absent for live data. */
   readonly part?: number
-  /** Only this folder of the volume is meant. From feature level 7 it also applies to a path. */
+  // Nodes below feature level 7 apply it only to a volume.
+  /** Only this folder of the volume or path is meant. */
   readonly folder?: string
   /** The image volumes that are mounted inside this volume or path, and are copied with it. */
   readonly inner?: readonly InnerVolume[]
@@ -91,16 +92,21 @@ interface Work {
 export interface DataCalls {
   /** Also sees what the peer's user cannot. An existing volume counts as `data`, unless a `folder` of it is named. */
   lookAtData: [Pick<Work, 'places'>, readonly RootLook[]]
-  /**
-   * Gets the image of a task that is about to come. With `withVolumes`, a node of feature level 6 answers with its VOLUME paths.
-   */
+  // Nodes below feature level 6 do not report the paths.
+  /** Gets the image of a task that is about to come. With `withVolumes`, the node answers with its VOLUME paths. */
   fetchImage: [
     { readonly task: string; readonly spec: ResolvedServiceSpec['task']; readonly withVolumes?: true },
     readonly string[] | null,
   ]
-  /** Measures the volumes and paths by walking all their files. From feature level 6. */
+  /**
+   * Measures the volumes and paths by walking all their files.
+   * @since 0.6.0
+   */
   surveyData: [Pick<Work, 'places'>, DataSurvey]
-  /** Reads all of a copy, and answers why it does not match its checksum, or null. From feature level 6. */
+  /**
+   * Reads all of a copy, and answers why it does not match its checksum, or null.
+   * @since 0.6.0
+   */
   checkCopy: [Pick<Work, 'places'>, string | null]
   /** Lets the holder of the offer read this pass. */
   offerPass: [Work & { readonly pass: number; readonly stillness: Stillness }, DataOffer]
@@ -111,7 +117,10 @@ export interface DataCalls {
   ]
   /** Waits up to a second for the end of the pass. */
   readPass: [{ readonly id: string; readonly pass: number }, PassReport]
-  /** Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional, and from feature level 7. */
+  /**
+   * Asks the sender for how many milliseconds its last pass has paused containers, or 0. Optional.
+   * @since 0.7.0
+   */
   readPause: [{ readonly id: string }, number]
   /** Reading the offer gives the inventory, and writing it takes the changes. */
   offerUpload: [Work & { readonly bytesMax?: number | undefined }, DataOffer]

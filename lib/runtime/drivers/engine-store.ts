@@ -29,7 +29,10 @@ export interface EngineVolume {
   readonly isOnNodeDisk: boolean
   /** A task of this cluster created the volume. */
   readonly isOurs: boolean
-  /** Equal for peers that share an engine. Releases before 0.5.0 send none. */
+  /**
+   * Equal for peers that share an engine.
+   * @since 0.5.0
+   */
   readonly identity?: string
 }
 
@@ -45,7 +48,10 @@ export interface DataFinding {
   readonly isOurs: boolean
   /** The names of the running containers of other tools that mount it writable. */
   readonly writers: readonly string[]
-  /** The services of Compose or Swarm to which those containers belong, as `PROJECT_SERVICE`. Absent before release 0.8.0. */
+  /**
+   * The services of Compose or Swarm to which those containers belong, as `PROJECT_SERVICE`.
+   * @since 0.8.0
+   */
   readonly writingServices?: readonly string[]
 }
 
@@ -57,7 +63,10 @@ export interface SlotVolume {
   readonly service: string
   /** The slot's number. 0 for a global service. */
   readonly slot: number
-  /** The image's VOLUME. Nodes below feature level 6 do not say it. */
+  /**
+   * The image's VOLUME.
+   * @since 0.6.0
+   */
   readonly path?: string
 }
 

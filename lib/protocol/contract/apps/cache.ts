@@ -47,7 +47,8 @@ export interface Caches {
   /** The size limit, and each namespace's memory, hits and evictions. */
   status(o?: Call): Promise<CacheStatus>
   /**
-   * Changes the size limit. A lower limit evicts entries. Needs feature level 8.
+   * Changes the size limit. A lower limit evicts entries.
+   * @since 0.8.0
    * @throws ERR_SKEIN_FORBIDDEN unless the caller is the cluster's admin, ERR_SKEIN_INVALID_OPTION
    * @example
    * await cluster.caches.configure({ cacheBytes: 256 * 1024 ** 2 })

@@ -138,7 +138,8 @@ export interface KV {
   ): Promise<Version>
   /**
    * Resets a key's time to live to `ttlMs` from now, without changing its value or version. Resolves with false if the key does
-   * not exist. Needs feature level 5.
+   * not exist.
+   * @since 0.5.0
    * @example
    * if (!(await cluster.kv.touch('session/42', { ttlMs: 60_000 }))) console.log('the session has ended')
    */

@@ -176,7 +176,8 @@ export interface Duties {
   list(o?: Call): Promise<List<Duty>>
   /**
    * Triggers a cron job now, or after its current run. Resolves when the cluster has stored the request. Requests that wait
-   * together share one run, and the regular schedule is not affected. Needs feature level 5.
+   * together share one run, and the regular schedule is not affected.
+   * @since 0.5.0
    * @throws ERR_SKEIN_NOT_FOUND if no process offers a schedule with this name
    * @example await cluster.duties.run('report')
    */

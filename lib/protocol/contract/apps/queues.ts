@@ -198,9 +198,15 @@ export interface Queues {
   resume(name: string, o?: Call): Promise<void>
   /** Changes the given settings, and leaves the others. */
   configure(name: string, settings: QueueSettings, o?: Call): Promise<void>
-  /** Lists a page of the queue's schedules. Needs feature level 8. */
+  /**
+   * Lists a page of the queue's schedules.
+   * @since 0.8.0
+   */
   schedules(name: string, o?: Call & QueueScheduleFilter): Promise<QueueSchedulePage>
-  /** Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none. Needs feature level 8. */
+  /**
+   * Removes a schedule, and leaves the jobs that it has added. Resolves with false if there is none.
+   * @since 0.8.0
+   */
   unschedule(name: string, id: string, o?: Call): Promise<boolean>
 }
 

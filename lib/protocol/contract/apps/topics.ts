@@ -33,7 +33,7 @@ export interface Subscription<Message = unknown> extends AsyncIterable<Message>,
 export interface Topics {
   /**
    * Sends a message at most once to each subscriber of the topic, also in this process. Resolves when the leader has it.
-   * @param message At most 1 MiB of JSON values, dates and bytes, or 64 KiB below feature level 8. A class instance arrives as its
+   * @param message At most 1 MiB of JSON values, dates and bytes. A class instance arrives as its
    * fields, or as its `toJSON()`.
    * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_BUSY (too many unsent messages), ERR_SKEIN_PRECONDITION (a large message, while a peer
    *   runs an earlier release), and the common errors listed under `Call`

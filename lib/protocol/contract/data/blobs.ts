@@ -36,8 +36,9 @@ export interface Blobs {
   /**
    * Stores a file, given by its path, or bytes. Resolves when two nodes hold them, if there are two. A blob that no service uses
    * is collected after an hour.
-   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_PRECONDITION (below feature
-   *   level 5, or the file changed meanwhile), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ABORTED
+   * @since 0.5.0
+   * @throws ERR_SKEIN_TOO_LARGE, ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_PRECONDITION (the file changed
+   *   meanwhile), ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_ABORTED
    */
   put(source: string | Uint8Array, o?: PutBlobOptions): Promise<SentBlob>
   /** Those of the digests that `put` would have to send. */

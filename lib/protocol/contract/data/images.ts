@@ -58,7 +58,8 @@ export interface Images {
   build(spec: BuildSpec, o?: BuildOptions): Promise<BuiltImage>
   /**
    * Sends an image of this host's Docker engine to the built-in registry. Only missing layers are uploaded.
-   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, no engine, or below feature level 5),
+   * @since 0.5.0
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (the wrong platform, or no engine),
    *   ERR_SKEIN_STORAGE (a full disk), ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_ABORTED
    */
   push(image: string, o?: PushOptions): Promise<StoredImage & { readonly sentBytes: number }>

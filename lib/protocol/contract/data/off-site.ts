@@ -98,7 +98,10 @@ export type BackupEvent =
 export interface BackupRunOptions extends LongCall<BackupEvent> {
   /** Called when a request to the target keeps failing. The backup retries it for up to 15 minutes. */
   readonly onRetry?: ((error: SkeinError) => void) | undefined
-  /** Exempts the backup from retention until it is unpinned. Needs feature level 8. Default false. */
+  /**
+   * Exempts the backup from retention until it is unpinned. Default false.
+   * @since 0.8.0
+   */
   readonly pin?: boolean | undefined
 }
 

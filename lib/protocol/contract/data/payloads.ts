@@ -24,7 +24,10 @@ export interface PayloadSpec {
   readonly data: Uint8Array | string
   /** Key-value labels, by which lists can be filtered. */
   readonly labels?: Readonly<Record<string, string>> | undefined
-  /** Up to 8,192 characters that skein stores and never reads. They are not kept secret. It needs feature level 5. */
+  /**
+   * Up to 8,192 characters that skein stores and never reads. They are not kept secret.
+   * @since 0.5.0
+   */
   readonly note?: string | undefined
 }
 

@@ -31,7 +31,10 @@ export interface VolumeTransfer {
   readonly totalBytes: number
   /** Why it waits or has failed. For a restore that is `done`, other data that a task still lacks. May be empty. */
   readonly reason: string
-  /** `reason` for programs. Absent if that is empty, or if the manager is older than 0.7.0. */
+  /**
+   * `reason` for programs. Absent if that is empty.
+   * @since 0.7.0
+   */
   readonly cause?: TransferReason
   /** Says what the tasks see and the transfer leaves out, such as ACLs. */
   readonly omissions?: readonly string[]
@@ -50,7 +53,10 @@ export interface VolumeTransfer {
     /** The ids of the older copies that are deleted when this one is complete. */
     readonly displaces: readonly string[]
   }
-  /** How long a copy has paused the tasks. Absent if none was paused, and below feature level 7. */
+  /**
+   * How long a copy has paused the tasks. Absent if none was paused.
+   * @since 0.7.0
+   */
   readonly pausedMs?: number
   /** What a restore over existing data is copying now. */
   readonly leg?: RestoreLeg

@@ -35,7 +35,8 @@ export interface Volume {
    */
   readonly binding?: 'loose' | 'database'
   /**
-   * The disk space that the data took at its last measurement. Absent until then, for network storage, and below feature level 6.
+   * The disk space that the data took at its last measurement. Absent until then, and for network storage.
+   * @since 0.6.0
    */
   readonly sizeBytes?: number
   /** When the newest copy was taken whose node is not down. */
@@ -75,7 +76,8 @@ export interface Volumes extends VolumeTransfers {
   /** Lists the volumes and bound paths, with their nodes and services. `loose` adds the slots' own volumes that hold no task. */
   list(o?: Call & { readonly loose?: boolean | undefined }): Promise<List<Volume>>
   /**
-   * Previews what an operation would do to the data of running services, except for data that it keeps. Needs feature level 8.
+   * Previews what an operation would do to the data of running services, except for data that it keeps.
+   * @since 0.8.0
    * @throws ERR_SKEIN_NOT_FOUND
    */
   plan(operation: DataOperation, o?: DataPlanCall): Promise<readonly DataFate[]>

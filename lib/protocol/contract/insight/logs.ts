@@ -38,13 +38,22 @@ export interface LogLine {
 
 /** With `grep`, `until` or `head`, the call is a search: it yields the newest 10,000 matches, and `tail` counts over all tasks together. */
 export interface LogSearchOptions extends LogOptions {
-  /** Only lines that contain this text, of at most 256 characters. It is no regular expression. Needs feature level 5. */
+  /**
+   * Only lines that contain this text, of at most 256 characters. It is no regular expression.
+   * @since 0.5.0
+   */
   readonly grep?: string | undefined
   /** `grep` matches upper and lower case alike. Default false. */
   readonly ignoreCase?: boolean | undefined
-  /** Leaves out newer lines. It does not go with `follow`. Needs feature level 5. */
+  /**
+   * Leaves out newer lines. It does not go with `follow`.
+   * @since 0.5.0
+   */
   readonly until?: Date | undefined
-  /** The number of oldest lines to return. It does not go with `tail`, `follow` or `access`. Needs feature level 6. */
+  /**
+   * The number of oldest lines to return. It does not go with `tail`, `follow` or `access`.
+   * @since 0.6.0
+   */
   readonly head?: number | undefined
   /** A match of `grep` brings the whole stack trace that it begins or is part of. Default false. */
   readonly traces?: boolean | undefined

@@ -30,7 +30,10 @@ export interface RootLook {
   readonly identity: string
   /** The owner, permissions and kind of contents of its top directory or file. */
   readonly top?: Top
-  /** The size of a directory's file system. From feature level 7. */
+  /**
+   * The size of a directory's file system.
+   * @since 0.7.0
+   */
   readonly diskBytes?: number
 }
 
