@@ -4,10 +4,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import t from 'tap'
+import ts from 'typescript'
 import { parseStack } from '../lib/features/stacks/compose/stack.js'
 import { splitWords } from '../lib/features/stacks/compose/values/words.js'
 import { buildProgram } from '../lib/frontends/cli/program.js'
-import { blocks, documents, page, read, root } from './documents.js'
+import { blocks, documents, handWrittenPages, page, read, root } from './documents.js'
 import { fakeWorld, run } from './frontends/cli/fake-world.js'
 
 /** Runs a block of a page inside the package, so that it resolves by its own name, as it does for a user. */
@@ -18,17 +19,6 @@ function runBlock(t: { teardown(act: () => void): void }, name: string, code: st
   writeFileSync(`${dir}/block.mjs`, code)
   return spawnSync(process.execPath, [`${dir}/block.mjs`], { encoding: 'utf8', timeout: 50_000 })
 }
-
-t.test("the README's commands for servers are those that the shop's tutorial runs", async (t) => {
-  const lines = blocks(read('README.md'), 'console')
-    .find((code) => code.includes('server add'))
-    ?.trim()
-    .split('\n')
-  t.same(
-    lines?.filter((line) => !page('start/shop').includes(line)),
-    ['$ skein dashboard'],
-  )
-})
 
 t.test('the code of clusters.md restarts a peer as the same node', { timeout: 60_000 }, async (t) => {
   const [code] = blocks(page('guides/clusters'), 'js')
@@ -65,6 +55,40 @@ t.test('every JavaScript block parses', async (t) => {
       t.equal(status, 0, `${path} ${stderr}`)
     }
   }
+})
+
+/** What a block may use without declaring it. test/toolchains/recipes.test.ts also compiles the blocks with the real frameworks. */
+const ambientTypes = `declare const peer: import('skein').Peer, cluster: import('skein').Cluster
+declare const app: { get<T>(token: symbol): T; useWebSocketAdapter(adapter: object): void }
+declare module '*/skein.module.js' { const PEER: symbol }
+declare module '*/database.module.js' { class Database { bill(invoice: number): Promise<void> }; class DatabaseModule {} }
+declare module '@nestjs/common' {
+  const Global: Function, Inject: Function, Module: Function
+  interface OnApplicationBootstrap {}
+  interface OnApplicationShutdown {}
+  interface OnModuleDestroy {}
+}
+declare module '@nestjs/platform-socket.io' {
+  class IoAdapter { constructor(app: object); createIOServer(port: number, options?: object): unknown }
+}`
+
+t.test('every TypeScript block of the manual type-checks', { timeout: 120_000 }, async (t) => {
+  const { openProgram } = await import(new URL('../../scripts/reference/program.mjs', import.meta.url).href)
+  const samples = handWrittenPages().flatMap((path) =>
+    blocks(read(path), 'ts').map((code, at) => [join(root, `${path}.${at}.mts`), code] as const),
+  )
+  const broken = join(root, 'broken.mts')
+  const texts = new Map(samples)
+  texts.set(join(root, 'ambient.d.ts'), ambientTypes)
+  texts.set(broken, "import type { Missing } from 'skein/queue'")
+  const program: ts.Program = openProgram(texts, undefined, { experimentalDecorators: true })
+  const errorsOf = (path: string) =>
+    ts
+      .getPreEmitDiagnostics(program, program.getSourceFile(path))
+      .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'))
+  t.not(samples.length, 0)
+  for (const [path] of samples) t.strictSame(errorsOf(path), [], path)
+  t.match(errorsOf(broken), [/no exported member 'Missing'/], 'a wrong import is noticed')
 })
 
 t.test('every skein command in a shell block exists, and so do its long flags', async (t) => {

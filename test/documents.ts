@@ -11,6 +11,11 @@ export const documents = [
   'bench/RESULTS.md',
 ].filter((path) => path.endsWith('.md'))
 
+/** The manual without the pages that `npm run reference` writes. */
+export function handWrittenPages(): string[] {
+  return documents.filter((path) => path.startsWith('docs/') && !/^# .*\n\n<!-- Generated /.test(read(path)))
+}
+
 export function read(path: string): string {
   return readFileSync(join(root, path), 'utf8')
 }

@@ -1,5 +1,6 @@
 /** Compares the prose of the documents with names and limits in the code. */
 import { existsSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Command } from 'commander'
 import t from 'tap'
 import { sessionlessMs } from '../lib/control/dispatcher/node-verdicts.js'
@@ -14,7 +15,7 @@ import { raftMetricsOf } from '../lib/peer/status/raft-metrics.js'
 import { commandBytesMax } from '../lib/protocol/store/command-codec.js'
 import { keyBytesMax, valueBytesMax } from '../lib/protocol/store/nouns/kv/ops.js'
 import type { RaftRunnerMetrics } from '../lib/raft/index.js'
-import { documents, page, read, root } from './documents.js'
+import { documents, handWrittenPages, page, read, root } from './documents.js'
 import { fakeWorld } from './frontends/cli/fake-world.js'
 
 t.test('metrics.md names every metric, and no other, in both ways to write it', { timeout: 60_000 }, async (t) => {
@@ -81,18 +82,52 @@ t.test('every source file that the design documents name exists', async (t) => {
   for (const path of named) t.ok(existsSync(`${root}/lib/${path}`) || existsSync(`${root}/lib/${path}.ts`), path)
 })
 
-t.test('README.md and ARCHITECTURE.md stay within their word limits', async (t) => {
-  for (const [path, wordsMax] of Object.entries({ 'README.md': 1_300, 'ARCHITECTURE.md': 1_500 })) {
-    const words = read(path).trim().split(/\s+/).length
-    t.ok(words <= wordsMax, `${path} has ${words} words; the limit is ${wordsMax}`)
+t.test('the documents stay within their word limits', async (t) => {
+  const limits = [
+    { name: 'README.md', paths: ['README.md'], wordsMax: 1_300 },
+    { name: 'ARCHITECTURE.md', paths: ['ARCHITECTURE.md'], wordsMax: 1_500 },
+    { name: 'the guides', paths: documents.filter((path) => path.startsWith('docs/guides/')), wordsMax: 80_000 },
+    { name: 'the hand-written manual', paths: handWrittenPages(), wordsMax: 132_000 },
+  ]
+  for (const { name, paths, wordsMax } of limits) {
+    const words = paths.map(read).join('\n').trim().split(/\s+/).length
+    t.ok(words <= wordsMax, `${name}: ${words} words; the limit is ${wordsMax}`)
   }
 })
 
-t.test('the guides stay within their word limit', async (t) => {
-  const wordsMax = 98_000
-  const guides = documents.filter((path) => path.startsWith('docs/guides/'))
-  const words = guides.map(read).join('\n').trim().split(/\s+/).length
-  t.ok(words < wordsMax, `the guides have ${words} words; they must stay below ${wordsMax}`)
+/** The releases and numbered feature levels that a page names, outside `@since` and sections about stored formats. */
+function releasesIn(text: string): string[] {
+  const prose = text
+    .replace(/^#+ The format of .*\n(?:(?!#).*\n)*/gm, '')
+    .replace(/(?:Since|@since) \d+\.\d+\.\d+(?=\.?(?: \||$))/gm, '')
+    .replace(/\]\([^)]*\)/g, '')
+  return prose.match(/(?<![\d.])0\.\d+\.\d+(?!\.?\d)|\b(?:skein|release) \d+\.\d+|\blevels?\s+\d+/gi) ?? []
+}
+
+t.test('only the upgrade guide, the formats and @since name a release or a feature level', async (t) => {
+  const exempt = ['docs/guides/upgrade.md', 'docs/reference/backup-format.md']
+  for (const path of documents.filter((each) => /^(README|SECURITY|docs\/)/.test(each) && !exempt.includes(each))) {
+    // The spec reference has its `@since` in a column.
+    const text = path === 'docs/reference/spec.md' ? read(path).replace(/\| [\d.]+ \|/g, '|') : read(path)
+    t.strictSame(releasesIn(text), [], path)
+  }
+  t.strictSame(releasesIn('Since 0.7.0, it needs [feature level](upgrade.md) 7.'), ['0.7.0', 'level 7'])
+  t.strictSame(releasesIn('It listens on 0.0.0.0 or 127.0.0.1 within 0.5 s. Since 0.7.0.'), [])
+})
+
+t.test('each preview of stability.md says so in its guide', async (t) => {
+  const features = page('reference/stability').match(/^\| \[.*(?=\| preview \|)/gm) ?? []
+  const guides = features.join().match(/(?<=\]\()[^)#]+/g) ?? []
+  t.not(guides.length, 0)
+  for (const guide of guides) t.ok(/\[previews?\]\([^)]*stability\.md/.test(read(join('docs/reference', guide))), guide)
+})
+
+t.test('the indexes of examples/ and test/ list all that is there, and nothing else', async (t) => {
+  for (const dir of ['examples', 'test']) {
+    const listed = read(`${dir}/README.md`).match(/(?<=^\| [[`])[\w.-]+/gm) ?? []
+    const present = readdirSync(join(root, dir)).filter((name) => name !== 'README.md' && !name.startsWith('.'))
+    t.strictSame(listed.toSorted(), present.toSorted(), `${dir}/README.md`)
+  }
 })
 
 t.test('the verb that CONTRIBUTING.md shows stands in three files, as it is printed', async (t) => {

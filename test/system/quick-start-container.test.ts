@@ -1,6 +1,6 @@
-/** Runs the README's quick start with a container as written. The lab has no Docker Hub, so busybox stands in for nginx. */
+/** Runs docs/start/container.md as written. The lab has no Docker Hub, so busybox stands in for nginx. */
 import t from 'tap'
-import { read } from '../documents.js'
+import { page } from '../documents.js'
 import { enterLab } from '../support/engine.js'
 import { consoleBlocks, skip, terminalsOf } from './terminals.js'
 
@@ -8,8 +8,7 @@ const lab = await enterLab()
 t.setTimeout(300_000)
 
 t.test('the quick start with a container answers, and leaves nothing in the engine', { skip, timeout: 300_000 }, async (t) => {
-  const [, section = ''] = /## Quick start with a container\n(.*?)\n## /s.exec(read('README.md')) ?? []
-  const [first = '', second = ''] = consoleBlocks(section)
+  const [first = '', second = ''] = consoleBlocks(page('start/container'))
   const engine = await lab.sharedEngine()
   await engine.importBusybox('nginx:latest', {
     files: { '/www/index.html': 'served by the container\n' },

@@ -33,17 +33,16 @@ async function openTerminal(t: Test): Promise<{ terminals: Record<string, Termin
   return { terminals: { '': terminal }, dir }
 }
 
-t.test("the README's first program moves its task to another peer", options, async (t) => {
-  const [, section = ''] = /## A cluster in one file\n(.*?)```text/s.exec(read('README.md')) ?? []
+t.test("the README's program moves its task to another peer", options, async (t) => {
+  const [, section = ''] = /## Installation\n(.*?)```text/s.exec(read('README.md')) ?? []
   const transcript = await follow(t, section, { ...(await openTerminal(t)), varying: [/\b[abc]\b/g] })
   const [first, second] = transcript.at(-1)?.[1].match(/\b[abc]\b/g) ?? []
   t.not(first, second)
 })
 
-t.test("the README's app shares its jobs among three copies, which end on SIGTERM", options, async (t) => {
+t.test('queue.md: three instances share their jobs, and exit on SIGTERM', options, async (t) => {
   const ports = [await freePort(), await freePort(), await freePort()]
-  const [, section = ''] = /## An app that clusters itself\n(.*?)\n## /s.exec(read('README.md')) ?? []
-  const text = section.replace(/\b700([123])\b/g, (_, number) => String(ports[number - 1]))
+  const text = page('start/queue').replace(/\b700([123])\b/g, (_, number) => String(ports[number - 1]))
   const { terminals, dir } = await openTerminal(t)
   await follow(t, text, { terminals, varying: [/mail \S+/g] })
   await terminals['']?.type('wait')

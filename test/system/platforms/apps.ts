@@ -1,11 +1,11 @@
 /** The apps that run on each platform. */
 import type { Test } from 'tap'
-import { read } from '../../documents.js'
+import { blocks, page } from '../../documents.js'
 import { eventually } from '../../support/engine.js'
 import type { Platform, Run } from './platforms.js'
 
-export async function testReadmeApp(t: Test, platform: Platform): Promise<void> {
-  platform.write({ 'app.mjs': /`app\.mjs`:\n\n```js\n(.*?)```/s.exec(read('README.md'))?.[1] ?? '' })
+export async function testQueueApp(t: Test, platform: Platform): Promise<void> {
+  platform.write({ 'app.mjs': blocks(page('start/queue'), 'js')[0] ?? '' })
   const { output: token } = await platform.skein('token', 'new')
   const env = { SKEIN_JOIN: `skein://${token}@127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003` }
   const all: Run[] = []

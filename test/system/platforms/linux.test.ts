@@ -1,18 +1,18 @@
 import t from 'tap'
 import { enterLab } from '../../support/engine.js'
-import { testReadmeApp, testRestart } from './apps.js'
+import { testQueueApp, testRestart } from './apps.js'
 import { lacks, onArm64, onBareRoot } from './platforms.js'
 
 const lab = await enterLab()
 const timeout = 600_000
 t.setTimeout(timeout)
 
-t.test("the README's app runs on a read-only root that holds only Node", { timeout }, async (t) => {
+t.test('the app of queue.md runs on a read-only root that holds only Node', { timeout }, async (t) => {
   const bare = onBareRoot(lab)
   const probe = "[process.getuid(), fs.existsSync('/bin/sh'), fs.existsSync('/tmp'), fs.existsSync('/etc')].join()"
   t.equal((await bare.node(['-p', probe]).done).output, '65532,false,false,false')
   t.match((await bare.node(['-e', "fs.writeFileSync('file', '')"]).done).output, 'EROFS')
-  await testReadmeApp(t, bare)
+  await testQueueApp(t, bare)
 })
 
 t.test('a peer on arm64 locks its directory and keeps its keys', { timeout, skip: lacks('arm64') }, (t) =>

@@ -5,7 +5,7 @@ import t from 'tap'
 import { read } from '../../documents.js'
 import { enterLab } from '../../support/engine.js'
 import { upInLab } from '../../support/lab-peer.js'
-import { testReadmeApp, testRestart } from './apps.js'
+import { testQueueApp, testRestart } from './apps.js'
 import { lacks, onWindows, type Platform } from './platforms.js'
 
 const lab = await enterLab()
@@ -55,7 +55,7 @@ secrets: { password: { file: .\API\Secrets\PASSWORD } }
   'api/secrets/password': 'not for the archive',
 }
 
-t.test("the README's app runs", { timeout, skip }, (t) => testReadmeApp(t, windows))
+t.test('the app of queue.md runs', { timeout, skip }, (t) => testQueueApp(t, windows))
 
 t.test('a peer locks its directory and keeps its keys, with and without a drive in the path', { timeout, skip }, async (t) => {
   for (const dir of ['C:\\José Ω\\state', '/data/skein']) await testRestart(t, windows, 'win32/x64', dir)
