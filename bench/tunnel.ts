@@ -9,8 +9,8 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { payloadBytesMax } from '../lib/runtime/ingress/proxy/tunnel/frames.js'
 import { acceptTunnel, dialTunnel } from '../lib/runtime/ingress/proxy/tunnel/handshake.js'
-import { windowBytes } from '../lib/runtime/ingress/proxy/tunnel/stream.js'
 import { type OpenRequest, Tunnel, type TunnelUser } from '../lib/runtime/ingress/proxy/tunnel/tunnel.js'
+import { initialWindowBytes } from '../lib/runtime/ingress/proxy/tunnel/window.js'
 import { machine, median, print, type Row, readArguments, toTell } from './report.js'
 
 /** Resolves with a stream once the other end has accepted it. The task `echo` returns what it gets, and `sink` drops it. */
@@ -107,9 +107,9 @@ function ownMultiplexer([near, far]: readonly [Socket, Socket]): Open {
   }
 }
 
-/** With the tunnel's window and frame size, and no limit on the connection as a whole. */
+/** With the tunnel's initial window and frame size, and no limit on the connection as a whole. */
 async function http2Multiplexer([near, far]: readonly [Socket, Socket]): Promise<Open> {
-  const options = { settings: { initialWindowSize: windowBytes, maxFrameSize: payloadBytesMax }, maxSessionMemory: 1_000 }
+  const options = { settings: { initialWindowSize: initialWindowBytes, maxFrameSize: payloadBytesMax }, maxSessionMemory: 1_000 }
   const server = performServerHandshake(far, options).on('stream', (stream, headers) => {
     stream.respond({ ':status': 200 }, { sendDate: false } as object)
     serve(JSON.parse(String(headers.open)), stream)

@@ -4,7 +4,9 @@ import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { deferred } from '../../base/async/deferred.js'
+import { hostShare } from '../drivers/host-share.js'
 import { type Call, callOn, openChannel, type Port } from './channel.js'
+import { heapFlagsFor } from './heap-flags.js'
 import type { ProxyCalls } from './proxy/lifetime.js'
 import type { PeerCalls, ProxyIdentity } from './proxy/node-proxy.js'
 
@@ -22,15 +24,16 @@ export interface StartedProxy {
 
 /** Without this, glibc returns the read buffers to the kernel after each collection, and page faults double the cost of a byte. */
 const allocatorSettings = { MALLOC_TRIM_THRESHOLD_: String(64 * 1024 * 1024) }
-/** V8 would keep the young generation small, and collect it often. 16 MiB saves a quarter of a request's processor time. */
-const heapFlag = '--min-semi-space-size=16'
+/** Chosen at the first start, because the choice runs a process. */
+let heapFlags: readonly string[] | undefined
 
 export function startProxy(identity: ProxyIdentity, peer: PeerCalls, { isKept = false } = {}): StartedProxy {
   const program = findProgram()
   if (program === undefined) return startInProcess(identity, peer)
   // The app's preloads and inspector port are not for the proxy. Extra authorities would cost it 50 ms, so forward auth reads them.
   const { NODE_OPTIONS: _, NODE_EXTRA_CA_CERTS: authorities, ...env } = process.env
-  const child = spawn(process.execPath, [heapFlag, program, JSON.stringify(identity)], {
+  heapFlags ??= heapFlagsFor(process.execPath, hostShare().memoryBytes)
+  const child = spawn(process.execPath, [...heapFlags, program, JSON.stringify(identity)], {
     env: { ...allocatorSettings, ...env, SKEIN_PROXY_CA_CERTS: authorities },
     stdio: ['ignore', 'ignore', isKept ? 'ignore' : 'inherit', 'ipc'],
     detached: isKept,

@@ -5,8 +5,8 @@ import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import { frame, headerOf, payloadBytesMax } from '../../../lib/runtime/ingress/proxy/tunnel/frames.js'
-import { windowBytes } from '../../../lib/runtime/ingress/proxy/tunnel/stream.js'
 import { Tunnel, type TunnelUser } from '../../../lib/runtime/ingress/proxy/tunnel/tunnel.js'
+import { budgetBytes, initialWindowBytes, windowBytesMax } from '../../../lib/runtime/ingress/proxy/tunnel/window.js'
 
 const requestFor = (task: string) => ({ task, port: { protocol: 'tcp' }, isLastResort: false }) as const
 
@@ -51,16 +51,16 @@ async function echoes(tunnel: Tunnel, size: number): Promise<boolean> {
 
 t.test('streams from both ends carry their own bytes', async (t) => {
   const { near, far } = pair()
-  const sizes = [0, 1, payloadBytesMax, payloadBytesMax + 1, windowBytes, 5 * windowBytes + 3]
+  const sizes = [0, 1, payloadBytesMax, payloadBytesMax + 1, initialWindowBytes, 5 * initialWindowBytes + 3]
   t.notOk((await Promise.all(sizes.flatMap((size) => [echoes(near, size), echoes(far, size)]))).includes(false))
 })
 
 t.test('a stream that nobody reads holds one window and delays no other stream', async (t) => {
   const { near, seen } = pair()
   const unread = await open(near, 'deaf')
-  unread.write(Buffer.alloc(10 * windowBytes))
-  t.ok(await echoes(near, 4 * windowBytes))
-  t.equal(seen.served[0]?.readableLength, windowBytes)
+  unread.write(Buffer.alloc(10 * initialWindowBytes))
+  t.ok(await echoes(near, 4 * initialWindowBytes))
+  t.equal(seen.served[0]?.readableLength, initialWindowBytes)
 })
 
 t.test('a refusal and the loss of the tunnel are errors, not ends', async (t) => {
@@ -83,7 +83,7 @@ t.test('a malformed frame closes the tunnel and is counted', async (t) => {
     'short credit': [opening, framed(frame.credit, '')],
     'past the window': [
       opening,
-      ...Array<Buffer>(windowBytes / payloadBytesMax + 1).fill(framed(frame.data, 'x'.repeat(payloadBytesMax))),
+      ...Array<Buffer>(initialWindowBytes / payloadBytesMax + 1).fill(framed(frame.data, 'x'.repeat(payloadBytesMax))),
     ],
   }
   for (const [name, frames] of Object.entries(cases)) {
@@ -107,4 +107,37 @@ t.test('only ticks without an answer count against the other end', async (t) => 
   t.equal(await afterTicks(10), 0)
   right.pause()
   t.equal(await afterTicks(10), 9)
+})
+
+t.test('a thousand readers that stall after fast transfers stay within the budget', async (t) => {
+  // While time stands still, every transfer counts as fast.
+  Object.defineProperty(performance, 'now', { value: () => 0, configurable: true })
+  try {
+    const { near, seen } = pair()
+    const data = Buffer.alloc(4 * windowBytesMax)
+    const unreadAfter = async (bytes: number): Promise<number> => {
+      const sender = await open(near, 'deaf')
+      const reader = seen.served.at(-1)!
+      let leftBytes = bytes
+      reader.on('data', ({ length }: Buffer) => {
+        leftBytes -= length
+        if (leftBytes <= 0) reader.pause()
+      })
+      sender.write(data)
+      await once(reader, 'pause')
+      await echoes(near, 1) // follows all frames that were under way
+      return reader.readableLength
+    }
+    let excessBytes = 0
+    for (let count = 0; count < 1_000; count++) {
+      const unread = await unreadAfter(count < 30 ? 2 * windowBytesMax : 2 * initialWindowBytes)
+      excessBytes += Math.max(0, unread - initialWindowBytes - 2 * payloadBytesMax)
+    }
+    t.ok(excessBytes > budgetBytes / 2 && excessBytes <= budgetBytes, `${excessBytes} bytes beyond the initial windows`)
+    t.ok(await echoes(near, windowBytesMax))
+    for (const reader of seen.served.splice(0)) reader.destroy()
+    t.ok((await unreadAfter(2 * windowBytesMax)) > windowBytesMax / 2, 'closed streams return their share')
+  } finally {
+    Reflect.deleteProperty(performance, 'now')
+  }
 })

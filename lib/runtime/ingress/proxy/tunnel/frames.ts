@@ -10,7 +10,7 @@ export const frame = {
   end: 4,
   /** Refuses or aborts a stream. The payload is the reason. */
   reset: 5,
-  /** The receiver has consumed this many bytes, given as a 32-bit number. */
+  /** The other end may send this many more bytes, given as a 32-bit number. */
   credit: 6,
   ping: 7,
   pong: 8,

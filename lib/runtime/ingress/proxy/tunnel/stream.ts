@@ -1,9 +1,7 @@
 import { Duplex } from 'node:stream'
 import type { Protocol } from '../../../../model/traffic/port.js'
 import { frame, headerBytes, payloadBytesMax } from './frames.js'
-
-/** Unconsumed bytes that a stream may have in flight. More is faster between distant nodes; less makes slow clients cheaper. */
-export const windowBytes = 256 * 1024
+import { initialWindowBytes, type ReceiveWindow } from './window.js'
 
 type Done = (error?: Error | null) => void
 
@@ -13,15 +11,15 @@ type Done = (error?: Error | null) => void
  */
 export class TunnelStream extends Duplex {
   readonly #send: (type: number, payload?: Buffer) => void
-  #creditBytes = windowBytes
-  /** Bytes received since the last credit was sent. */
-  #owedBytes = 0
+  readonly #window: ReceiveWindow
+  #creditBytes = initialWindowBytes
   #blocked: (() => void) | undefined
   #isReset = false
   #hasAllData = false
 
-  constructor(protocol: Protocol, send: (type: number, payload?: Buffer) => void) {
+  constructor(protocol: Protocol, window: ReceiveWindow, send: (type: number, payload?: Buffer) => void) {
     super({ objectMode: protocol === 'udp' })
+    this.#window = window
     this.#send = send
     this.on('error', () => undefined) // users react to `close`
   }
@@ -49,9 +47,8 @@ export class TunnelStream extends Duplex {
   }
 
   #receiveData(payload: Buffer): void {
-    if (this.#owedBytes >= windowBytes) throw new RangeError('a stream exceeded its window')
     // Headers count, so that empty datagrams are bounded too.
-    this.#owedBytes += headerBytes + payload.length
+    this.#window.receive(headerBytes + payload.length)
     // A payload that has to wait is copied. As a view it would keep the whole chunk of the socket in memory.
     if (this.push(this.readableFlowing === true ? payload : Buffer.from(payload))) this._read()
   }
@@ -64,10 +61,9 @@ export class TunnelStream extends Duplex {
   }
 
   override _read(): void {
-    if (this.#owedBytes < windowBytes / 2) return
+    if (!this.#window.isCreditDue) return
     const credit = Buffer.allocUnsafe(4)
-    credit.writeUInt32BE(this.#owedBytes)
-    this.#owedBytes = 0
+    credit.writeUInt32BE(this.#window.takeCredit(performance.now()))
     this.#send(frame.credit, credit)
   }
 

@@ -5,6 +5,7 @@ import type { PortRef } from '../../../discovery/index.js'
 import type { Carries } from '../../destination.js'
 import { FrameReader, frame, headerOf } from './frames.js'
 import { TunnelStream } from './stream.js'
+import { ReceiveWindow, TunnelPath } from './window.js'
 
 export interface OpenRequest {
   readonly task: string
@@ -46,6 +47,7 @@ export class Tunnel {
   readonly #socket: Duplex
   readonly #user: TunnelUser
   readonly #streams = new Map<number, TunnelStream>()
+  readonly #path = new TunnelPath()
   /** The dialler uses odd ids and the listener even ids. */
   #nextId: number
   #quietTicks = 0
@@ -93,7 +95,7 @@ export class Tunnel {
     if (this.unansweredTicks > 0) this.unansweredTicks++
     else if (this.#quietTicks > (this.#streams.size > 0 ? 1 : idleProbeTicks)) {
       this.unansweredTicks = 1
-      this.#send(frame.ping, 0)
+      this.#ping()
     }
   }
 
@@ -107,16 +109,33 @@ export class Tunnel {
     for (const stream of this.#streams.values()) stream.orphan()
   }
 
+  #ping(): void {
+    this.#path.pingSent(performance.now())
+    this.#send(frame.ping, 0)
+  }
+
+  #receivePong(): void {
+    this.#path.pongReceived(performance.now())
+    if (this.#path.needsPing) this.#ping()
+  }
+
   #add(id: number, { protocol }: PortRef): TunnelStream {
-    const stream = new TunnelStream(protocol, (type, payload) => this.#send(type, id, payload))
+    if (this.#path.needsPing) this.#ping()
+    // Datagrams are better dropped than queued, so their window stays small.
+    const window = new ReceiveWindow(this.#path, { canGrow: protocol === 'tcp' })
+    const stream = new TunnelStream(protocol, window, (type, payload) => this.#send(type, id, payload))
     this.#streams.set(id, stream)
-    return stream.on('close', () => this.#streams.delete(id))
+    return stream.on('close', () => {
+      this.#streams.delete(id)
+      window.close()
+    })
   }
 
   /** Unknown types are ignored, so that a later release can add some. */
   #receive(type: number, id: number, payload: Buffer): void {
     if (type === frame.open) this.#serve(id, payload)
     else if (type === frame.ping) this.#send(frame.pong, 0)
+    else if (type === frame.pong) this.#receivePong()
     else if (type === frame.draining) this.#user.notice(payload.toString(), 'draining')
     else if (type === frame.unhealthy) this.#user.notice(payload.toString(), 'unhealthy')
     else if (type === frame.closeStreams) this.#user.notice(payload.toString(), 'closeStreams')
