@@ -6,6 +6,7 @@ import { openCanaryOf } from '../../lib/model/tasks/canary.js'
 import { isOpen } from '../../lib/model/tasks/reports.js'
 import { taskId } from '../../lib/model/tasks/task.js'
 import { placementSteps } from '../../lib/scheduler/index.js'
+import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { disturbances } from './disturbances.js'
 import { judgeDecision, judgeState, judgeWait, notePassed } from './properties.js'
 import type { Scope } from './scopes.js'
@@ -73,7 +74,7 @@ export class Stepper {
       const [silence, before] = [silenceOf(s), inputsOf(s)]
       const wakeAtMs = Math.min(
         carryOut(s, s.scope.hasMigration ? planJobRuns(tables, { nowMs, wallMs: nowMs }) : []),
-        carryOut(s, this.#planServices(tables, nowMs, silence)),
+        carryOut(s, checkingSkipped(this.#planServices(tables, nowMs, silence))),
         carryOut(s, s.allLive.some(({ node }) => node === undefined) ? placementSteps(tables, nowMs) : []),
         carryOut(s, mayReap(s) ? planReaping(tables, nowMs, silence) : []),
       )
@@ -82,6 +83,16 @@ export class Stepper {
     }
     judgeState(s)
   }
+}
+
+function checkingSkipped(plan: Iterable<PlanStep>): readonly PlanStep[] {
+  let missed: string | undefined
+  using _check = checkSkippedPlans((message) => {
+    missed = message
+  })
+  const steps = [...plan]
+  if (missed !== undefined) throw new Violation(missed)
+  return steps
 }
 
 /** Changes unless a pass has only recorded a rollout's reason or deadline. */

@@ -1,5 +1,6 @@
 /** Plays one case in virtual time. The same case always gives the same story. */
 import { seededRandom } from '../../lib/base/random.js'
+import { checkSkippedPlans } from '../control/orchestrator/rollout/skipped-plans.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
 import { withCollectableSignals } from '../drill/simulated/signals.js'
 import { type Case, seedOf } from './case.js'
@@ -37,6 +38,7 @@ export async function play(given: Case): Promise<Played> {
   const { judge, time, story } = world
   for (const keys of await clusterKeys(1)) found(world, keys, seededRandom(1))
   const escaped = (error: unknown): void => judge.escaped(error)
+  using _check = checkSkippedPlans((text) => judge.finds({ promise: 'settling', text }))
   process.on('unhandledRejection', escaped)
   try {
     const broken = await withCollectableSignals(() =>

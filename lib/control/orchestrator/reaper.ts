@@ -26,6 +26,7 @@ export const missedForMs = 60 * 60_000
 export function* planReaping(view: View, nowMs: number, silence: Silence = noSilence): Generator<PlanStep, void> {
   const history = view.cluster?.settings.taskHistory ?? defaultClusterSettings.taskHistory
   for (const id of Array.from(view.services(), (service) => service.id)) {
+    if (!hasSlotsToTidy(view, id, history)) continue
     const service = view.service(id)
     const spec = service && view.spec(id, service.specVersion)
     if (service === undefined || spec === undefined) continue
@@ -58,6 +59,12 @@ function slotsToTidy(view: View, service: string, history: number): Iterable<num
   const { eventful, histories } = view.taskCounts(service)
   const crowded = [...histories].filter(([length]) => length > history)
   return crowded.length === 0 ? eventful : new Uint32Array([...eventful, ...crowded.flatMap(([, slots]) => [...slots])]).sort()
+}
+
+function hasSlotsToTidy(view: View, service: string, history: number): boolean {
+  const { eventful, histories } = view.taskCounts(service)
+  for (const length of histories.keys()) if (length > history) return true
+  return eventful.size > 0
 }
 
 function removal(tasks: readonly Task[]): PlanStep {

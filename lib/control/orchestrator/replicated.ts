@@ -28,6 +28,7 @@ import type { RolloutContext } from './rollout/context.js'
 import { planDrains, strandedOps } from './rollout/drain.js'
 import { planProof } from './rollout/proof.js'
 import { type Moves, nextMoves, noMoves } from './rollout/replacement.js'
+import { isResting, skippedPlans } from './rollout/resting-service.js'
 import { Tally } from './rollout/tally.js'
 import { trialOf, trialOps } from './rollout/trial-slots.js'
 import { unobservedOps } from './rollout/unobserved.js'
@@ -45,13 +46,18 @@ export function* planServices(
   silence: Silence = noSilence,
   traffic?: TrafficOf,
 ): Generator<PlanStep, void> {
+  function* planFully(service: Service): Generator<PlanStep, void> {
+    const { id } = service
+    yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
+    yield* planPassing(view, id)
+    yield* planStarted(view, id)
+  }
   // Copy the ids first. The view may change between steps, and no service may be planned twice.
   for (const id of Array.from(view.services(), (service) => service.id)) {
     const service = view.service(id)
     if (service === undefined) continue
-    yield* planService(view, service, nowMs, silence, layoutOf, traffic?.(id))
-    yield* planPassing(view, id)
-    yield* planStarted(view, id)
+    if (!isResting(view, service, nowMs, silence.reports)) yield* planFully(service)
+    else if (skippedPlans.hasSubscribers) skippedPlans.publish(planFully(service))
   }
   yield* planDrains(view, nowMs)
   for (const some of leftoversOf(view)) {

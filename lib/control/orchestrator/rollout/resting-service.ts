@@ -1,0 +1,46 @@
+/** Recognises the services whose plan is certain to be empty, so that a deploy does not pay for planning all the others. */
+import { channel } from 'node:diagnostics_channel'
+import { levelOf } from '../../../model/level.js'
+import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import { openCanaryOf } from '../../../model/tasks/canary.js'
+import { instantReports } from '../../../model/tasks/reports.js'
+import { hasEnded, isProven, trialFromMs } from '../../../model/tasks/rollout.js'
+import { stopOf } from '../../../protocol/store/nouns/service/stopped.js'
+import type { View } from '../../../protocol/store/view.js'
+import { nodeIsLost } from '../../../scheduler/index.js'
+import { mustLeave } from '../task-facts.js'
+import { policyOfSpec, settleMs } from './policy.js'
+
+/** Receives the unstarted plan of each skipped service. Tests run it, and fail if it yields an operation or a timer. */
+export const skippedPlans = channel(Symbol('skipped plans'))
+
+/**
+ * True if all replicas run the proven, current version on usable nodes, and have passed their monitor period.
+ * A planner that acts on such a service, or sets a timer for it, must add its condition to `needsOnlyReplicas`.
+ */
+export function isResting(view: View, service: Service, nowMs: number, reports = instantReports): boolean {
+  const { unsteady, steadyCount, cohorts } = view.taskCounts(service.id)
+  const spec = view.spec(service.id, service.specVersion)
+  const cohort = cohorts.get(service.specVersion)
+  if (spec === undefined || cohort === undefined || cohorts.size > 1 || unsteady.size > 0) return false
+  if (steadyCount !== spec.mode.replicas || !needsOnlyReplicas(view, service, spec)) return false
+
+  const policy = policyOfSpec(service, spec)
+  let fromMs = trialFromMs(service, 0)
+  for (const sinceMs of cohort.steadySince.keys()) fromMs = Math.max(fromMs, sinceMs)
+  if (nowMs < fromMs + Math.max(policy.monitorMs, settleMs(policy))) return false
+  for (const share of cohort.shares.values()) {
+    if (nodeIsLost(view, share) || mustLeave(view, share) || reports.gapsOn(share.node).size > 0) return false
+    if (policy.monitorMs > 0 && reports.reportedUntilMs(share.node) < fromMs + policy.monitorMs) return false
+  }
+  return true
+}
+
+/** True for a replicated service that has no operation in progress, and whose plan depends on no other service. */
+function needsOnlyReplicas(view: View, service: Service, { mode, placement }: ResolvedServiceSpec): boolean {
+  const { spec, rollout } = service
+  if (levelOf(view.cluster) < 3 || mode.isGlobal || mode.job !== undefined) return false
+  if (!isProven(service) || (rollout !== undefined && !hasEnded(rollout)) || openCanaryOf(service)) return false
+  if (stopOf(view, service) || service.starting || service.cancelled || service.parked || service.rebalance) return false
+  return !(spec.dependsOn?.length || spec.preDeploy || spec.availability || placement.with || placement.apartFrom)
+}

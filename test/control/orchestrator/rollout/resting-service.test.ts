@@ -1,0 +1,54 @@
+import t from 'tap'
+import { isResting, skippedPlans } from '../../../../lib/control/orchestrator/rollout/resting-service.js'
+import { instantReports } from '../../../../lib/model/tasks/reports.js'
+import { BenchCluster } from '../bench-cluster.js'
+import { checkSkippedPlans } from './skipped-plans.js'
+
+function settled() {
+  const cluster = new BenchCluster({ level: 9 })
+  const [node, id] = [cluster.node('n1'), cluster.service('web', { replicas: 2 })]
+  cluster.settleWithin()
+  const rests = (reports = instantReports) => isResting(cluster.tables, cluster.tables.service(id)!, cluster.nowMs, reports)
+  return { cluster, node, id, rests }
+}
+
+t.test('a service rests until something happens to it', async (t) => {
+  const events: Record<string, (given: ReturnType<typeof settled>) => void> = {
+    scale: ({ cluster, id }) => cluster.update(id, { replicas: 3 }),
+    update: ({ cluster, id }) => cluster.update(id, { replicas: 2, task: { command: ['other'] } }),
+    crash: ({ cluster, id }) => cluster.observe(cluster.running(id)[0]!, 'failed'),
+    'lost node': ({ cluster, node }) => cluster.nodeState(node, 'down'),
+    drain: ({ cluster, node }) => cluster.apply({ op: 'node.update', id: node, availability: 'drain' }),
+  }
+  for (const [name, happen] of Object.entries(events)) {
+    const given = settled()
+    t.ok(given.rests())
+    happen(given)
+    t.notOk(given.rests(), name)
+  }
+})
+
+t.test('a new replica rests only after its node has reported on the monitor period', async (t) => {
+  const { cluster, id, rests } = settled()
+  cluster.update(id, { replicas: 3 })
+  cluster.settle()
+  const startedMs = cluster.nowMs
+  t.notOk(rests())
+  cluster.nowMs += 60_000
+  t.notOk(rests({ ...instantReports, reportedUntilMs: () => startedMs }))
+  t.ok(rests())
+})
+
+t.test('the cross-check receives skipped plans, and objects to a timer', async (t) => {
+  const { cluster } = settled()
+  const failures: string[] = []
+  let skipped = 0
+  const count = (): void => void skipped++
+  skippedPlans.subscribe(count)
+  t.teardown(() => skippedPlans.unsubscribe(count))
+  using _check = checkSkippedPlans((message) => failures.push(message))
+  cluster.planOnly()
+  t.same([skipped, failures], [1, []])
+  skippedPlans.publish([{ ops: [], wakeAtMs: 1 }])
+  t.equal(failures.length, 1)
+})
