@@ -3,17 +3,22 @@
 import type { Service } from '../../../../model/spec/service.js'
 import { acmeSecretName, type ResolvedRoute, secretsOfCertificate } from '../../../../model/traffic/http-route.js'
 import type { View } from '../../view.js'
+import { cachedPerService } from './service-cache.js'
 
 type Services = Pick<View, 'services' | 'spec'>
 
 export type OwnedRoute = ResolvedRoute & { readonly service: Service }
 
+const ownedRoutes = cachedPerService((view, service) => routesOf(view, service).map((route) => ({ ...route, service })))
+
 /** The routes that services declare or still hold. During a handover, two services have the same route. */
 export function allRoutes(view: Services): readonly OwnedRoute[] {
-  return [...view.services()].flatMap((service) => routesOf(view, service).map((route) => ({ ...route, service })))
+  const routes: OwnedRoute[] = []
+  for (const service of view.services()) routes.push(...ownedRoutes(view, service))
+  return routes
 }
 
-export function routesOf(view: Services, { id, specVersion, served }: Service): readonly ResolvedRoute[] {
+export function routesOf(view: Pick<View, 'spec'>, { id, specVersion, served }: Service): readonly ResolvedRoute[] {
   return [...(view.spec(id, specVersion)?.routes ?? []), ...(served?.held?.flatMap(({ route }) => route ?? []) ?? [])]
 }
 

@@ -10,12 +10,12 @@ import type { View } from '../../view.js'
 import { grantedPorts } from '../namespace/grants.js'
 import {
   type Address,
-  addressesBesides,
   addressesOf,
   clash,
   isInStackOf,
   type OwnedAddress,
   ownedAddresses,
+  relatedAddresses,
 } from './served-addresses.js'
 
 /** Swarm's range. Linux takes the ports of outgoing connections from 32768 up. */
@@ -32,7 +32,7 @@ type Sharing = 'handover' | 'rollback'
  */
 export function claimPorts(view: Services, id: string, spec: ResolvedServiceSpec, sharing?: Sharing): ResolvedServiceSpec {
   if (spec.ports === undefined) return spec
-  const [own, others] = [addressesOf(spec), addressesBesides(view, id)]
+  const [own, others] = [addressesOf(spec), relatedAddresses(view, id, spec)]
   refuseTaken(view, id, spec, others, levelOf(view.cluster) < 7 ? undefined : sharing)
   const taken = new Set([...others, ...own].flatMap(({ claim }) => claim?.port ?? []))
   const before = view.spec(id, view.service(id)?.specVersion ?? 0)?.ports ?? []

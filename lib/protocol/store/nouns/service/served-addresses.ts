@@ -2,11 +2,12 @@
 
 import type { ResolvedServiceSpec, Service } from '../../../../model/spec/service.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import { isBelow, type ResolvedRoute, type RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
+import { hostPatterns, isBelow, type ResolvedRoute, type RouteIndex, routeKey } from '../../../../model/traffic/http-route.js'
 import { claimsOfTask, collide, formatClaim, type PortClaim, type ResolvedPort } from '../../../../model/traffic/port.js'
 import { ingressClaims } from '../../../../model/traffic/resolve-ports.js'
 import type { Held } from '../../../../model/traffic/served.js'
 import type { View } from '../../view.js'
+import { cachedPerService } from './service-cache.js'
 
 type Services = Pick<View, 'services' | 'spec'>
 
@@ -57,6 +58,31 @@ export function ownedAddresses(view: Pick<View, 'spec'>, service: Service): read
 
 export function addressesBesides(view: Services, id: string): readonly OwnedAddress[] {
   return [...view.services()].flatMap((service) => (service.id === id ? [] : ownedAddresses(view, service)))
+}
+
+const cachedAddresses = cachedPerService(ownedAddresses)
+
+/**
+ * The part of `addressesBesides` that can affect a write of this spec, in the same order: all ports, and the routes that match
+ * a host which the service has before or after the write.
+ */
+export function relatedAddresses(
+  view: Services & Pick<View, 'service'>,
+  id: string,
+  spec: ResolvedServiceSpec,
+): readonly OwnedAddress[] {
+  const was = view.service(id)
+  const routes = [...(spec.routes ?? []), ...routesAmong(was ? ownedAddresses(view, was) : [])]
+  const hosts = new Set(routes.flatMap(({ host }) => hostPatterns(host.toLowerCase())))
+  const related: OwnedAddress[] = []
+  for (const service of view.services()) {
+    if (service.id === id) continue
+    for (const address of cachedAddresses(view, service)) {
+      const route = address.proxied?.route
+      if (route === undefined || hosts.has(route.host.toLowerCase())) related.push(address)
+    }
+  }
+  return related
 }
 
 export function isServed({ state }: OwnedAddress): boolean {

@@ -21,6 +21,7 @@ import {
   type OwnedAddress,
   ownedAddresses,
   pendingSwitches,
+  relatedAddresses,
   routesAmong,
 } from './served-addresses.js'
 
@@ -102,7 +103,8 @@ export function settleServed(draft: Draft): void {
 function servedAfter(view: View, { id, resolved, handover, isRollback }: ServiceWrite): Required<Served> {
   const was = view.service(id)
   const old = was && view.spec(id, was.specVersion)
-  const [before, declared, others] = [was ? ownedAddresses(view, was) : [], addressesOf(resolved), addressesBesides(view, id)]
+  const [before, declared] = [was ? ownedAddresses(view, was) : [], addressesOf(resolved)]
+  const others = relatedAddresses(view, id, resolved)
   const index = new RouteIndex(routesAmong([...before, ...others].filter(isServed)))
   const startsTasks = old === undefined || !haveSameProgram(old, resolved)
   const waiting: Waiting[] = []
