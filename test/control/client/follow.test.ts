@@ -163,3 +163,21 @@ t.test('a rollout whose task waits for its data does not extend the wait, and th
   t.same(said, ['db failed ERR_SKEIN_NOT_CONVERGED', 'end'])
   t.match(all.at(-1), { error: { message: /waits for its data: run skein volume bind/ } })
 })
+
+t.test('the pause after a slow poll of many tasks ends when the goal is reached', async (t) => {
+  for (const monitorMs of [0, 5_000]) {
+    const [tables, desired] = [new FakeTables(), 5_000]
+    tables.services = [serviceOf('web', { desired })]
+    tables.listsForMs = 2_500
+    const { said } = following(tables, [converged('web')], { monitorMs })
+    for (let step = 0; step < 20; step++) await tables.pass(100)
+    t.equal(tables.asked.filter((verb) => verb !== 'services.get').length, 1, 'only the counts are polled meanwhile')
+    const [runningMs, updatedAt] = [tables.clock.now(), new Date(tables.clock.wallMs())]
+    tables.services = [serviceOf('web', { desired, running: desired })]
+    tables.tasks = Array.from({ length: desired }, (_, at) => taskOf('web', at + 1, { updatedAt }))
+    while (said.length < 2) await tables.pass(100)
+    t.same(said, ['web reached', 'end'])
+    const lateMs = tables.clock.now() - runningMs - monitorMs - tables.listsForMs
+    t.ok(lateMs < 1_000, `${lateMs} ms late`)
+  }
+})

@@ -45,6 +45,8 @@ const reportPollMs = 100
 const reportLagMs = 2_000
 /** The pause after a poll, as a multiple of its duration. Following 100,000 tasks must not keep a manager busy. */
 const restFactor = 4
+/** During a long pause, the service's counts are polled at this interval. They cost far less than its tasks. */
+const countsPollMs = 500
 /** From this many slots on, a rollout's tasks are listed again only after `restPerSlotMs` for each slot. */
 const manySlots = 50
 const restPerSlotMs = 2
@@ -142,6 +144,12 @@ class GoalTracker {
   #lookAtMs: number
   /** No poll starts before this time, even if a change arrives. */
   #restUntilMs: number
+  /** True if the service's counts fell short of the goal at the last poll. */
+  #awaitsCounts = false
+  /** Until this time the tasks are read only if the counts have met the goal. */
+  #countsOnlyUntilMs = Number.NEGATIVE_INFINITY
+  /** Limits the pause while only the monitor period is left to wait for. */
+  #restMaxMs = Number.POSITIVE_INFINITY
   #shown = ''
   #last: Progress | undefined
   /** The id of the goal's service or node, once resolved. Used to filter changes. */
@@ -181,6 +189,12 @@ class GoalTracker {
 
   /** Polls the goal. Returns undefined if nothing changed. Never rejects: an error fails the goal. */
   async look(): Promise<Followed | undefined> {
+    if (this.#clock.now() < this.#countsOnlyUntilMs && (await this.#countsFallShort())) {
+      this.#pollCountsUntil(this.#countsOnlyUntilMs)
+      return undefined
+    }
+    this.#countsOnlyUntilMs = Number.NEGATIVE_INFINITY
+    this.#restMaxMs = Number.POSITIVE_INFINITY
     const beginMs = this.#clock.now()
     // A change that arrives during the poll makes the next poll due at once.
     this.#lookAtMs = beginMs + lookEveryMs
@@ -192,9 +206,23 @@ class GoalTracker {
       const tookMs = this.#clock.now() - beginMs
       // A poll of few tasks is slow only because it has waited, as for an election. That is no reason to rest.
       const slots = Math.max(this.#last?.desired ?? 0, this.#last?.slots.length ?? 0, this.#last?.ending?.length ?? 0)
-      const restMs = Math.min(restFactor * tookMs, Math.max(lookEveryMs, slots * restPerSlotMs))
+      const restMs = Math.min(restFactor * tookMs, Math.max(lookEveryMs, slots * restPerSlotMs), this.#restMaxMs)
       // Leave time for a final poll before the deadline.
       this.#restUntilMs = Math.min(beginMs + tookMs + restMs, this.#endMs - 2 * tookMs)
+      if (restMs > lookEveryMs && this.#awaitsCounts) this.#pollCountsUntil(this.#restUntilMs)
+    }
+  }
+
+  #pollCountsUntil(untilMs: number): void {
+    this.#countsOnlyUntilMs = untilMs
+    this.#restUntilMs = Math.min(untilMs, this.#clock.now() + countsPollMs)
+  }
+
+  async #countsFallShort(): Promise<boolean> {
+    try {
+      return fallsShort(await this.#caller.call('services.get', { ref: this.#id ?? '' }, this.#head()), this.#goal)
+    } catch {
+      return false // the full poll reports an error that persists
     }
   }
 
@@ -217,6 +245,7 @@ class GoalTracker {
         return { goal: this.#goal, state: 'reached', progress: { ...progress, phase: 'converged' } }
       }
       this.#lookAtMs = Math.min(this.#lookAtMs, nowMs + (leftMs > 0 ? leftMs : Math.max(reportPollMs, -leftMs / 4)))
+      this.#restMaxMs = Math.max(lookEveryMs, Math.abs(leftMs))
     }
     const leftMs = this.#endMs - nowMs
     if (leftMs <= 0) return this.#fail(await look.describe(nowMs - this.#beganMs), progress)
@@ -264,6 +293,7 @@ class GoalTracker {
   async #readService(goal: ServiceReading['goal']): Promise<Look> {
     const service = await this.#caller.call('services.get', { ref: this.#id ?? goal.service }, this.#head())
     this.#id = service.id
+    this.#awaitsCounts = fallsShort(service, goal)
     this.#drainMs = service.spec.drainMs ?? 0
     const { items, stale, atMs, reports } = await this.#tasksOf(service)
     const policyMs = service.spec.update?.monitorMs
@@ -325,6 +355,7 @@ class GoalTracker {
     const { items, stale } = await readTasks(this.#caller, { service: this.#id ?? ref }, this.#head)
     const service = await this.#caller.call('services.get', { ref: this.#id ?? ref }, this.#head())
     this.#id = service.id
+    this.#awaitsCounts = fallsShort(service, this.#goal)
     this.#drainMs = (service.spec.drainMs ?? 0) + (service.spec.task.stopGraceMs ?? 0)
     return { ...this.#ends(service.name, items, stale), ...judgeStop(service, items) }
   }
@@ -354,6 +385,11 @@ class GoalTracker {
       notConverged(`${name}: after ${this.#timeoutMs ?? afterMs} ms ${restsText(progress.ending ?? [])}`, name, progress)
     return { checked, isStale, leaderMs: undefined, failure: undefined, describe }
   }
+}
+
+/** True if the service's record alone shows that there is more to wait for. */
+function fallsShort({ running, desired, rollout }: Service, { type }: Goal): boolean {
+  return type === 'stopped' ? running > 0 : running !== desired || isUnderWay(rollout)
 }
 
 /** The task's program runs, but has not passed its checks. Its output may say why. */
