@@ -1,3 +1,4 @@
+import { anySignal } from '../base/async/any-signal.js'
 import { Rounds } from '../base/async/rounds.js'
 import type { Clock } from '../base/clock.js'
 import { isSkeinError } from '../base/errors.js'
@@ -124,7 +125,7 @@ export class OwnCaller implements ControlCaller {
    */
   async *#fromBest(open: Open, cursor: AnyCursor, signal: AbortSignal | undefined): AsyncGenerator {
     const { stopping, clock } = this.#world
-    const over = AbortSignal.any(signal === undefined ? [stopping] : [stopping, signal])
+    const over = anySignal(signal === undefined ? [stopping] : [stopping, signal])
     while (!over.aborted) {
       const source = this.#source()
       const elsewhere = new AbortController()
@@ -132,7 +133,7 @@ export class OwnCaller implements ControlCaller {
       // Release on abort too. If the reader abandons the generator between two changes, `finally` never runs.
       over.addEventListener('abort', release, { once: true })
       try {
-        for await (const item of open(source, AbortSignal.any([over, elsewhere.signal]))) if (cursor.isNew(item)) yield item
+        for await (const item of open(source, anySignal([over, elsewhere.signal]))) if (cursor.isNew(item)) yield item
       } catch (error) {
         if (!isSkeinError(error, 'ERR_SKEIN_STOPPED')) throw error
       } finally {

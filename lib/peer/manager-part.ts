@@ -1,5 +1,6 @@
 /** The manager side of a peer. It starts and stops as a unit, with the peer or on a role change while tasks keep running. */
 
+import { anySignal } from '../base/async/any-signal.js'
 import type { Clock } from '../base/clock.js'
 import { SkeinError } from '../base/errors.js'
 import type { Storage } from '../base/storage/index.js'
@@ -199,7 +200,7 @@ export class ManagerPart {
       node,
       clock,
       random: systemRandom,
-      signal: AbortSignal.any([waiting.signal, this.#stopping.signal]),
+      signal: anySignal([waiting.signal, this.#stopping.signal]),
       pool,
       forward: managerCalls(pool, clock).forward,
       known: unheard,

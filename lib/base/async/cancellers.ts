@@ -1,4 +1,5 @@
 /** Reuses abort controllers that never aborted. On Node 20, creating a signal costs as much as the rest of a small call. */
+import { anySignal } from './any-signal.js'
 
 /** Calls beyond this many at once create their own controllers. */
 const sparesMax = 256
@@ -15,7 +16,7 @@ export class Cancellers {
     let isLent = true
     return {
       // Many calls may share the parent. A listener for each call would make Node warn of a leak.
-      signal: parent === undefined ? controller.signal : AbortSignal.any([parent, controller.signal]),
+      signal: parent === undefined ? controller.signal : anySignal([parent, controller.signal]),
       abort: () => {
         if (isLent) controller.abort()
       },

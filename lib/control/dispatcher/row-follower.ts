@@ -1,5 +1,6 @@
 /** Records the task states that workers gossip, by the rules in `observed-rows`. Runs for one term. */
 
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { TaskObservation } from '../../model/command.js'
@@ -35,7 +36,7 @@ export async function followRows(world: RowFollowerWorld, signal: AbortSignal): 
     )
   while (!signal.aborted) {
     const over = new AbortController()
-    const changes = rows.watch(AbortSignal.any([signal, over.signal]))[Symbol.asyncIterator]()
+    const changes = rows.watch(anySignal([signal, over.signal]))[Symbol.asyncIterator]()
     try {
       // Subscribe before reading all rows, so that no change is missed. Duplicates are harmless.
       const first = changes.next()

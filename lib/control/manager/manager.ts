@@ -1,4 +1,5 @@
 import { type Deferred, deferred } from '../../base/async/deferred.js'
+import { raceLasting } from '../../base/async/race-lasting.js'
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { levelOf } from '../../model/level.js'
@@ -334,7 +335,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     const onAbort = (): void => wait.resolve()
     signal?.addEventListener('abort', onAbort, { once: true })
     try {
-      await Promise.race([this.#changed.promise, wait.promise])
+      await raceLasting(wait.promise, this.#changed.promise)
     } finally {
       cancel()
       signal?.removeEventListener('abort', onAbort)

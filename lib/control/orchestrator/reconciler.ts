@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
+import { raceLasting } from '../../base/async/race-lasting.js'
 import { type BackoffOptions, backoffMs } from '../../base/backoff.js'
 import { type Clock, earlier } from '../../base/clock.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
@@ -167,7 +168,7 @@ export class Reconciler {
   /** Without its predecessor's last commands, a leader would fill slots that are already filled. */
   async #catchUp(): Promise<void> {
     try {
-      await Promise.race([this.#deps.caughtUp?.(), this.#stopping.promise])
+      await raceLasting(this.#deps.caughtUp?.(), this.#stopping.promise)
     } catch (error) {
       throw new SubmitFailed(messageOf(error), { cause: error })
     }
@@ -245,7 +246,7 @@ export class Reconciler {
       if (this.#isStopped) return
       let outcome: unknown
       try {
-        outcome = await Promise.race([this.#deps.submit(chunk), this.#stopping.promise])
+        outcome = await raceLasting(this.#deps.submit(chunk), this.#stopping.promise)
       } catch (error) {
         throw new SubmitFailed(messageOf(error), { cause: error })
       }

@@ -2,6 +2,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { abortable, whenAborted } from '../../base/async/abort.js'
+import { anySignal } from '../../base/async/any-signal.js'
 import { awaitStop, HandlerGroup } from '../../base/async/handler-group.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause, settlesWithin } from '../../base/pause.js'
@@ -242,7 +243,7 @@ export class Coordinator {
 
   async #briefly(answer: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
     const done = new AbortController()
-    await Promise.race([answer, pause(this.#world.clock, farewellMs, AbortSignal.any([done.signal, deserted ?? done.signal]))])
+    await Promise.race([answer, pause(this.#world.clock, farewellMs, anySignal([done.signal, deserted ?? done.signal]))])
     done.abort()
   }
 

@@ -1,5 +1,6 @@
 /** `kv.watch`: the general watch, narrowed to a prefix, with a report when the stream goes silent. */
 
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
@@ -21,7 +22,7 @@ export async function* watchKeys(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<KeyChange> {
   const left = new AbortController()
-  const changes = changesOf(caller, params, signal === undefined ? left.signal : AbortSignal.any([signal, left.signal]))
+  const changes = changesOf(caller, params, signal === undefined ? left.signal : anySignal([signal, left.signal]))
   let version = params.since ?? 0
   try {
     for (;;) {

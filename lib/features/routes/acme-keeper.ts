@@ -1,4 +1,5 @@
 import { abortable } from '../../base/async/abort.js'
+import { anySignal } from '../../base/async/any-signal.js'
 import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
@@ -195,7 +196,7 @@ export class AcmeKeeper {
     const limitMs = orderMs + (isWildcard(host) ? dnsTimeoutMs + dnsWaitMs : 0)
     const overdue = new AbortController()
     const cancel = clock.after(limitMs, () => overdue.abort())
-    const signal = AbortSignal.any([overdue.signal, this.loop.signal])
+    const signal = anySignal([overdue.signal, this.loop.signal])
     const versions = this.#versionsOf(host)
     let notBeforeMs = 0
     const limited = (retryAfter: unknown): void => {

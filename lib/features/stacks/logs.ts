@@ -1,6 +1,7 @@
 /** `stacks.logs`: merges the logs of a stack's services and of their pre-deploy commands. */
 
 import { setMaxListeners } from 'node:events'
+import { anySignal } from '../../base/async/any-signal.js'
 import { Channel } from '../../base/async/channel.js'
 import { limited } from '../../base/async/limited.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -54,7 +55,7 @@ async function* follow(
   options: LogOptions,
 ): AsyncGenerator<StackLogLine, void> {
   const over = new AbortController()
-  const signal = AbortSignal.any([over.signal, ...(options.signal ? [options.signal] : [])])
+  const signal = anySignal([over.signal, ...(options.signal ? [options.signal] : [])])
   setMaxListeners(0, signal) // each service adds a listener
   const lines = new Channel<StackLogLine>(waitingLinesMax, () => 1)
   const followers = new Map<string, Follower>()
@@ -107,7 +108,7 @@ class Follower {
   constructor(world: LogWorld, options: LogOptions, lines: Channel<StackLogLine>, fail: (error: unknown) => void) {
     const { tail, since, signal } = options
     this.#world = world
-    this.#options = { ...options, signal: AbortSignal.any([this.#retired.signal, ...(signal ? [signal] : [])]) }
+    this.#options = { ...options, signal: anySignal([this.#retired.signal, ...(signal ? [signal] : [])]) }
     this.#lines = lines
     this.#fail = fail
     this.#position = new LogPosition({ ...(tail !== undefined && { tail }), ...(since && { sinceMs: since.getTime() }) })

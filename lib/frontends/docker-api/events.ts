@@ -1,5 +1,6 @@
 /** `/events`. The past comes from the cluster's history. What follows comes from a watch, except for secrets and configs. */
 import { PassThrough, Readable } from 'node:stream'
+import { anySignal } from '../../base/async/any-signal.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -75,7 +76,7 @@ async function openEvents(world: ApiWorld, { query, signal, call }: ApiRequest) 
     if (leftMs <= 0) return
     const late = new AbortController()
     if (leftMs <= timerMaxMs) void pause(clock, leftMs, signal).then(() => late.abort())
-    const over = AbortSignal.any([signal, late.signal])
+    const over = anySignal([signal, late.signal])
     for await (const event of merged([watched(over), ...(wants('secret', 'config') ? [ofPayloads(over)] : [])]))
       if (event.at >= (since ?? 0) && isWanted(event, filters)) yield eventLine(event)
   }

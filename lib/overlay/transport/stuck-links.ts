@@ -1,3 +1,4 @@
+import { raceLasting } from '../../base/async/race-lasting.js'
 import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Link } from './link.js'
@@ -37,7 +38,7 @@ export class StuckLinks {
     const over = new AbortController()
     this.#doubts.set(node, over)
     // Wait for the probe's answer, not just any traffic. Each direction retransmits separately, and the caller needs ours.
-    void Promise.race([link.answer(), link.ended]).then(() => over.abort())
+    void raceLasting(link.answer(), link.ended).then(() => over.abort())
     void this.#replace(node, link, over.signal).finally(() => {
       if (this.#doubts.get(node) === over) this.#doubts.delete(node)
     })

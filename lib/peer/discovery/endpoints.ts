@@ -2,6 +2,7 @@
 
 import type { Agent } from 'node:http'
 import { assert } from '../../base/assert.js'
+import { anySignal } from '../../base/async/any-signal.js'
 import { deferred } from '../../base/async/deferred.js'
 import type { HostPort } from '../../base/host-port.js'
 import { refuseUnknown } from '../../model/options.js'
@@ -96,7 +97,7 @@ export class PeerEndpoints implements Endpoints {
   }
 
   async *watchAmong(filter: Filter, signal: AbortSignal | undefined): AsyncGenerator<readonly EndpointChange[], void> {
-    const over = signal === undefined ? this.#stopping.signal : AbortSignal.any([signal, this.#stopping.signal])
+    const over = signal === undefined ? this.#stopping.signal : anySignal([signal, this.#stopping.signal])
     const told = new Map<string, Endpoint>()
     // While a task fails its probes, its eligibility depends on the other tasks, so all endpoints are compared.
     let failingCount = 0

@@ -1,5 +1,6 @@
 /** Answers `logs` on a worker. Without a manager, the worker gives the lines that it holds itself, and says so. */
 
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -56,7 +57,7 @@ export function withOwnLogs(world: OwnLogsWorld): ControlCaller {
 
 async function* logs(world: OwnLogsWorld, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
   const scope = request.access || request.untilJobEnds ? undefined : scopeOf(world, request, head?.namespace)
-  const reading = scope && { ...world, scope, signal: AbortSignal.any([world.stopping, ...(signal ? [signal] : [])]) }
+  const reading = scope && { ...world, scope, signal: anySignal([world.stopping, ...(signal ? [signal] : [])]) }
   if (reading !== undefined && request.follow) return yield* following(reading, request, head)
   let hasBegun = false
   try {
@@ -84,7 +85,7 @@ async function* following(reading: Reading, request: LogRequest, head: StreamHea
     const lost = new AbortController()
     const cancel = clock.every(dialMs, () => void isAlone(reading).then((isLost) => isLost && lost.abort()))
     try {
-      for await (const line of relay.stream('logs', asked, AbortSignal.any([signal, lost.signal]), head))
+      for await (const line of relay.stream('logs', asked, anySignal([signal, lost.signal]), head))
         if (line.notice || position.isNew(line)) yield line
     } finally {
       cancel()

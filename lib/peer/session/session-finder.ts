@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -356,7 +357,7 @@ export class SessionFinder {
   async *#assignments(way: Way, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     for (;;) {
       const { manager, moved } = way
-      const leg = AbortSignal.any([signal, moved.signal])
+      const leg = anySignal([signal, moved.signal])
       try {
         // The mark lets a manager before release 0.5.0 ignore the field.
         const params = { session, 'takesPieces?': true }

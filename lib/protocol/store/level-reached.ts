@@ -1,3 +1,4 @@
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
@@ -32,7 +33,7 @@ export async function levelReached(
     const unwatch = store.onChange(() => {
       if (refusal()?.isPassing !== true) settled.abort()
     })
-    const ended = signal === undefined ? settled.signal : AbortSignal.any([settled.signal, signal])
+    const ended = signal === undefined ? settled.signal : anySignal([settled.signal, signal])
     await pause(clock, Math.min(deadlineMs, registeringMs), ended)
     unwatch()
   }

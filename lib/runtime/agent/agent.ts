@@ -1,4 +1,5 @@
 import { abortable } from '../../base/async/abort.js'
+import { anySignal } from '../../base/async/any-signal.js'
 import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
@@ -316,7 +317,7 @@ export class Agent implements AsyncDisposable {
     const session = this.#session
     if (session === undefined || unheard.aborted) return undefined
     const { node, clock } = this.#options
-    const signal = AbortSignal.any([this.#stopping.signal, unheard])
+    const signal = anySignal([this.#stopping.signal, unheard])
     try {
       // Do not reconnect: a new session would cancel the leave request.
       this.#isLeaving = true

@@ -1,4 +1,6 @@
 /** Probes one task, one probe at a time, and carries out the decisions of `health-rules`. */
+
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { isSkeinError } from '../../base/errors.js'
 import { askSafely } from '../../base/user-code.js'
@@ -36,7 +38,7 @@ export async function watchHealth(watch: HealthWatch, from: 'starting' | 'health
   const over = new AbortController()
   try {
     const ended = endOfUnit(watch.unit).then((end) => ({ state: 'ended', end }) as const)
-    return await Promise.race([ended, probeUntilDecided(watch, from, AbortSignal.any([signal, over.signal]))])
+    return await Promise.race([ended, probeUntilDecided(watch, from, anySignal([signal, over.signal]))])
   } finally {
     over.abort()
     watch.probeTroubles?.set(watch, undefined)

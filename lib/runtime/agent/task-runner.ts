@@ -1,6 +1,7 @@
 import { constants } from 'node:os'
 import { unreachable } from '../../base/assert.js'
 import { abortable } from '../../base/async/abort.js'
+import { anySignal } from '../../base/async/any-signal.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
@@ -396,7 +397,7 @@ export class TaskRunner {
       if (this.#unready !== undefined) this.#options.traffic?.setHealth(this.#report.id, 'unready')
       if (this.#options.task.spec.ready !== undefined)
         // Only an abort ends the watch.
-        this.#watchReadiness(unit, this.#unready, AbortSignal.any([signal, over.signal])).catch(() => {})
+        this.#watchReadiness(unit, this.#unready, anySignal([signal, over.signal])).catch(() => {})
       this.#failAfterExit(unit, over).catch(() => {}) // `wait` still reports the end
       if ((await this.#watchHealth(unit, 'healthy'))?.state === 'unhealthy') return undefined
       const end = await this.#lifecycle.ended(await abortable(endOfUnit(unit), signal, 'wait'))
@@ -443,7 +444,7 @@ export class TaskRunner {
   /** Resolves with undefined once the task is ready. That may take any time, so the health check goes on meanwhile. */
   async #untilReady(unit: Unit): Promise<HealthResult | undefined> {
     const [over, ready] = [new AbortController(), deferred<undefined>()]
-    const signal = AbortSignal.any([this.#stopWanted.signal, over.signal])
+    const signal = anySignal([this.#stopWanted.signal, over.signal])
     const ended = async (): Promise<HealthResult> =>
       (await this.#watchHealth(unit, 'healthy', signal)) ?? { state: 'ended', end: await endOfUnit(unit) }
     try {
@@ -505,7 +506,7 @@ export class TaskRunner {
     const { clock, ending } = this.#options
     if (!ending.aborted && sharedSignalCodes.has(code))
       // An abort only cuts the wait short.
-      await pauseOrThrow(clock, sharedSignalMs, AbortSignal.any([ending, this.#stopWanted.signal])).catch(() => {})
+      await pauseOrThrow(clock, sharedSignalMs, anySignal([ending, this.#stopWanted.signal])).catch(() => {})
     if (!ending.aborted) return this.#stopWanted.signal.aborted
     this.#halted ??= ending.reason as HaltReason
     return true

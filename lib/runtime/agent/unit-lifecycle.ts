@@ -1,5 +1,6 @@
 /** Starts and stops one unit. A driver may be untyped code that is late, fails halfway or hangs. Whatever was started is stopped. */
 import { abortable, whenAborted } from '../../base/async/abort.js'
+import { anySignal } from '../../base/async/any-signal.js'
 import type { Clock } from '../../base/clock.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { Logger } from '../../base/logger.js'
@@ -89,7 +90,7 @@ export class UnitLifecycle {
   awaitStart(withinMs: number, hurry: AbortSignal): Promise<unknown> | undefined {
     return (
       this.#starting &&
-      settlesWithin(abortable(this.#starting, AbortSignal.any([hurry, this.#overdue]), 'start'), this.#options.clock, withinMs)
+      settlesWithin(abortable(this.#starting, anySignal([hurry, this.#overdue]), 'start'), this.#options.clock, withinMs)
     )
   }
 

@@ -1,4 +1,5 @@
 import { type Deferred, deferred } from '../../base/async/deferred.js'
+import { raceLasting } from '../../base/async/race-lasting.js'
 
 /**
  * Lets a unit report its exit while the node's disk hangs, so that its replacement can start elsewhere. Hung writes can occupy
@@ -16,6 +17,6 @@ export class DiskWaits {
 
   /** Resolves with undefined if the disk is stalled and the work has not finished. The work continues in the background. */
   unlessStalled<T>(work: Promise<T>): Promise<T | undefined> {
-    return Promise.race([work, this.#stall.promise])
+    return raceLasting(work, this.#stall.promise)
   }
 }

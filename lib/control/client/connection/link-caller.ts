@@ -1,3 +1,4 @@
+import { anySignal } from '../../../base/async/any-signal.js'
 import { Cancellers } from '../../../base/async/cancellers.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
@@ -171,7 +172,7 @@ export class LinkCaller implements ControlCaller {
   async #hasBetter(link: Link, withinMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock, choice } = this.#world
     const over = new AbortController()
-    const end = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal])
+    const end = signal === undefined ? over.signal : anySignal([signal, over.signal])
     const isFound = await Promise.race([choice.better(link), pause(clock, withinMs, end).then(() => false)])
     over.abort()
     return isFound
@@ -232,7 +233,7 @@ export class LinkCaller implements ControlCaller {
       moveIfDue()
     })
     try {
-      const either = signal === undefined ? elsewhere.signal : AbortSignal.any([signal, elsewhere.signal])
+      const either = signal === undefined ? elsewhere.signal : anySignal([signal, elsewhere.signal])
       for await (const item of link.stream(methodOf(verb), envelope, { signal: either })) {
         yield item
         moveIfDue()

@@ -1,5 +1,6 @@
 import * as v from 'valibot'
 import { abortable } from '../../../base/async/abort.js'
+import { anySignal } from '../../../base/async/any-signal.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { digestForm } from '../../../model/data/image.js'
@@ -211,7 +212,7 @@ export class Engines {
     stop?: AbortSignal,
   ): Promise<EngineCalls[M][1]> {
     return await this.within(withinMs, async (overdue) => {
-      const signal = stop === undefined ? overdue : AbortSignal.any([overdue, stop])
+      const signal = stop === undefined ? overdue : anySignal([overdue, stop])
       try {
         return v.parse(
           answers[method],

@@ -1,3 +1,4 @@
+import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf } from '../../../base/errors.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { clipped, type EventFacts } from '../../../model/event.js'
@@ -129,7 +130,7 @@ export class EventRecorder {
   async #lastLines(task: Task): Promise<readonly string[]> {
     const { clock, agentLogs } = this.#world
     const over = new AbortController()
-    const signal = AbortSignal.any([over.signal, this.loop.signal])
+    const signal = anySignal([over.signal, this.loop.signal])
     const lines: string[] = []
     const read = async (node: string): Promise<void> => {
       for await (const { text } of agentLogs(node, taskId(task), { follow: false, tail: linesMax }, signal)) {

@@ -1,3 +1,4 @@
+import { anySignal } from '../../../base/async/any-signal.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -22,7 +23,7 @@ export async function retire(
   const isManager = (): boolean => store.view().node(id)?.role === 'manager'
   if (!isManager()) return
   const done = deferred()
-  const over = signal === undefined ? term() : AbortSignal.any([term(), signal])
+  const over = signal === undefined ? term() : anySignal([term(), signal])
   const onOver = (): void =>
     done.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined }))
   const words = `node ${name} is still a manager after ${deadlineMs} ms: raft lets it go once a majority of the managers has agreed. Try again`

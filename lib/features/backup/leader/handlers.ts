@@ -1,5 +1,6 @@
 /** The verbs of off-site backups. */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
@@ -45,7 +46,7 @@ export function offSiteHandlers(
     },
     async *'backups.files'(files, { signal }) {
       if (!world.leading()) throw world.notLeader()
-      yield* archiveFiles(world, files, AbortSignal.any([world.term(), signal ?? []].flat()))
+      yield* archiveFiles(world, files, anySignal([world.term(), signal ?? []].flat()))
     },
     'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>
       once(context, async () => {

@@ -1,5 +1,6 @@
 /** Streams one state of a group of volumes. The leader holds the temporary copy, so the copy goes even if its reader is killed. */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
@@ -69,7 +70,7 @@ export class RunData {
   async *read(name: string, mustCopy: boolean, stop: AbortSignal | undefined): AsyncGenerator<GroupItem> {
     const { store, leading, term, notLeader } = this.#world
     if (!leading()) throw notLeader()
-    const [signal, ids] = [AbortSignal.any([term(), stop ?? []].flat()), [] as string[]]
+    const [signal, ids] = [anySignal([term(), stop ?? []].flat()), [] as string[]]
     try {
       const group = await this.#settledGroup(name, signal)
       const { names, choice } = readingOf(store.view(), name, group)

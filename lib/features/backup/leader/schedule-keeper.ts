@@ -1,5 +1,6 @@
 /** Runs the schedule on the leader. Between runs it looks at the target, verifies, and removes old runs. */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
@@ -42,7 +43,7 @@ export function scheduleKeeper(world: FeatureWorld): KeeperLoop {
         if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
       })
       try {
-        const turn = new Turn(world, schedule, AbortSignal.any([signal, replaced.signal]))
+        const turn = new Turn(world, schedule, anySignal([signal, replaced.signal]))
         await turn.look({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
         lookAtMs = clock.now() + lookEveryMs
       } catch (error) {

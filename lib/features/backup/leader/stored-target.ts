@@ -1,6 +1,7 @@
 /** The sealed part of the schedule, and the marker by which managers know that they see the same directory. */
 import { randomUUID } from 'node:crypto'
 import { abortable } from '../../../base/async/abort.js'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { toBytes } from '../../../base/bytes.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
@@ -67,7 +68,7 @@ export async function askInTime<T>(
 ): Promise<T> {
   const late = new AbortController()
   const cancel = clock.after(0.9 * context.deadlineMs, () => late.abort())
-  const signal = AbortSignal.any([late.signal, context.signal ?? []].flat())
+  const signal = anySignal([late.signal, context.signal ?? []].flat())
   try {
     return await abortable(ask(signal), signal, 'the request to the target') // a hung mount ignores the signal
   } catch (error) {

@@ -2,6 +2,7 @@
 
 import { createHash, randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
@@ -117,7 +118,7 @@ export class UnpausedData {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false, backupKey, env } as const
     const silenceMs = service.namespace === undefined ? timeoutMs : tenantSilenceMs
     const output = limited(
-      commandOutput(clock, timeoutMs, (over) => askTask(node.id, task, request, AbortSignal.any([signal, over])), silenceMs),
+      commandOutput(clock, timeoutMs, (over) => askTask(node.id, task, request, anySignal([signal, over])), silenceMs),
     )
     let marker: string | undefined
     const listener: ArchiveListener = {
@@ -181,7 +182,7 @@ export class UnpausedData {
     const { engines, askTask } = this.#world
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     return await engines.within(lookWithinMs, async (overdue) => {
-      for await (const answer of askTask?.(node.id, task, request, AbortSignal.any([signal, overdue])) ?? [])
+      for await (const answer of askTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
         if (answer.type === 'exit') return answer.code
       return undefined
     })

@@ -1,5 +1,6 @@
 /** The members of `cluster.backups` that do work in the caller's process. Loaded on first use. */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
@@ -41,7 +42,7 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
   refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
   const [{ caller, clock, call }, place, late] = [world, resolveTarget(given), new AbortController()]
   const { key, warnings } = await keyFor(world, { ...place, passphrase: given.passphrase }, o)
-  const signal = AbortSignal.any([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
+  const signal = anySignal([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {
     const target = openTarget(place, clock)
@@ -106,7 +107,7 @@ export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: 
 async function keyFor({ call, clock }: ClientWorld, { passphrase, ...place }: SealedTarget, o: Call | undefined) {
   const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
   const cancel = clock.after(lookWithinMs, () => late.abort())
-  const signal = AbortSignal.any([late.signal, o?.signal ?? []].flat())
+  const signal = anySignal([late.signal, o?.signal ?? []].flat())
   // The first write reports a fault of the target.
   const look = async () => earlierKey(openTarget(place, clock), cluster, { passphrase, signal })
   const earlier = await look().catch(() => undefined)

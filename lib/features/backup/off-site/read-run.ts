@@ -1,5 +1,6 @@
 /** Lists, opens and verifies runs. It needs no cluster. */
 import { assert } from '../../../base/assert.js'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { BackupRun, RunSource, StoredRun } from '../../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase, type PassphraseKey, unseal } from '../../../protocol/security/index.js'
@@ -215,7 +216,7 @@ async function* readAhead(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array> {
   const [left, ahead] = [new AbortController(), [] as Promise<Uint8Array>[]]
-  const over = signal === undefined ? left.signal : AbortSignal.any([signal, left.signal])
+  const over = signal === undefined ? left.signal : anySignal([signal, left.signal])
   // The objects take turns in these buffers. New ones would pile up until a full collection, and memory would grow with the run.
   const buffers = names.slice(0, aheadMax + 1).map(() => Buffer.allocUnsafeSlow(objectBytes + sealBytes))
   const begin = (at: number) => read(names[at] as string, over, buffers[at % buffers.length] as Buffer)

@@ -1,6 +1,7 @@
 /** Writes one run. A client does this for `backups.run`, and the leader for its schedule. */
 
 import { randomBytes } from 'node:crypto'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { toBytes } from '../../../base/bytes.js'
 import type { Clock } from '../../../base/clock.js'
 import { isOneOf, isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
@@ -69,7 +70,7 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
   )
   const head = headLine({ run, release: releaseVersion, level: plan.level, origin: plan.origin, salt, check })
   const over = new AbortController()
-  const signal = AbortSignal.any([world.signal, over.signal])
+  const signal = anySignal([world.signal, over.signal])
   const putHead = (to: Target) => to.put(keyOf(run, headName), [toBytes(head)], signal)
   await world.begin?.(run)
   await putHead(target)
@@ -158,7 +159,7 @@ async function saveVolumes(outer: RunWorld, writer: ObjectWriter, first: RunPlan
   const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
   const all = [...new Map([...first.bindings, ...second.bindings].map((each) => [each.binding, each])).values()]
   const failed = new AbortController()
-  const world = { ...outer, signal: AbortSignal.any([outer.signal, failed.signal]) }
+  const world = { ...outer, signal: anySignal([outer.signal, failed.signal]) }
 
   async function save(data: RunBinding, writer: ObjectWriter): Promise<void> {
     const [{ binding, namespace, name }, group] = [data, all.indexOf(data)]

@@ -3,6 +3,7 @@
  * Renewals stay in memory. A new leader therefore gives every lease its full time again.
  */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -233,7 +234,7 @@ export class LeaseKeeper implements Keeper {
         return
       } catch {
         // Raft is busy or has no quorum. If the term ends, the next leader takes over.
-        await pause(clock, endAgainMs, AbortSignal.any([this.#stopping.signal]))
+        await pause(clock, endAgainMs, anySignal([this.#stopping.signal]))
       }
     }
   }

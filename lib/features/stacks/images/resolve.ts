@@ -1,6 +1,7 @@
 /** The images of a deploy: builds them, and resolves their tags so that specs can be compared with those that run. */
 
 import { existsSync } from 'node:fs'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { limited } from '../../../base/async/limited.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -131,7 +132,7 @@ async function build(
   const { remainingMs: timeoutMs = timerMaxMs, call, clock } = flow
   const late = new AbortController()
   const cancel = clock.after(Math.min(timeoutMs + buildGraceMs, timerMaxMs), () => late.abort())
-  const signal = call.signal === undefined ? late.signal : AbortSignal.any([call.signal, late.signal])
+  const signal = call.signal === undefined ? late.signal : anySignal([call.signal, late.signal])
   try {
     return await flow.cluster.images.build(spec, {
       ...withFence({ signal }, fence),

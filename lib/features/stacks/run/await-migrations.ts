@@ -1,5 +1,6 @@
 /** Carries out the step of a release that waits for its migrations. Only the leader does that. */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { awaitedVersions, type MigrationStep } from '../../../model/stacks/release-run.js'
@@ -38,7 +39,7 @@ export async function awaitMigrations(world: StepWorld, store: Store, step: Migr
     }
     const changed = new AbortController()
     const unsubscribe = store.onWrite(['service'], () => changed.abort())
-    await pause(clock, pollMs, AbortSignal.any([changed.signal, ...(call.signal ? [call.signal] : [])])).finally(unsubscribe)
+    await pause(clock, pollMs, anySignal([changed.signal, ...(call.signal ? [call.signal] : [])])).finally(unsubscribe)
   }
 }
 

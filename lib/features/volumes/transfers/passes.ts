@@ -1,6 +1,7 @@
 /** Carries out one piece of a transfer's work, as `control/orchestrator/volumes/work` names it. */
 
 import { randomUUID } from 'node:crypto'
+import { anySignal } from '../../../base/async/any-signal.js'
 import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
@@ -75,7 +76,7 @@ export async function runBefore(
   await engines.within(timeoutMs, async (overdue) => {
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     try {
-      for await (const answer of askTask(from.node, task, request, AbortSignal.any([signal, overdue]))) {
+      for await (const answer of askTask(from.node, task, request, anySignal([signal, overdue]))) {
         if (answer.type === 'exit') code = answer.code
         if (answer.type === 'output' && answer.stream === 'stderr') last = Buffer.from(answer.data).toString().trim().slice(-150)
       }

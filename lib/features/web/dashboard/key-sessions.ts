@@ -3,6 +3,7 @@
  * The server's own rights are never lent to such a session.
  */
 import { setMaxListeners } from 'node:events'
+import { anySignal } from '../../../base/async/any-signal.js'
 import type { Clock } from '../../../base/clock.js'
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -65,7 +66,7 @@ export class KeySessions {
     let client: (Cluster & AsyncDisposable) | undefined
     this.#attempts++
     try {
-      const signal = AbortSignal.any([ended.signal, this.#stopping.signal])
+      const signal = anySignal([ended.signal, this.#stopping.signal])
       client = await this.#connect(accessToken, signal)
       const key = await client.access.self({ signal })
       if (key === undefined)

@@ -1,4 +1,5 @@
 import { deferred } from '../../../base/async/deferred.js'
+import { raceLasting } from '../../../base/async/race-lasting.js'
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { RaftId } from '../../core/index.js'
@@ -23,7 +24,7 @@ export async function takeover({ to, timeoutMs, clock, observe, over }: Takeover
     reject(new SkeinError('ERR_SKEIN_TIMEOUT', `raft id ${to} did not take over`, { what: 'transferLeadership', timeoutMs })),
   )
   try {
-    await Promise.race([promise, over])
+    await raceLasting(promise, over)
   } finally {
     cancel()
     forget()

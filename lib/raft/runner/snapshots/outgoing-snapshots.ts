@@ -1,6 +1,7 @@
 import createDebug from 'debug'
 import { assert } from '../../../base/assert.js'
 import { abortable } from '../../../base/async/abort.js'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { backoffMs } from '../../../base/backoff.js'
 import type { Clock } from '../../../base/clock.js'
@@ -145,7 +146,7 @@ export class OutgoingSnapshots {
   async #round({ to, sending, pieces, digest, offer, reader }: Round): Promise<void> {
     const { signal: given } = sending.abort
     const broken = new AbortController()
-    const signal = AbortSignal.any([given, broken.signal])
+    const signal = anySignal([given, broken.signal])
     const underWay = new Set<Promise<void>>()
     let isOver = false
     /** Reuse the buffers of answered pieces to avoid garbage collection pauses. */

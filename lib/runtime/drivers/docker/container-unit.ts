@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
+import { anySignal } from '../../../base/async/any-signal.js'
 import { deferred } from '../../../base/async/deferred.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
@@ -184,7 +185,7 @@ export class ContainerUnit implements Unit {
     const inspected = this.#inspected
     if (inspected === undefined) throw new Error('its container has not started')
     const load = async () => (await import('./access/archives.js')).containerFiles(this.#parts.engine, inspected)
-    const untilStop = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal, this.#stopping.signal])
+    const untilStop = (signal: AbortSignal): AbortSignal => anySignal([signal, this.#stopping.signal])
     return {
       stat: async (path, signal) => await (await load()).stat(path, signal),
       async *read(path, signal) {
@@ -212,7 +213,7 @@ export class ContainerUnit implements Unit {
   async #start(signal: AbortSignal): Promise<void> {
     const { engine, task, inTurn, failed } = this.#parts
     let attachment: Attachment | undefined
-    const unwanted = AbortSignal.any([signal, this.#stopping.signal])
+    const unwanted = anySignal([signal, this.#stopping.signal])
     const start = async (attempt: 'first' | 'again'): Promise<void> => {
       attachment?.close()
       try {

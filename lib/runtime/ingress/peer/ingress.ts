@@ -1,5 +1,6 @@
 /** The peer's side of the ingress: holds the catalog and the local tasks, and keeps a proxy running while one is needed. */
 
+import { anySignal } from '../../../base/async/any-signal.js'
 import type { Clock } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
@@ -505,7 +506,7 @@ export class Ingress implements TaskTraffic {
   /** The proxy's answer. Undefined if the proxy ends, the time is up or the signal aborts: no caller may hang on the proxy. */
   async #atMost<T>(timeoutMs: number, answer: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
     const over = new AbortController()
-    const aborted = AbortSignal.any([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
+    const aborted = anySignal([over.signal, this.#overdue.signal, ...(signal ? [signal] : [])])
     try {
       return await Promise.race([
         answer.catch(() => undefined),

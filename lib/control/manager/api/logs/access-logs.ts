@@ -1,5 +1,6 @@
 /** Gathers a service's access log. Each node has the lines of the requests that it has taken. */
 import { setMaxListeners } from 'node:events'
+import { anySignal } from '../../../../base/async/any-signal.js'
 import { Channel } from '../../../../base/async/channel.js'
 import { messageOf } from '../../../../base/errors.js'
 import { pause } from '../../../../base/pause.js'
@@ -17,7 +18,7 @@ export async function* accessLogs(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
   const stop = new AbortController()
-  const stopped = AbortSignal.any([stop.signal, ...(signal ? [signal] : [])])
+  const stopped = anySignal([stop.signal, ...(signal ? [signal] : [])])
   setMaxListeners(0, stopped) // each node adds a listener
   const lines = new Channel<LogLine>(waitingCharsMax, sizeOf)
   const asked = request.follow ? request : withSpareLine(request)

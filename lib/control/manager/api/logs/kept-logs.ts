@@ -1,6 +1,7 @@
 /** Gathers the lines that the nodes have of a service. Every node is asked, because no table says where its tasks once ran. */
 import { setMaxListeners } from 'node:events'
 import { abortable } from '../../../../base/async/abort.js'
+import { anySignal } from '../../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
 import { setImmediate } from '../../../../base/timers.js'
 import type { Node } from '../../../../model/nodes/node.js'
@@ -73,7 +74,7 @@ export async function* keptLogs(
   const searches = isSearch(request)
   const tasks = scope.tasks()
   const listed = tasks.map((task) => ({ id: taskId(task), node: task.node }))
-  const stopped = AbortSignal.any(signal ? [signal] : [])
+  const stopped = anySignal(signal ? [signal] : [])
   setMaxListeners(0, stopped) // each node adds a listener
   const sources = { clock, agentLogs: open, nodes: store.view().nodes(), listed }
   const { lines, notices, answers } = await gatherLogs(sources, scope, request, stopped)

@@ -1,4 +1,6 @@
 /** One end of a transfer on this node. It keeps its mover between passes, and ends when nobody has used it for a while. */
+
+import { anySignal } from '../../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
@@ -59,7 +61,7 @@ export class Session {
   async *run(command: MoverCommand, signal = this.ended, input?: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
     this.#commands++
     try {
-      yield* (await this.mover()).run(command, AbortSignal.any([signal, this.ended]), input)
+      yield* (await this.mover()).run(command, anySignal([signal, this.ended]), input)
     } finally {
       this.#commands--
       this.touch()

@@ -1,5 +1,6 @@
 /** Stops the tenant's task that fills the engine's disk, and lets its successors wait for room. It needs no leader. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { anySignal } from '../../../../base/async/any-signal.js'
 import type { Logger } from '../../../../base/logger.js'
 import { Bystanders } from './bystanders.js'
 import type { Gauge } from './gauges.js'
@@ -50,7 +51,7 @@ export class DiskGuard {
 
   /** Another image, command or set of mounts may be the cure, so such a task gets its chance. */
   async awaitRoom(task: Writer['task'], signal: AbortSignal): Promise<void> {
-    const unwanted = AbortSignal.any([signal, this.#world.closing])
+    const unwanted = anySignal([signal, this.#world.closing])
     while (this.#holds.get(task.service)?.program === programOf(task)) await sleep(lookMs.low, undefined, { signal: unwanted })
     this.#holds.delete(task.service)
   }

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { Resolver } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
+import { anySignal } from '../../../../base/async/any-signal.js'
 import { limited } from '../../../../base/async/limited.js'
 import { messageOf } from '../../../../base/errors.js'
 import { driverProblemOf, legacyDriverText } from '../../../../model/legacy-text/host.js'
@@ -95,7 +96,7 @@ export class HostCheck {
   #probe(options: { readonly asksOutside: boolean }): Promise<ProbeResult> {
     const overdue = new AbortController()
     const timer = setTimeout(() => overdue.abort(), probeMs)
-    return probe(this.#world, options, AbortSignal.any([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
+    return probe(this.#world, options, anySignal([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
   }
 
   async #check(): Promise<readonly HostProblem[]> {

@@ -1,5 +1,6 @@
 /** Pulls one image and reports the progress. */
 
+import { anySignal } from '../../../../base/async/any-signal.js'
 import { type Credentials, parseImage, refusalWords } from '../../../../model/data/image.js'
 import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { EngineStoreHost } from '../../engine-store.js'
@@ -58,7 +59,7 @@ export async function pull(
     const events = eventsOf(engine, '/images/create', {
       query: { fromImage: `${registry}/${repository}`, tag: digest ?? tag, platform },
       headers: authHeader(registry, credentials),
-      signal: AbortSignal.any([signal, stalled.signal]),
+      signal: anySignal([signal, stalled.signal]),
     })
     for await (const event of events) {
       if (!progress.take(event)) continue

@@ -1,4 +1,6 @@
 /** Decides which of an engine's images a namespace may use. The tags of `scopedImage` record the decision. */
+
+import { anySignal } from '../../../../base/async/any-signal.js'
 import { type Credentials, dockerHub, parseImage, refusalWords } from '../../../../model/data/image.js'
 import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
 import type { Engine } from '../engine.js'
@@ -21,7 +23,7 @@ export async function pinForTenant(
   stop: AbortSignal,
 ): Promise<string> {
   const reference = parseImage(image)
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(askWithinMs)])
+  const signal = anySignal([stop, AbortSignal.timeout(askWithinMs)])
   // A tenant's own registry could claim any digest, so it has to show the manifest. Docker Hub would count that as a pull.
   const access = reference.registry === dockerHub ? undefined : await accessOf(engine, reference.registry, credentials, signal)
   const { hashManifest } = await import('./registry-client.js')
