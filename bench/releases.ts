@@ -5,6 +5,7 @@ import { ReleaseYard } from '../test/cluster/releases.js'
 import { lacksRelease, lastRelease } from '../test/support/earlier-releases.js'
 import type { ComparedRow } from './releases/comparison.js'
 import { callRows, idleRows, routeRows, startRows, taskRows } from './releases/measures.js'
+import { proxyRows, tunnelRows } from './releases/traffic.js'
 import { machine, print, type Row, readArguments, rowsOrFault } from './report.js'
 
 const withoutRelease = lacksRelease(lastRelease)
@@ -14,7 +15,17 @@ const { format, runs } = readArguments(
   Object.entries(shared).flatMap(([name, value]) => [`--${name}`, value]),
   3,
 )
-const parts = new Map(Object.entries({ start: startRows, idle: idleRows, calls: callRows, route: routeRows, tasks: taskRows }))
+const parts = new Map(
+  Object.entries({
+    start: startRows,
+    idle: idleRows,
+    calls: callRows,
+    route: routeRows,
+    tunnel: tunnelRows,
+    proxy: proxyRows,
+    tasks: taskRows,
+  }),
+)
 const chosen = only?.split(',') ?? [...parts.keys()]
 if (!chosen.every((name) => parts.has(name))) throw new Error(`--only ${only}: expected some of ${[...parts.keys()].join(',')}`)
 if (withoutRelease) throw new Error(withoutRelease)

@@ -1,20 +1,42 @@
 /**
- * Whether three managers stay flat under churn. The first part fills their histories, and two more repeat the same work.
- * Needs Linux and busybox. Options: --snapshots DIR (heap snapshots of each manager) --format json.
+ * Whether three managers stay flat under churn. The first part fills their histories, and further parts repeat the same work
+ * until the longest history, one hour, has passed. test/soak/ does the same in virtual time.
+ * Needs Linux and busybox. Options: --minutes N --snapshots DIR (heap snapshots of each manager) --format json.
  */
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { eventually } from '../test/cluster/support.js'
 import { AppProcesses } from '../test/features/coordination/app-processes.js'
 import { freePorts } from '../test/support/ports.js'
 import type { Commands } from './apps/app.js'
 import { atMost, machine, print, type Row, toTell } from './report.js'
-import { churnOf, connect } from './soak/churn.js'
+import { churnOf } from './soak/churn.js'
 
-const { snapshots, format } = parseArgs({ options: { snapshots: { type: 'string' }, format: { type: 'string' } } }).values
+const npm = new URL('../npm/', import.meta.url)
+const { connect }: typeof import('../lib/index.js') = await import(`${npm}index.js`)
+const { createQueue }: typeof import('../lib/features/queues/index.js') = await import(`${npm}queue.js`)
+
+const text = { type: 'string' } as const
+const { snapshots, format, minutes = '70' } = parseArgs({ options: { snapshots: text, format: text, minutes: text } }).values
+if (!(Number(minutes) >= 0)) throw new Error(`--minutes ${minutes}: expected a number`)
 /** Keys expire, and leases and links close. */
 const settleMs = 20_000
+
+const previewOf = (name: string): string => `
+services:
+  web:
+    command: [sh, -c, 'echo up; exec busybox httpd -f -h /etc -p 127.0.0.1:$$PORT']
+    secrets: [token]
+    stop_grace_period: 1s
+    x-skein-routes: [{ host: ${name}.test }]
+    deploy: { replicas: 2, update_config: { monitor: 200ms } }
+secrets:
+  token: { file: token }
+`
 
 async function soak(): Promise<readonly Row[]> {
   await using processes = new AppProcesses<Commands>(new URL('./apps/app.js', import.meta.url))
@@ -22,7 +44,16 @@ async function soak(): Promise<readonly Row[]> {
   for (const httpPort of ports) await processes.add('manager', { httpPort, httpsPort: 0, publishAddress: '127.0.0.1' })
   const invitation = await (await processes.leader()).call('invite', 'manager')
   await using cluster = await connect(invitation)
-  const churn = await churnOf(cluster, invitation, ports[0]!)
+  const churn = await churnOf(cluster, { createQueue, connect: () => connect(invitation), deploy })
+
+  async function deploy(name: string): Promise<void> {
+    await cluster.stacks.deploy({ name, files: { token: name }, text: previewOf(name) })
+    await eventually(`the first node serves ${name}`, async () => {
+      const request = get({ host: '127.0.0.1', port: ports[0], path: '/hosts', headers: { host: `${name}.test` }, agent: false })
+      const [response] = (await once(request, 'response')) as [IncomingMessage]
+      return response.resume().statusCode === 200
+    })
+  }
 
   async function measure(name: string) {
     const managers = await Promise.all(processes.apps.map((app) => app.call('retained')))
@@ -33,23 +64,20 @@ async function soak(): Promise<readonly Row[]> {
   }
 
   async function runPart(part: number) {
-    const loops = churn.flatMap(({ count, inFlight, step }) =>
-      Array.from({ length: inFlight }, async (_, first) => {
-        for (let number = first; number < count; number += inFlight) await step(part * count + number)
-      }),
-    )
-    await Promise.all(loops)
+    await churn(part)
     await setTimeout(settleMs)
     return await measure(`part-${part}`)
   }
 
-  const [fresh, full, second, third] = [await measure('fresh'), await runPart(1), await runPart(2), await runPart(3)]
+  const [fresh, full] = [await measure('fresh'), await runPart(1)]
+  let [previous, last] = [full, await runPart(2)]
+  for (let part = 3; performance.now() < Number(minutes) * 60_000; part++) [previous, last] = [last, await runPart(part)]
   type Figure = keyof (typeof fresh)[number]
   const most = (values: readonly number[]): number => Math.round(10 * Math.max(...values)) / 10
   const growthRows = (part: string, before: typeof fresh, after: typeof fresh): Row[] => {
     const growth = (figure: Figure): number => most(after.map((each, at) => each[figure] - before[at]![figure]))
     return [
-      atMost(`${part}: heap growth, MB`, growth('heapMb'), 5, 'MB'),
+      atMost(`${part}: heap growth, MB`, growth('heapMb'), 1, 'MB'),
       atMost(`${part}: more file descriptors`, growth('descriptors'), 20, ''),
       toTell(`${part}: directory growth, MB`, growth('diskMb'), null, 'less'),
       toTell(`${part}: more files`, growth('files'), null, 'less'),
@@ -61,8 +89,7 @@ async function soak(): Promise<readonly Row[]> {
     told('heap of a new manager, MB', fresh, 'heapMb'),
     told('heap with full histories, MB', full, 'heapMb'),
     told('directory with full histories, MB', full, 'diskMb'),
-    ...growthRows('second part', full, second),
-    ...growthRows('third part', second, third),
+    ...growthRows('last part', previous, last),
   ]
 }
 

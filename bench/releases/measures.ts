@@ -144,18 +144,21 @@ async function clusterOf(build: string) {
   }
 }
 
+export function requestRoute(port: number, agent: Agent): Promise<void> {
+  return new Promise((resolve, reject) => {
+    get({ host: '127.0.0.1', port, agent, headers: { host: 'web' } }, (response) => {
+      if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`))
+      response.resume().on('end', resolve)
+    }).on('error', reject)
+  })
+}
+
 /** One peer with one task behind a route. */
 async function siteOf(build: string) {
   const { createPeer }: typeof skein = await import(entryOf(build))
   const [port, agent] = [await freePort(), new Agent({ keepAlive: true })]
   const peer = await createPeer({ listen: '127.0.0.1:0', httpPort: port })
-  const request = (): Promise<void> =>
-    new Promise((resolve, reject) => {
-      get({ host: '127.0.0.1', port, agent, headers: { host: 'web' } }, (response) => {
-        if (response.statusCode !== 200) reject(new Error(`status ${response.statusCode}`))
-        response.resume().on('end', resolve)
-      }).on('error', reject)
-    })
+  const request = (): Promise<void> => requestRoute(port, agent)
   const stop = async (): Promise<void> => {
     agent.destroy()
     await peer.stop({ timeoutMs: 0 })

@@ -1,33 +1,26 @@
 /** Work in which every name is new, and is removed again. Whatever it leaves behind is a history or a leak. */
-import { once } from 'node:events'
-import { get, type IncomingMessage } from 'node:http'
+import type * as queues from '../../lib/features/queues/index.js'
 import type { Client } from '../../lib/index.js'
-import { eventually } from '../../test/cluster/support.js'
 
-const npm = new URL('../../npm/', import.meta.url)
-export const { connect }: typeof import('../../lib/index.js') = await import(`${npm}index.js`)
-const { createQueue }: typeof import('../../lib/features/queues/index.js') = await import(`${npm}queue.js`)
+/** The parts that differ between real and virtual time. */
+interface ChurnDeps {
+  readonly createQueue: typeof queues.createQueue
+  readonly connect: () => Promise<Client>
+  readonly deploy: (stack: string) => Promise<unknown>
+}
 
 interface Churn {
-  /** Steps in each half of the soak. The first half fills the histories of jobs, requests, changes, events and the audit trail. */
+  /** Steps in each part of the soak. The first part fills the histories of jobs, requests, changes, events and the audit trail. */
   readonly count: number
   readonly inFlight: number
   step(number: number): Promise<void>
 }
 
-const previewOf = (name: string): string => `
-services:
-  web:
-    command: [sh, -c, 'echo up; exec busybox httpd -f -h /etc -p 127.0.0.1:$$PORT']
-    secrets: [token]
-    stop_grace_period: 1s
-    x-skein-routes: [{ host: ${name}.test }]
-    deploy: { replicas: 2, update_config: { monitor: 200ms } }
-secrets:
-  token: { file: token }
-`
-
-export async function churnOf(cluster: Client, join: string, httpPort: number): Promise<readonly Churn[]> {
+/** Returns a function that runs one part of the soak. Each part needs its own number. */
+export async function churnOf(
+  cluster: Client,
+  { createQueue, connect, deploy }: ChurnDeps,
+): Promise<(part: number) => Promise<void>> {
   const mail = createQueue<number>(cluster, 'mail')
   mail.work(({ data }) => data, { concurrency: 32 })
 
@@ -39,19 +32,10 @@ export async function churnOf(cluster: Client, join: string, httpPort: number): 
   }
 
   async function visit(number: number): Promise<void> {
-    await using client = await connect(join)
+    await using client = await connect()
     await client.kv.put(`visitor/${number}`, '', { ephemeral: true })
     await client.subscribe(`topic-${number}`).ready
     for await (const _ of client.kv.watch(`watched/${number}`)) break
-  }
-
-  async function deploy(name: string): Promise<void> {
-    await cluster.stacks.deploy({ name, files: { token: name }, text: previewOf(name) })
-    await eventually(`the first node serves ${name}`, async () => {
-      const request = get({ host: '127.0.0.1', port: httpPort, path: '/hosts', headers: { host: `${name}.test` }, agent: false })
-      const [response] = (await once(request, 'response')) as [IncomingMessage]
-      return response.resume().statusCode === 200
-    })
   }
 
   async function preview(number: number): Promise<void> {
@@ -74,11 +58,19 @@ export async function churnOf(cluster: Client, join: string, httpPort: number): 
 
   // One route stays, so that the same proxies run throughout.
   await deploy('site')
-  return [
+  const churn: readonly Churn[] = [
     { count: 10_000, inFlight: 64, step: useApp },
     { count: 10_000, inFlight: 32, step: configure },
     { count: 300, inFlight: 4, step: visit },
     { count: 200, inFlight: 8, step: preview },
     { count: 300, inFlight: 4, step: host },
   ]
+  return async (part) => {
+    const loops = churn.flatMap(({ count, inFlight, step }) =>
+      Array.from({ length: inFlight }, async (_, first) => {
+        for (let number = first; number < count; number += inFlight) await step(part * count + number)
+      }),
+    )
+    await Promise.all(loops)
+  }
 }

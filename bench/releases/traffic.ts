@@ -1,0 +1,123 @@
+/** Measures traffic between two hosts, and the memory of the proxy that clients enter. Linux only. */
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { Agent } from 'node:http'
+import { connect, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { lastRelease } from '../../test/support/earlier-releases.js'
+import { putsPerSecond } from '../apps/loads.js'
+import { firstAnswer, webTask } from '../reach/cluster.js'
+import { median, type Row, timesRival } from '../report.js'
+import { compared, inTurn, type Pair } from './comparison.js'
+import { requestRoute } from './measures.js'
+import { hopsProgram, type Network, startHop, twoHosts } from './two-hosts.js'
+
+const task = { command: [process.execPath, hopsProgram, 'task'] }
+/** A transfer runs this long before it is measured, so that its window has grown. */
+const rampMs = 400
+const sampleMs = 700
+/** Only 0.8.0 has a fixed window. Against later releases, the usual bar applies. */
+const distantBar = (lastRelease as string) === '0.8.0' ? 8 : 0.85
+
+export async function tunnelRows(builds: Pair<string>, runs: number): Promise<Row[]> {
+  const rounds = 2 * runs + 1
+  const over = async (network: Network, sample: typeof megabits) => {
+    await using ours = await twoHosts(builds.ours, task, network)
+    await using released = await twoHosts(builds.released, task, network)
+    return await medians({ ours: ours.port, released: released.port }, rounds, sample)
+  }
+  const near = await againstRelay(builds.ours, rounds)
+  const far = await over({ roundTripMs: 20, megabits: Number.POSITIVE_INFINITY }, megabits)
+  const narrow = await over({ roundTripMs: 20, megabits: 100 }, pingDuringTransferMs)
+  return [
+    timesRival('one stream, Mbit/s (rival: a bare TLS relay)', ...near, 0.75, 'more'),
+    timesRival('one stream at 20 ms, Mbit/s', ...far, distantBar, 'more'),
+    timesRival('ping-pong during a transfer at 20 ms and 100 Mbit/s, ms', ...narrow, 1.5, 'less'),
+  ]
+}
+
+export async function proxyRows(builds: Pair<string>, runs: number): Promise<Row[]> {
+  await using ours = await twoHosts(builds.ours, webTask)
+  await using released = await twoHosts(builds.released, webTask)
+  const sides = { ours, released }
+  const agent = new Agent({ keepAlive: true })
+  const memoryAfter = async (name: string, work: (side: typeof ours) => Promise<unknown>) => {
+    const samples = await inTurn(sides, 2 * runs + 1, (side) => work(side).then(() => proxyMegabytes(side.managerPid)))
+    return compared({ name: `${name}, resident MB`, better: 'less' }, samples)
+  }
+  await inTurn(sides, 1, ({ httpPort }) => firstAnswer(() => requestRoute(httpPort, agent)))
+  await sleep(10_000) // V8 collects the garbage of the start after 8 s
+  const idle = await memoryAfter('an idle proxy', () => sleep(100))
+  const loaded = [
+    await memoryAfter('a proxy under HTTP load', ({ httpPort }) =>
+      putsPerSecond(() => requestRoute(httpPort, agent), { clients: 64, forMs: 2_000 }),
+    ),
+    await memoryAfter('a proxy during an HTTP download', ({ httpPort }) =>
+      megabits(httpPort, 'GET /bulk HTTP/1.1\r\nHost: web\r\n\r\n'),
+    ),
+  ]
+  agent.destroy()
+  // A busy proxy trades memory for speed on purpose, so these rows have no bar.
+  return [idle, ...loaded.map((row) => ({ ...row, bar: '–', ok: true }))]
+}
+
+async function againstRelay(build: string, rounds: number) {
+  await using hosts = await twoHosts(build, task)
+  using source = await startHop('task')
+  using far = await startHop('decrypt', source.port)
+  using near = await startHop('encrypt', far.port)
+  return await medians({ ours: hosts.port, released: near.port }, rounds, megabits)
+}
+
+async function medians(ports: Pair<number>, rounds: number, sample: (port: number) => Promise<number>) {
+  await inTurn(ports, 1, (port) => firstAnswer(() => pingMs(port, 0)).then(() => sample(port)))
+  const { ours, released } = await inTurn(ports, rounds, sample)
+  return [Math.round(median(ours)), Math.round(median(released))] as const
+}
+
+async function duringTransfer(port: number, measure: (transfer: Socket) => Promise<number>, request = 'bulk'): Promise<number> {
+  // One reused buffer keeps the client's CPU time out of the result.
+  const socket = connect({ host: '127.0.0.1', port, onread: { buffer: Buffer.alloc(256 * 1024), callback: () => true } })
+  const closed = once(socket, 'close').then(() => Promise.reject(new Error('the transfer ended early')))
+  socket.write(request)
+  return await Promise.race([sleep(rampMs).then(() => measure(socket)), closed]).finally(() => socket.destroy())
+}
+
+function megabits(port: number, request?: string): Promise<number> {
+  return duringTransfer(
+    port,
+    async (socket) => {
+      const [fromMs, fromBytes] = [performance.now(), socket.bytesRead]
+      await sleep(sampleMs)
+      if (socket.bytesRead === fromBytes) throw new Error('the transfer has stalled')
+      return (8 * (socket.bytesRead - fromBytes)) / (1_000 * (performance.now() - fromMs))
+    },
+    request,
+  )
+}
+
+function pingDuringTransferMs(port: number): Promise<number> {
+  return duringTransfer(port, () => pingMs(port, sampleMs))
+}
+
+async function pingMs(port: number, forMs: number): Promise<number> {
+  const socket = connect({ host: '127.0.0.1', port, noDelay: true })
+  const timesMs: number[] = []
+  const beganMs = performance.now()
+  let sentMs = beganMs
+  socket.write('.')
+  for await (const _ of socket) {
+    timesMs.push(performance.now() - sentMs)
+    sentMs = performance.now()
+    if (sentMs - beganMs >= forMs) return median(timesMs)
+    socket.write('.')
+  }
+  throw new Error('the connection closed without a response')
+}
+
+function proxyMegabytes(peerPid: number): number {
+  const read = (path: string): string => readFileSync(`/proc/${path}`, 'utf8')
+  const children = read(`${peerPid}/task/${peerPid}/children`).trim().split(' ')
+  const proxy = children.find((pid) => read(`${pid}/cmdline`).includes('skein-proxy'))
+  return (Number(/^VmRSS:\s*(\d+)/m.exec(read(`${proxy}/status`))?.[1]) * 1024) / 1e6
+}

@@ -1,0 +1,43 @@
+// The work of `bench:soak` in virtual time, without routes. The measured heap holds one manager and its clients.
+import t from 'tap'
+import { churnOf } from '../../bench/soak/churn.js'
+import { createQueue } from '../../lib/features/queues/index.js'
+import { retainedBytes } from '../support/retained-bytes.js'
+import { connect, freshDir, pass, startPeer } from '../virtual/support.js'
+
+/** Outlasts the longest history in memory, that of the usage graphs. */
+const restMs = 65 * 60_000
+/** The first two parts fill the histories that are bounded by count, and the third resizes their hash tables. */
+const parts = 4
+const timeout = 1_500_000
+t.setTimeout(timeout)
+
+const text = `
+services:
+  web:
+    command: [sleep]
+    secrets: [token]
+    deploy: { replicas: 2, update_config: { monitor: 200ms } }
+secrets:
+  token: { file: token }
+`
+
+t.test('the heap stops growing once the histories are full', { timeout }, async (t) => {
+  const manager = await startPeer(t, { dir: await freshDir(t), listen: '127.0.0.1:0' })
+  const invitation = await manager.invite('manager')
+  await using cluster = await connect(invitation)
+  const churn = await churnOf(cluster, {
+    createQueue,
+    connect: () => connect(invitation),
+    deploy: (name) => cluster.stacks.deploy({ name, files: { token: name }, text }),
+  })
+  let [heapMb, growthMb] = [(await retainedBytes()) / 1e6, 0]
+  for (let part = 1; part <= parts; part++) {
+    await churn(part)
+    await pass(restMs)
+    growthMb = (await retainedBytes()) / 1e6 - heapMb
+    heapMb += growthMb
+    t.comment(`part ${part}: the heap has grown by ${growthMb.toFixed(2)} MB to ${heapMb.toFixed(1)} MB`)
+  }
+  t.ok(growthMb < 1, 'the last part adds less than 1 MB')
+})
