@@ -23,7 +23,7 @@ secrets:
 `
 
 t.test('the heap stops growing once the histories are full', { timeout }, async (t) => {
-  const manager = await startPeer(t, { dir: await freshDir(t), listen: '127.0.0.1:0' })
+  const manager = await startPeer(t, { dir: freshDir(t), listen: '127.0.0.1:0' })
   const invitation = await manager.invite('manager')
   await using cluster = await connect(invitation)
   const churn = await churnOf(cluster, {
