@@ -14,6 +14,7 @@ import { speaksAgainstNode } from '../../scheduler/index.js'
 import { fencedInMs, noSilence, type Silence } from './fencing.js'
 import { inSteps, leftoversOf, nothing, type PlanStep } from './plan.js'
 import { countsAsAttempt } from './restart.js'
+import { runsToKeep } from './rollout/completed-runs.js'
 import { type Slot, slotAt, slotsOf } from './slots.js'
 import { isMeantToRun, isOver } from './task-facts.js'
 
@@ -93,12 +94,13 @@ function forgettable(view: View, { tasks }: Slot, { restart }: ResolvedServiceSp
   const newestMs = endedMs.reduce((newest, atMs) => Math.max(newest, atMs), 0)
   // Without this task, a later attempt would recreate a folder that has vanished.
   const reader = kept.findLast((task) => foldersReadBy(view, task).length > 0)
+  const runs = runsToKeep(view, kept)
   for (const task of ended) {
     const isRecent = restart.windowMs === 0 || newestMs - task.observedAtMs <= restart.windowMs
     const counts = isRecent && task.specVersion === last?.specVersion && countsAsAttempt(tasks, task)
     const needed = counts && attempts-- > 0
     const remembered = history < 0 || room-- > 0
-    if (!needed && !remembered && task !== reader) gone.push(task)
+    if (!needed && !remembered && task !== reader && !runs.includes(task)) gone.push(task)
   }
   // Tasks that were never placed are not kept as history.
   return [...gone, ...past.filter((task) => !isTerminal(task.observed))]

@@ -5,6 +5,7 @@ import type { View } from '../../protocol/store/view.js'
 import { nodeIsLost } from '../../scheduler/index.js'
 import { isSameProgram } from './program.js'
 import { type RestartDecision, verdictAfter } from './restart.js'
+import { finishedBeforeRollback } from './rollout/completed-runs.js'
 import { endedByItself, isLingering, isMeantToRun, isOver, leavesAtShutdown, nodeIsGone } from './task-facts.js'
 
 /** The tasks of one slot, oldest attempt first. */
@@ -70,6 +71,13 @@ export function ableTasks(view: View, tasks: readonly Task[]): readonly Task[] {
 }
 
 export function occupancyOf(view: View, slot: Slot, service: Service, spec: ResolvedServiceSpec, nowMs: number): Occupancy {
+  const finished = finishedBeforeRollback(view, service, slot.tasks)
+  if (finished !== undefined)
+    return {
+      state: 'ended',
+      last: finished,
+      verdict: { again: false, kind: 'finished', why: 'it completed before the rollback' },
+    }
   const tasks = withoutAbandoned(view, slot.tasks, service, spec)
   const kept = tasks.filter((task) => task.desired !== 'remove')
   const able = ableTasks(view, kept)

@@ -21,6 +21,7 @@ import { runningMigrationOf } from './jobs/migration.js'
 import { preDeployGate } from './jobs/pre-deploy.js'
 import { isSkipped, outcomeOf, type Run, runOf } from './jobs/run.js'
 import { isSameProgram } from './program.js'
+import { hasRunPeriodically } from './rollout/completed-runs.js'
 import { policyOf } from './rollout/policy.js'
 import type { Gate } from './start-condition-state.js'
 import { isLeftUnhealthy, unreadyTasksOf } from './task-facts.js'
@@ -153,7 +154,7 @@ function dependencyGate(view: View, waiting: Service, { service: name, condition
 function conditionGate(view: View, other: Service, condition: Required<Dependency>['condition'], seen: Seen): Gate {
   const { name } = other.spec
   const run = runOf(view, other)
-  if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(run, condition)))
+  if (other.stopped && !(run && condition === 'service_completed_successfully' && meets(view, run, condition)))
     return { state: 'wait', reason: `waits for ${name}, which is stopped`, isStuck: true }
   if (run === undefined) return { state: 'wait', reason: `waits for the first run of ${name}`, isStuck: true }
   const [task] = run.failed
@@ -168,11 +169,11 @@ function conditionGate(view: View, other: Service, condition: Required<Dependenc
   const canaryOf = canaryAhead(view, run, seen)
   if (canaryOf !== undefined) return { state: 'wait', reason: `waits for the promotion of ${canaryOf}`, canaryOf }
   const ahead = gateAhead(view, run, seen)
-  if (ahead.state === 'wait' && ahead.previousRunOf !== undefined && !meets(run, condition))
+  if (ahead.state === 'wait' && ahead.previousRunOf !== undefined && !meets(view, run, condition))
     return { state: 'wait', reason: `${reason}, and ${name} ${ahead.reason}`, previousRunOf: ahead.previousRunOf }
   // The dependency's new version may still be rolled back. Its own deadline ends this wait.
   if (isUnderWay(other.rollout) && !isIdle(view, other.id, run.spec)) return { state: 'wait', reason }
-  if (meets(run, condition)) return open
+  if (meets(view, run, condition)) return open
   if (ahead.state === 'failed') return { ...ahead, reason: `its dependency ${name} cannot start: ${ahead.reason}` }
   // No node ends a task that is not ready, so only the waiting service's deadline ends this wait.
   const [unready] = unreadyTasksOf(view, other.id)
@@ -194,14 +195,16 @@ function canaryAhead(view: View, run: Run, seen: Seen): string | undefined {
 }
 
 /** A condition must hold for every slot of the dependency's current version, as in Compose. */
-function meets(run: Run, condition: Required<Dependency>['condition']): boolean {
+function meets(view: View, run: Run, condition: Required<Dependency>['condition']): boolean {
   if (condition === 'service_completed_successfully') return outcomeOf(run).state === 'succeeded'
   const isUp = (task: Task): boolean => {
     if (condition === 'service_healthy') return task.observed === 'running' && !isFailing(task)
     // A task with a health check stays `starting` until it is healthy, and with a ready check until it is ready.
     return task.observed === 'running' || (task.observed === 'starting' && (reportedDeadlineMs(task) > 0 || isUnready(task)))
   }
-  return run.waiting.length === 0 && run.active.every(({ occupancy }) => occupancy.state === 'filled' && isUp(occupancy.task))
+  const isMet = ({ slot, occupancy }: Run['active'][number]): boolean =>
+    (occupancy.state === 'filled' && isUp(occupancy.task)) || hasRunPeriodically(view, run.service, run.spec, slot.tasks)
+  return run.waiting.length === 0 && run.active.every(isMet)
 }
 
 /** The waiting version may rely on the version of its dependency that has just failed. */

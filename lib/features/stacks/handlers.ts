@@ -26,6 +26,7 @@ import { refusePartialDuring } from '../../model/stacks/release-conflicts.js'
 import { warningsOf } from '../../model/stacks/release-warnings.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { memoryOf } from '../../model/stacks/stack-mode.js'
+import { runsOnce } from '../../model/tasks/short-runs.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
 import type { releaseVerbs, StackRelease } from '../../protocol/contract/releases.js'
@@ -170,7 +171,7 @@ export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }
 export function restorationOps(view: View, namespace: string, id: string, spec: ServiceSpec): readonly Op[] {
   const stack = spec.labels?.[stackLabel]
   const level = levelOf(view.cluster)
-  const concernsJobs = level >= 7 && (spec.mode?.job ?? spec.dependsOn) !== undefined && !isScheduled(spec)
+  const concernsJobs = level >= 7 && ((spec.mode?.job ?? spec.dependsOn) !== undefined || runsOnce(spec)) && !isScheduled(spec)
   const awaitsEachRun = level >= migrationStepsLevel && spec.dependsOn !== undefined && isScheduled(spec)
   if (stack === undefined || (spec.preDeploy === undefined && !concernsJobs && !awaitsEachRun)) return []
   const releases = view.releasesOf({ stack, namespace })

@@ -141,7 +141,7 @@ export interface Placement {
 export interface RestartPolicy {
   /** The condition under which a task that exits is replaced. A job's task that has succeeded is never replaced. Default 'any'. */
   readonly when?: 'any' | 'on-failure' | 'none'
-  /** Milliseconds before the replacement may start. Default 5,000. */
+  /** Milliseconds before the replacement may start, up to 365 days. Default 5,000. */
   readonly delayMs?: number
   /** Restarts per slot and spec version, up to 1,000; 0 means no limit. Default: 0, and 3 for a job without `windowMs`. */
   readonly attemptsMax?: number

@@ -613,7 +613,7 @@ const placement = {
 
 const restart = {
   when: { level: 1, change: 'version', tenant: true, schema: oneOf(['any', 'on-failure', 'none']), default: 'any' },
-  delayMs: { level: 1, change: 'version', tenant: true, schema: milliseconds, default: 5_000 },
+  delayMs: { level: 1, change: 'version', tenant: true, schema: wholeNumber(0, 365 * dayMs, 'milliseconds'), default: 5_000 },
   // Bounded because the store may have to keep this many ended tasks per slot to count the attempts.
   attemptsMax: {
     level: 1,

@@ -9,6 +9,7 @@ import { resolvedTaskFields } from './resolved-fields.js'
 import type { ResolvedServiceSpec, ServiceSpec } from './service.js'
 import type { Facts } from './spec-field.js'
 import { specFields } from './spec-fields.js'
+import { dayMs } from './spec-values.js'
 
 /** The field that needs the highest level, such as `task.mounts.shared`. */
 export interface NewestField {
@@ -18,6 +19,8 @@ export interface NewestField {
 
 export function newestFieldOf(spec: ServiceSpec): NewestField {
   const newest = newestIn(spec, specFields)
+  // Older managers refuse a longer delay.
+  if ((spec.restart?.delayMs ?? 0) > dayMs) return { path: 'a restart delay above 24 hours', level: Math.max(newest.level, 9) }
   // Older managers bind no volume for a backup mode.
   if (Array.isArray(spec.backupModes) && spec.backupModes.some((setting) => isOfSlotVolume(spec, setting)))
     return { path: 'a backup mode without a named volume', level: Math.max(newest.level, slotVolumesLevel) }

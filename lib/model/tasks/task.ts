@@ -5,7 +5,7 @@
  */
 
 import type { InNamespace } from '../tenants/namespace.js'
-import { hasReason, type TaskStatus } from './task-status.js'
+import { type Explained, hasReason, type TaskStatus } from './task-status.js'
 
 /** A task may only move to a state later in this list. */
 export const taskStates = [
@@ -97,7 +97,7 @@ export function parseTaskId(id: string): { service: string; slot: number; genera
   return { service: parts[1] as string, slot: Number(parts[2]), generation: Number(parts[3]) }
 }
 
-type Observed = Pick<Task, 'observed' | 'message' | 'reason'>
+type Observed = Pick<Task, 'observed'> & Explained
 
 /** True if the task ended because its node was lost or no longer suits it. The restart policy does not count that as a failure. */
 export function wasDisplaced(task: Observed): boolean {

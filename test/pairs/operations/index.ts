@@ -13,6 +13,7 @@ import { restores } from './restores.js'
 import { rollouts } from './rollouts.js'
 import { routes } from './routes.js'
 import { settings } from './settings.js'
+import { shortRuns } from './short-runs.js'
 import { stacks } from './stacks.js'
 import { stops } from './stops.js'
 import { streams } from './streams.js'
@@ -34,6 +35,7 @@ const operations = {
   ...backups,
   ...surroundings,
   ...apps,
+  ...shortRuns,
 }
 
 export type StepName = keyof typeof operations | keyof typeof faults

@@ -6,6 +6,7 @@ import { waitsForData } from '../../../model/data/volume.js'
 import { isFailing } from '../../../model/spec/health.js'
 import { awaitsReport, gapOf, isOpen, type Reports, unobservedText } from '../../../model/tasks/reports.js'
 import { defaultMonitorMs } from '../../../model/tasks/rollout.js'
+import { isPeriodic, lastSuccessIn } from '../../../model/tasks/short-runs.js'
 import { isTerminal, rank } from '../../../model/tasks/task.js'
 import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -28,7 +29,7 @@ export interface ProgressCheck {
 /** The goal is that every slot runs the current spec and that no other task of the service runs. */
 export function progressOfService(service: Service, tasks: readonly Task[]): ProgressCheck {
   const newest = newestBySlot(tasks)
-  const running = newest.filter(isDone)
+  const running = newest.filter((task) => isDone(task) || awaitsNextRun(service, task, tasks))
   const rests = restsOf(tasks.filter((task) => !shouldRun(task)))
   const isOutdated = tasks.some((task) => task.desired !== 'remove' && task.observed === 'running' && !isDone(task))
   const failed = new Map(tasks.flatMap((task) => (task.observed === 'failed' ? [[`${task.slot}.${task.generation}`, task]] : [])))
@@ -54,7 +55,7 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
     progress,
     isReached:
       running.length === service.desired && newest.length === service.desired && rests.ending === undefined && !isDoubled,
-    onTrial: running.filter(({ finished }) => !finished),
+    onTrial: running.filter(({ observed }) => observed === 'running'),
     exhausted: isPlanned ? tasks.find((task) => hasGivenUp(service, task)) : undefined,
   }
 }
@@ -180,7 +181,13 @@ function failureBefore({ slot, generation, specVersion, observed }: Task, failed
 /** True if the task has the current spec and either runs on a live node or has finished for good. */
 function isDone(task: Task): boolean {
   if (isFailing(task)) return false
-  return task.current && (task.finished || (task.observed === 'running' && task.desired === 'running' && !task.away))
+  return task.finished || (task.current && task.observed === 'running' && task.desired === 'running' && !task.away)
+}
+
+/** True if the task is the next run of a periodic service, and the run before it has succeeded with the current spec. */
+function awaitsNextRun({ spec }: Service, task: Task, tasks: readonly Task[]): boolean {
+  if (task.desired !== 'ready' || !task.current || !isPeriodic(spec)) return false
+  return lastSuccessIn(tasks.filter(({ slot, desired }) => slot === task.slot && desired !== 'remove'))?.current === true
 }
 
 function shouldRun({ desired }: Task): boolean {

@@ -3,6 +3,7 @@
 import { waitsForData } from '../../../model/data/volume.js'
 import { gapOf } from '../../../model/tasks/reports.js'
 import type { Rollout } from '../../../model/tasks/rollout.js'
+import { isPeriodic, keptRunning } from '../../../model/tasks/short-runs.js'
 import { endedByNodeDeathOrStop, endedByOwnFault, type Task } from '../../../model/tasks/task.js'
 import { taskReason, taskText } from '../../../model/tasks/task-status.js'
 import { networkOutageEndMs } from '../../../protocol/store/nouns/routed/tunnels.js'
@@ -36,7 +37,8 @@ export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): 
   return undefined
 }
 
-function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout, slot: Slot, task: Task): string | undefined {
+function faultOf(context: RolloutContext, rollout: Rollout, slot: Slot, task: Task): string | undefined {
+  const { view, service, spec, port } = context
   const attempts = slot.tasks.filter(
     (each, at) => each.specVersion >= rollout.specVersion && !metSameOutage(each, slot.tasks[at - 1]),
   )
@@ -48,7 +50,7 @@ function faultOf({ view, service, spec, port }: RolloutContext, rollout: Rollout
   const isRetried = task.observed === 'failed' && spec.restart.when !== 'none' && spec.restart.attemptsMax === 0
   if (isRetried && task.createdAtMs < networkOutageEndMs(view, task)) return undefined
   if (task.observed === 'failed') return `failed: ${taskText(task)}`
-  const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(rollout, slot))
+  const mustRunOn = port !== undefined || (spec.restart.when === 'any' && !isRepeating(context, rollout, slot))
   if (task.observed === 'complete') return mustRunOn ? `ended instead of running on: ${taskText(task)}` : undefined
   return nextNode(view, service, spec, task) === 'now'
     ? undefined
@@ -66,9 +68,20 @@ function metSameOutage({ observed, startAfterMs, node }: Task, before: Task | un
   )
 }
 
-/** True if earlier versions completed in this slot too. The service then relies on restarts to repeat its task. */
-export function isRepeating({ specVersion }: Rollout, { tasks }: Slot): boolean {
-  return tasks.some((task) => task.specVersion < specVersion && task.observed === 'complete')
+/**
+ * True if the service relies on restarts to repeat its task: earlier versions completed in this slot too, or it is periodic. If an
+ * earlier task kept running under the same restart delay, the service is a server, and its new version must not exit.
+ */
+export function isRepeating({ view, service, spec }: RolloutContext, { specVersion }: Rollout, { tasks }: Slot): boolean {
+  const earlier = tasks.filter((task) => task.specVersion < specVersion)
+  const completed = earlier.filter(({ observed }) => observed === 'complete')
+  const wasServer = earlier.some(
+    (task) => keptRunning(task) && view.spec(service.id, task.specVersion)?.restart.delayMs === spec.restart.delayMs,
+  )
+  if (!wasServer) return completed.length > 0 || isPeriodic(service.spec)
+  // An update that was rolled back for its exit must not excuse its own repetition.
+  const failed = (service.kept ?? []).flatMap((kept) => (kept.verdict === 'failed' ? kept.specVersion : []))
+  return completed.some((task) => !failed.includes(task.specVersion))
 }
 
 /**

@@ -6,6 +6,7 @@ import { nodeIsLost } from '../../../scheduler/index.js'
 import { slotAt } from '../slots.js'
 import { mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
+import { restoresSingleRun } from './completed-runs.js'
 import type { RolloutContext } from './context.js'
 
 /** The steady slots whose tasks may stay on their nodes. */
@@ -47,7 +48,8 @@ export function surveyOf(context: RolloutContext): { readonly resting: Resting; 
   for (const { shares, steadySince } of taskCounts.cohorts.values()) {
     const others: Share[] = []
     for (const share of shares.values()) {
-      if (nodeIsLost(view, share) || mustLeave(view, share) || context.standings.hasGapsOn(share.node)) {
+      const mayEnd = restoresSingleRun(service) && !freshness.isCurrent(share)
+      if (mayEnd || nodeIsLost(view, share) || mustLeave(view, share) || context.standings.hasGapsOn(share.node)) {
         for (const slot of share.steady.unordered) restless.push(slot)
         others.push(share)
         continue

@@ -17,6 +17,7 @@ import type { StopVerdict } from '../stops/judge.js'
 import { waitText } from '../stops/uncertainty.js'
 import { endedByItself, isMeantToRun, isServing, mayFailForever, mustLeave } from '../task-facts.js'
 import type { Place } from '../update.js'
+import { hasRunPeriodically } from './completed-runs.js'
 import { isHeld, type RolloutContext } from './context.js'
 import { crashIn, deadlineOf, type Failure, isRepeating, missedDeadline, nameOf } from './failure.js'
 import { attemptEndMs, versionFor } from './next-version.js'
@@ -264,10 +265,14 @@ export class Tally implements Counts {
   /** A task that repeats may never run for `monitorMs`. Its slot is done after one complete run. */
   #hasRepeated({ slot }: Place): boolean {
     const rollout = this.#rollout
-    if (rollout === undefined || !isRepeating(rollout, slot)) return false
-    if (!slot.tasks.some((task) => task.specVersion >= rollout.specVersion && task.observed === 'complete')) return false
-    this.done++
-    return true
+    const { view, service, spec } = this.#context
+    const hasRun =
+      rollout === undefined
+        ? hasRunPeriodically(view, service, spec, slot.tasks)
+        : isRepeating(this.#context, rollout, slot) &&
+          slot.tasks.some((task) => task.specVersion >= rollout.specVersion && task.observed === 'complete')
+    if (hasRun) this.done++
+    return hasRun
   }
 
   /** True if the task is pending, and neither a stop nor a transfer that is under way can change that. */

@@ -55,7 +55,7 @@ export const restartPolicy: Lens<At<DockerTemplate, 'RestartPolicy'>> = {
     return defined({ Condition: when, Delay: toNanos(delayMs), MaxAttempts, Window: toNanos(windowMs) || undefined })
   },
   apply(spec, { Condition: when = 'any', Delay, MaxAttempts = 0, Window = 0 } = {}, objections) {
-    const delayMs = Delay === undefined ? restartDefaults.delayMs : toMs(Delay, objections)
+    const delayMs = Delay === undefined ? restartDefaults.delayMs : toMs(Delay, objections, 365 * dayMs)
     const windowMs = toMs(Window, objections, 365 * dayMs)
     if (MaxAttempts > attemptsMost) objections.warn(`MaxAttempts is lowered to ${attemptsMost}, the most that skein counts`)
     const attempts = Math.min(MaxAttempts, attemptsMost)

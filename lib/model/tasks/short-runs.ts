@@ -1,0 +1,32 @@
+/** Recognises services that are not jobs, but whose tasks are meant to exit: periodic ones, and those that run once. Pure. */
+
+import type { ServiceSpec } from '../spec/service.js'
+import { isServer } from '../stacks/stack-mode.js'
+import { endedByOwnFault, type Task } from './task.js'
+import { type Explained, hasReason } from './task-status.js'
+
+/** Servers have shorter restart delays, and one that exits with 0 must not pass for a periodic task. */
+const periodLeastMs = 60_000
+
+type Attempt = Explained & Pick<Task, 'observed' | 'generation'>
+
+/** True if the restart delay serves as a schedule. */
+export function isPeriodic({ mode, restart: { when = 'any', delayMs = 0 } = {}, ports, routes }: ServiceSpec): boolean {
+  return delayMs >= periodLeastMs && when === 'any' && mode?.job === undefined && !ports?.length && !routes?.length
+}
+
+export function runsOnce(spec: ServiceSpec): boolean {
+  return spec.restart?.when === 'none' && spec.mode?.job === undefined && !isServer(spec)
+}
+
+/** The slot's newest task that ended by itself, if it exited with 0. Tasks that were stopped or lost do not count. */
+export function lastSuccessIn<T extends Attempt>(slot: readonly T[]): T | undefined {
+  const [last] = slot.filter(endedByOwnFault).sort((a, b) => b.generation - a.generation)
+  return last?.observed === 'complete' ? last : undefined
+}
+
+/** True if the task behaves like a server: it still runs, or ran until it was told to stop. */
+export function keptRunning(task: Task): boolean {
+  if (task.observed !== 'shutdown') return task.observed === 'running'
+  return (task.startAfterMs ?? 0) <= task.observedAtMs && !hasReason(task, 'never-started')
+}

@@ -1,0 +1,99 @@
+/** Periodic services, and services that run once. */
+import { once } from 'node:events'
+import t from 'tap'
+import { inlineDriver } from '../../lib/index.js'
+import { levelOfSpec } from '../../lib/model/spec/spec-level.js'
+import { isPeriodic, runsOnce } from '../../lib/model/tasks/short-runs.js'
+import { eventually, pass, startPeer, type Teardown } from './support.js'
+
+const monthly = { restart_policy: { delay: '720h' } }
+const never = { restart_policy: { condition: 'none' } }
+
+/** `serve` exits with 0 when it is stopped. */
+async function setUp(t: Teardown, policy: object, others = {}) {
+  const runs: string[] = []
+  const functions = Object.fromEntries(
+    ['work', 'other', 'fail', 'serve'].map((name) => [
+      name,
+      async ({ signal }: { readonly signal: AbortSignal }) => {
+        runs.push(name)
+        await (name === 'serve' ? once(signal, 'abort') : pass(1_000))
+        if (name === 'fail') throw new Error('failed')
+      },
+    ]),
+  )
+  const peer = await startPeer(t, { drivers: [{ ...inlineDriver({ functions }), name: 'process' }] })
+  const deploy = (command: string, deploy = policy) =>
+    peer.stacks.deploy({ name: 'app', text: JSON.stringify({ services: { a: { command, deploy }, ...others } }) })
+  return { peer, runs, deploy }
+}
+
+for (const mode of ['replicated', 'global'])
+  t.test(`a ${mode} periodic task completes its deploys, and runs once for each version`, async (t) => {
+    const { peer, runs, deploy } = await setUp(t, { ...monthly, mode }, { b: { command: 'serve', depends_on: ['a'] } })
+    for (const command of ['work', 'work', 'other', 'other']) t.match(await deploy(command), { converged: true })
+    await peer.services.restart('app_b', { wait: true })
+    t.same(runs, ['work', 'serve', 'other', 'serve'])
+    await t.rejects(deploy('fail'), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  })
+
+t.test('a periodic task runs again after its delay', async (t) => {
+  const { runs, deploy } = await setUp(t, { restart_policy: { delay: '1m' } })
+  await deploy('work')
+  await pass(90_000)
+  t.same(runs, ['work', 'work'])
+})
+
+t.test('a failure, or an exit with a short delay, completes no deploy', async (t) => {
+  await t.rejects((await setUp(t, monthly)).deploy('fail'), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+  await t.rejects((await setUp(t, { restart_policy: { delay: '30s' } })).deploy('work'), { code: 'ERR_SKEIN_NOT_CONVERGED' })
+})
+
+t.test('a server whose update exits with 0 is rolled back, unless the update sets the period', async (t) => {
+  const { deploy } = await setUp(t, { restart_policy: { delay: '2m' } })
+  await deploy('serve')
+  await t.rejects(deploy('other'), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  await t.rejects(deploy('other'), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  t.match(await deploy('work', monthly), { converged: true })
+})
+
+t.test('a service with a port or a route is a server, and a long delay needs level 9', async (t) => {
+  const spec = { name: 'a', task: { command: ['a'] }, restart: { delayMs: 86_400_000 } }
+  for (const more of [{ ports: ['80:80'] }, { routes: [{ host: 'a.test', port: 80 }] }])
+    t.same([isPeriodic({ ...spec, ...more }), runsOnce({ ...spec, ...more, restart: { when: 'none' } })], [false, false])
+  t.same([levelOfSpec(spec), levelOfSpec({ ...spec, restart: { delayMs: 86_400_001 } })], [1, 9])
+})
+
+t.test('an automatic rollback does not rerun a finished service, and a restart does', async (t) => {
+  const { peer, runs, deploy } = await setUp(t, never)
+  await deploy('work')
+  // More failures than the task history holds.
+  const failures = Array.from({ length: 7 }, () => 'fail')
+  for (const command of failures) await t.rejects(deploy(command), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  t.match(await deploy('work'), { converged: true })
+  t.same(runs, ['work', ...failures])
+  await peer.services.restart('app_a', { wait: true })
+  await deploy('other')
+  await deploy('work')
+  t.same(runs.slice(1 + failures.length), ['work', 'other', 'work'])
+})
+
+for (const second of ['other', 'serve'])
+  for (const of of ['service', 'stack'])
+    t.test(`a ${of} rollback from "${second}" does not rerun a finished service`, async (t) => {
+      const { peer, runs, deploy } = await setUp(t, { ...never, update_config: { order: 'start-first' } })
+      await deploy('work')
+      await deploy(second)
+      await (of === 'stack' ? peer.stacks.rollback('app') : peer.services.rollback('app_a', { wait: true }))
+      await pass(20_000)
+      t.same(runs, ['work', second])
+      t.match(await peer.services.get('app_a'), { running: 0, completed: 1, spec: { task: { command: ['work'] } } })
+    })
+
+t.test('a rollback restarts a server that exited with 0 because it was stopped', async (t) => {
+  const { peer, runs, deploy } = await setUp(t, never)
+  await deploy('serve')
+  await t.rejects(deploy('fail'), { code: 'ERR_SKEIN_ROLLED_BACK' })
+  await eventually('it runs', async () => (await peer.services.get('app_a')).running === 1)
+  t.same(runs, ['serve', 'fail', 'serve'])
+})
