@@ -96,6 +96,7 @@ export type Topic =
   | 'blobs'
   | 'unsaved'
   | 'missedData'
+  | 'writers'
   | 'backupPause'
   | 'snapshotPause'
   | 'snapshotSpace'

@@ -5,6 +5,8 @@ import { isPath, sourceOf } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { homeOf } from '../../protocol/store/nouns/volume/queries.js'
 
+type World = Pick<ControlWorld, 'store' | 'engines'>
+
 /** The top of the volume, and the subdirectories that the images of databases recommend. */
 const folders = ['', 'data', 'pgdata', 'db', '18/docker', '19/docker']
 /** An older node ignores the folder of a host directory, and would report the directory itself. */
@@ -13,17 +15,20 @@ const foldersLevel = 7
 const lookWithinMs = 8_000
 
 /** Looks for a database's marker file in a binding's data. False if its node does not say. */
-export async function holdsDatabase({ store, engines }: Pick<ControlWorld, 'store' | 'engines'>, name: string): Promise<boolean> {
-  const node = store.view().node(homeOf(store.view(), name)?.node ?? '')
+export function holdsDatabase(world: World, name: string): Promise<boolean> {
+  return hasDatabaseFiles(world, homeOf(world.store.view(), name)?.node ?? '', sourceOf(name))
+}
+
+/** @param source A volume's name in the engine, or a path. */
+export async function hasDatabaseFiles({ store, engines }: World, nodeId: string, source: string): Promise<boolean> {
+  const node = store.view().node(nodeId)
   if (node?.state !== 'ready' || nodeLevelOf(node) < foldersLevel) return false
-  const places = folders.flatMap((each) =>
-    databaseMarkers.map((file) => ({ source: sourceOf(name), folder: posix.join(each, file) })),
-  )
+  const places = folders.flatMap((each) => databaseMarkers.map((file) => ({ source, folder: posix.join(each, file) })))
   // A node can search a volume, but not a host directory. Without a response, the deploy still warns.
-  const search = { names: [sourceOf(name)], depth: 'fresh' } as const
+  const search = { names: [source], depth: 'fresh' } as const
   const [looks, searched] = await Promise.all([
     engines.ask(node.id, 'lookAtData', { places }, lookWithinMs).catch(() => []),
-    isPath(sourceOf(name)) ? [] : engines.ask(node.id, 'lookAtVolumes', search, lookWithinMs).catch(() => []),
+    isPath(source) ? [] : engines.ask(node.id, 'lookAtVolumes', search, lookWithinMs).catch(() => []),
   ])
   return looks.some(({ top }) => top?.holds === 'one-file') || searched.some(({ database }) => database !== undefined)
 }

@@ -18,12 +18,14 @@ import { transferHandlers } from './transfers/handlers.js'
 import { copyNote, homesNote } from './transfers/homes-note.js'
 import { TransferKeeper } from './transfers/transfer-keeper.js'
 import { volumeKeeper } from './volume-keeper.js'
+import { DatabaseWriters } from './writers/database-writers.js'
 
 /** Bound data: its marks, sizes, moves, copies and restores. */
 export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
   const { store, engines, writer } = world
   const finished = new FinishedTransfers(store, world.clock)
   const holds = new VolumeHolds(world)
+  const writers = new DatabaseWriters(world)
   return managerFeature({
     start: () => finished.start(),
     stop: () => finished.stop(),
@@ -39,8 +41,12 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
       () => new DiskKeeper(world).loop,
       () => new TransferKeeper(world).loop,
       () => projectFilesKeeper(world),
+      () => writers.keeper(),
     ],
-    problems: volumeProblems,
+    problems: {
+      finders: [...volumeProblems.finders, writers.find.bind(writers)],
+      endings: { ...volumeProblems.endings, writers: writers.end.bind(writers) },
+    },
     offers: {
       bindingsFor: (specs: readonly ServiceSpec[], namespace: string) =>
         bindingsFor(

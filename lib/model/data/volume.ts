@@ -207,7 +207,7 @@ export function shellName(binding: string): string {
   return /^[-\w./@]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
 }
 
-function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, slot: number): string {
+export function fillForSlot(text: string, spec: ResolvedServiceSpec, service: string, slot: number): string {
   return fillTemplates(text, { 'Service.ID': service, 'Service.Name': spec.name, 'Task.Slot': String(slot) })
 }
 

@@ -2,6 +2,7 @@
 
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { isKnownServer, repositoryOf } from '../../../model/data/database-servers.js'
 import { readImage } from '../../../model/data/image.js'
 import { isDatabasePath } from '../../../model/data/volume.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -18,9 +19,6 @@ export interface SecondWriter {
   /** `if-database`: the two are rejected only if a volume holds a database's files. */
   readonly verdict: 'reject' | 'if-database' | 'warn'
 }
-
-const serverPrograms = /^(?:postgres|mysqld|mariadbd|mongod|(?:redis|valkey)-server)$/
-const serverImages = /^(?:postgres(?:ql)?|mysql|mariadb|mongo(?:db)?|redis(?:-stack(?:-server)?)?|valkey)$/
 
 /**
  * Different programs may share a volume on purpose, for example if a stack is deployed one file at a time.
@@ -51,20 +49,6 @@ function verdictOn(spec: ServiceSpec, old: ServiceSpec, shared: readonly string[
   // Tags of one repository declare the same VOLUMEs, and both commands start the server, whatever their flags.
   if (!isDeepStrictEqual(repositoryOf(spec), repositoryOf(old))) return 'warn'
   return both.every(isKnownServer) ? 'reject' : 'if-database'
-}
-
-function repositoryOf({ task }: ServiceSpec): readonly (string | undefined)[] {
-  const { registry, repository } = readImage(task.image ?? '') ?? {}
-  return [registry, repository]
-}
-
-/** A command that begins with a flag goes to the image's own program. */
-function isKnownServer(spec: ServiceSpec): boolean {
-  const [first = '-', , script = ''] = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
-  if (first.startsWith('-')) return serverImages.test(posix.basename(repositoryOf(spec)[1] ?? ''))
-  // A password from a secret is often passed with `sh -c 'exec redis-server --requirepass …'`.
-  const words = first.endsWith('sh') ? script.split(/[\s;&]+/) : [first]
-  return words.some((word) => serverPrograms.test(posix.basename(word)) && (word !== 'postgres' || words.length === 1))
 }
 
 function targetsOf({ task }: ServiceSpec, volumes: readonly string[]): readonly string[] {

@@ -1,0 +1,79 @@
+/** Lists a database directory that has several writers as a problem. */
+
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
+import { type Answer, recovered, unknown } from '../../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../../control/manager/problem-facts.js'
+import { dataWords } from '../../../model/data/volume.js'
+import { listOf } from '../../../model/nodes/host-measures.js'
+import { namespaceOf } from '../../../model/tenants/namespace.js'
+import { hasDatabaseFiles } from '../database-files.js'
+import { sharedData } from './shared-data.js'
+
+/** A search starts a container, so the pause doubles for data without a database, such as shared uploads. */
+const pauseMs = { least: 5_000, most: 6 * 3_600_000 }
+
+interface Search {
+  readonly isFound: boolean
+  readonly firstAtMs: number
+  readonly nextAtMs: number
+}
+
+export class DatabaseWriters {
+  readonly #world: FeatureWorld
+  /** By the key of the data. Only the leader searches. */
+  readonly #searches = new Map<string, Search>()
+
+  constructor(world: FeatureWorld) {
+    this.#world = world
+  }
+
+  keeper() {
+    return keeper(this.#world, {
+      name: 'database writers',
+      wakeOn: ['task'],
+      gatherMs: pauseMs.least,
+      round: (round) => this.#search(round),
+    })
+  }
+
+  *find({ view }: Facts): Generator<Found> {
+    for (const { key, node, name, writers, isDatabase } of sharedData(view)) {
+      const [service, other] = new Set(writers.values())
+      if (service === undefined || !(isDatabase || this.#searches.get(key)?.isFound)) continue
+      yield {
+        id: `writers/${key}`,
+        kind: 'volume',
+        severity: 'warning',
+        title: `The database in the ${dataWords(name)} on ${view.node(node)?.name ?? node} has ${writers.size} writers`,
+        detail: `${listOf([...writers.keys()].sort())} can write to it, and two servers on one directory can corrupt it`,
+        remedy: other
+          ? 'give each server its own volume, and mount it read-only (:ro) in the other services'
+          : `run one replica of ${service.spec.name}, or give each its own volume with {{.Task.Slot}} in the name`,
+        scope: namespaceOf(service),
+        service: service.id,
+        relapseMs: pauseMs.least,
+      }
+    }
+  }
+
+  end({ view }: Facts, key: string): Answer {
+    const isShared = sharedData(view).some((data) => data.key === key)
+    return isShared ? unknown('it still has several writers, but its node has not reported a database') : recovered
+  }
+
+  async #search({ view, signal }: Round): Promise<Next> {
+    const { clock } = this.#world
+    const open = new Map(sharedData(view).flatMap((data) => (data.isDatabase ? [] : [[data.key, data]])))
+    for (const key of this.#searches.keys()) if (!open.has(key)) this.#searches.delete(key)
+    for (const [key, { node, source, isMounted }] of open) {
+      const { firstAtMs = clock.now(), nextAtMs = 0 } = this.#searches.get(key) ?? {}
+      if (signal.aborted || clock.now() < nextAtMs) continue
+      const isFound = isMounted && (await hasDatabaseFiles(this.#world, node, source))
+      const waitMs = isFound ? pauseMs.most : Math.min(pauseMs.most, pauseMs.least + clock.now() - firstAtMs)
+      this.#searches.set(key, { isFound, firstAtMs, nextAtMs: clock.now() + waitMs })
+    }
+    const times = Array.from(this.#searches.values(), ({ nextAtMs }) => nextAtMs)
+    return times.length === 0 ? undefined : { againMs: Math.max(0, Math.min(...times) - clock.now()) }
+  }
+}

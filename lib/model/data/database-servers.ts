@@ -1,0 +1,22 @@
+/** Recognises a database server by its image or its command. Pure. */
+
+import { posix } from 'node:path'
+import type { ServiceSpec } from '../spec/service.js'
+import { readImage } from './image.js'
+
+const serverPrograms = /^(?:postgres|mysqld|mariadbd|mongod|(?:redis|valkey)-server)$/
+const serverImages = /^(?:postgres(?:ql)?|mysql|mariadb|mongo(?:db)?|redis(?:-stack(?:-server)?)?|valkey)$/
+
+export function repositoryOf({ task }: ServiceSpec): readonly (string | undefined)[] {
+  const { registry, repository } = readImage(task.image ?? '') ?? {}
+  return [registry, repository]
+}
+
+/** A command that begins with a flag goes to the image's own program. */
+export function isKnownServer(spec: ServiceSpec): boolean {
+  const [first = '-', , script = ''] = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
+  if (first.startsWith('-')) return serverImages.test(posix.basename(repositoryOf(spec)[1] ?? ''))
+  // A password from a secret is often passed with `sh -c 'exec redis-server --requirepass …'`.
+  const words = first.endsWith('sh') ? script.split(/[\s;&]+/) : [first]
+  return words.some((word) => serverPrograms.test(posix.basename(word)) && (word !== 'postgres' || words.length === 1))
+}
