@@ -21,10 +21,33 @@ export const modeLabels = {
   project: 'skein.stack.project',
 } as const
 
-/** One way in which a stack behaves differently than under Docker Compose. */
+/** One way in which a stack behaves differently than under Docker Compose, or under Swarm. */
 export interface ComposeDifference {
+  /**
+   * Set for a difference from Swarm.
+   * @since 0.9.0
+   */
+  readonly from?: 'swarm'
   /** The subject. Later releases may add others. */
-  readonly topic: 'node' | 'folders' | 'missing-folders' | 'ports' | 'restart' | 'health' | 'names' | 'container-name'
+  readonly topic:
+    | 'node'
+    | 'folders'
+    | 'missing-folders'
+    | 'ports'
+    | 'restart'
+    | 'health'
+    | 'names'
+    | 'container-name'
+    | 'shared-volume'
+    | 'docker-socket'
+    | 'traefik'
+    | 'env-file'
+    | 'ignored-keys'
+    | 'job-attempts'
+    | 'unchanged-job'
+    | 'templates'
+    | 'attachable'
+    | 'container-labels'
   /** The cluster names of the affected services. */
   readonly services: readonly string[]
   /** The difference, for a person to read. */

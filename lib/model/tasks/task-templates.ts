@@ -21,6 +21,9 @@ export const templateNames = [
   'Task.Slot',
 ] as const
 
+/** The alternative to an unsupported template. */
+export const templateAdvice = `use one of ${templateNames.map((name) => `{{.${name}}}`).join(' ')}, and put conditions in the entrypoint`
+
 /** The values that templates can refer to. */
 export type TaskFacts = Readonly<Record<(typeof templateNames)[number], string>>
 

@@ -376,7 +376,10 @@ export interface StackDiff extends StackNotes {
   readonly rollbackTo?: number
   /** The mode that the stack gets. */
   readonly mode: StackMode
-  /** How it differs from Docker Compose. Listed in Compose mode, and at the first deploy of a plain Compose file without `mode`. */
+  /**
+   * How it differs from Docker Compose: in Compose mode, and at the first deploy of a plain Compose file without `mode`. Outside
+   * Compose mode, also how it differs from Swarm. A plan lists all of those, and a deploy the new ones.
+   */
   readonly differences: readonly ComposeDifference[]
   /** False if a deploy would change nothing. */
   readonly hasChanges: boolean

@@ -73,13 +73,8 @@ t.test('a hint is new when a server gets its second member', async (t) => {
   t.match([after(1), after(2)], [[{ isNew: true }], [{ isNew: false }]])
 })
 
-t.test('routed replicas are warned of an unrouted network and of a shared volume', async (t) => {
+t.test('routed replicas are warned of an unrouted network', async (t) => {
   const stack = await load(three('box', { networks: ['a', 'b'] }), { a: { name: 'a' }, b: { name: 'b' } })
-  const hintsFor = (routed: readonly string[], source: string) => {
-    const mounts = [{ type: 'volume', source, target: '/data' }] as const
-    const services = stack.services.map((spec) => ({ ...spec, task: { ...spec.task, mounts } }))
-    return routingHints({ ...stack, services }, routed, new Map()).map(({ text }) => text)
-  }
-  t.match(hintsFor(['a'], 'data'), [/its address on b works only within one node/, /name: "data-\{\{.Task.Slot\}\}"/])
-  t.same(hintsFor(['a', 'b'], 'data-{{.Task.Slot}}'), [])
+  t.match(routingHints(stack, ['a'], new Map()), [{ text: /its address on b works only within one node/ }])
+  t.same(routingHints(stack, ['a', 'b'], new Map()), [])
 })

@@ -28,7 +28,8 @@ import { type Request, type Settings, settingsOf, standardInput } from './settin
 import { type Content, Contents, type ReadFile, whyUnreadable } from './source/contents.js'
 import { envFileBytesMax } from './source/env-file.js'
 import { textOf } from './source/services.js'
-import type { SourceMap } from './source/source-tree.js'
+import { entryOf } from './source/source.js'
+import type { Source, SourceMap } from './source/source-tree.js'
 import type { StackText } from './source/stack-source.js'
 import { Variables } from './source/variables.js'
 import { type ParsedStack, readStack } from './stack.js'
@@ -107,6 +108,8 @@ export interface Origin {
   volumes(): StackVolumes
   /** The top-level `networks`. */
   networks(): StackNetworks
+  /** A service as the merged files have it, by its name there. */
+  service(key: string): Source | undefined
   placeOf(setting: Setting): Omit<Problem, 'why'>
 }
 
@@ -123,6 +126,10 @@ export function originFrom({ name, source, services, files, lines, named }: Pars
     dir: lines.dirOf(1),
     volumes: () => readStackVolumes(source as SourceMap, name, noFindings()),
     networks: () => readStackNetworks(source as SourceMap, name, noFindings()),
+    service(key) {
+      const section = entryOf(source as SourceMap, 'services')
+      return section && entryOf(section.value, key)?.value
+    },
     placeOf(setting) {
       const found = placeOf(source as SourceMap, name, services, setting)
       const { file, line } = lines.placeOf(found.line)

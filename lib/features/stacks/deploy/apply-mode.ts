@@ -27,6 +27,8 @@ import { chooseHome, chooseMode, refuseHiddenData } from '../mode/home.js'
 import { durableRedirects, isTemporary, lostWithNode, projectRedirects, type Redirect, redirected } from '../mode/node-paths.js'
 import { differencesOf, inComposeMode, portsOf } from '../mode/rules.js'
 import { bindsOf, isBound, isMounted, recordedHostOf, type Site } from '../mode/site.js'
+import { configTextsOf } from '../swarm/config-texts.js'
+import { swarmDifferencesOf, swarmRemarks } from '../swarm/differences.js'
 import { withDataInVolumes } from './admit.js'
 import { isBelowLevel, readSite } from './read-site.js'
 import { planFiles, type StackFiles } from './stack-files.js'
@@ -43,6 +45,8 @@ export interface AppliedMode {
 export interface ModeOptions {
   readonly mode?: StackMode | undefined
   readonly isRollback?: boolean
+  /** A plan also lists the differences from Swarm that the deployed services already have. */
+  readonly isPlan?: boolean
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_PRECONDITION, and as `planFiles` */
@@ -84,14 +88,21 @@ export async function applyMode(
   const services = redirected(placed, moved)
   refuseSwitchedData(given.name, services, site)
   const differences = translates || isUndecided ? differencesOf(given, site, services) : []
+  const fromSwarm = mode === 'swarm' ? await compareWithSwarm(given, o.isPlan ? [] : current.map(({ spec }) => spec)) : []
   const remarks = [
     ...modeRemarks(given.name, services, site, differences),
+    ...swarmRemarks(given.name, fromSwarm),
     ...notesOn(kept, (to) => `is not sent: the stack mounts ${to} on its node; edit it there, or set \`x-skein-send: true\``),
     ...notesOn(sent, (to) => `is uploaded, because the stack's new node lacks ${to}`),
     ...notesOn(moved, (to) => `is kept in ${to} on its node, because a reboot may empty a temporary directory`),
     ...services.flatMap(firewallWarnings),
   ]
-  return { mode, files: { ...files, services }, differences, remarks }
+  return { mode, files: { ...files, services }, differences: [...differences, ...fromSwarm], remarks }
+}
+
+async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]): Promise<readonly ComposeDifference[]> {
+  const added = stack.services.filter(({ name }) => !deployed.some((spec) => spec.name === name))
+  return swarmDifferencesOf(stack, await configTextsOf(stack, added), deployed)
 }
 
 async function refuseLowLevel(flow: Workflow): Promise<void> {

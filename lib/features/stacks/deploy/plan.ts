@@ -23,7 +23,7 @@ export async function planStack(world: ClientWorld, source: StackSource, o: Plan
 }
 
 export async function planLoaded(flow: Workflow, given: Stack, o: PrepareOptions): Promise<StackPlan> {
-  const prepared = await prepareDeploy(flow, given, o)
+  const prepared = await prepareDeploy(flow, given, { ...o, isPlan: true })
   const { stack, services } = prepared
   await remarkOnChange(flow, prepared)
   await suggestRouting(flow, prepared.routingHints)

@@ -74,19 +74,10 @@ export function routingHints(stack: Stack, routed: readonly string[], deployed: 
 function pitfallsOf(spec: ServiceSpec, routed: readonly string[]): readonly string[] {
   if (!maySpanNodes([spec])) return []
   const unrouted = networksOf(spec).filter((name) => !routed.includes(name))
-  const pinned = (spec.mode === 'global' ? [] : (spec.task.mounts ?? []))
-    .filter((mount) => mount.type === 'volume')
-    .filter(({ source, readOnly, shared }) => !readOnly && !shared && source?.includes('{{') === false)
-  return [
-    ...unrouted.map(
-      (name) =>
-        `its address on ${name} works only within one node, and before Docker 28 it may be that of eth0; announce \`hostname -i\`, or route that network too`,
-    ),
-    ...pinned.map(
-      ({ source }) =>
-        `all its replicas share the volume ${source}, on one node; for one volume each, give it \`name: "${source}-{{.Task.Slot}}"\``,
-    ),
-  ]
+  return unrouted.map(
+    (name) =>
+      `its address on ${name} works only within one node, and before Docker 28 it may be that of eth0; announce \`hostname -i\`, or route that network too`,
+  )
 }
 
 /** The members of each server that has several. */
@@ -98,7 +89,7 @@ function clustersOf(specs: readonly ServiceSpec[], stack: string): (readonly [st
   })
 }
 
-function maySpanNodes(members: readonly ServiceSpec[]): boolean {
+export function maySpanNodes(members: readonly ServiceSpec[]): boolean {
   const hasReplicas = ({ mode, autoscale }: ServiceSpec) => mode === 'global' || (autoscale?.max ?? mode?.replicas ?? 1) > 1
   const pins = new Set(
     members.map(({ placement }) => placement?.constraints?.find((each) => /^node\.(?:id|name|hostname) *==/.test(each))),

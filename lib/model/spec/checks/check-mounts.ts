@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { type Mount, volumeNameForm, volumeWords } from '../../data/mount.js'
 import { abilitiesOf, driverOf, isContainer } from '../../nodes/driver-abilities.js'
-import { replaceTemplates, unknownTemplates } from '../../tasks/task-templates.js'
+import { replaceTemplates, templateAdvice, unknownTemplates } from '../../tasks/task-templates.js'
 import { type Scoped, scopedNameCharsMax } from '../../tenants/scope.js'
 import { check, invalid } from '../../validate.js'
 import type { TaskTemplate } from '../service.js'
@@ -57,6 +57,5 @@ function checkSource(mount: Mount, where: string): void {
 
 function refuseUnknownTemplate(value: string, where: string): void {
   const [unknown] = unknownTemplates(value)
-  if (unknown !== undefined)
-    throw invalid(where, `unknown template ${unknown}; see docs/guides/volumes.md for the known ones`, value)
+  if (unknown !== undefined) throw invalid(where, `unknown template ${unknown}; ${templateAdvice}`, value)
 }

@@ -81,7 +81,16 @@ function readEnvFile(
   const found = isRaw
     ? readRawEnvText(content, (name) => outside(name) ?? earlier(name))
     : readLaterEnvText(content, outside, earlier, dialect)
-  return entriesOf(found, basename(file), at, { variables, findings })
+  const entries = entriesOf(found, basename(file), at, { variables, findings })
+  // Swarm rejects the long form.
+  return at.source.kind === 'map' ? entries : markParsed(entries, readRawEnvText(content, outside), file)
+}
+
+function markParsed(entries: readonly Variable[], literal: EnvText, parsedFrom: string): readonly Variable[] {
+  return entries.map((entry) => {
+    const { value = entry.value.text } = literal.variables.get(entry.key) ?? {}
+    return value === entry.value.text ? entry : { ...entry, value: { ...entry.value, parsedFrom } }
+  })
 }
 
 /** The service uses every variable of the file, so any problem in the file makes the stack invalid. */

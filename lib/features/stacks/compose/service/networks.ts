@@ -34,6 +34,7 @@ interface FileNetwork {
   readonly brought: StackNetwork | undefined
   readonly routed: boolean | undefined
   readonly driver: string | undefined
+  readonly isAttachable: boolean
 }
 
 /** A network that a service joins, by its name in the cluster. */
@@ -71,7 +72,10 @@ export function readStackNetworks(root: Source, stack: string, findings: Finding
       else askModel(key, () => checkRoutedEngine(engine), findings)
     }
     const brought = { name, labels: { ...given.labels, [namespaceLabel]: stack }, ...defined({ engine, routed }) }
-    return [field.key, { name, brought: isExternal ? undefined : brought, routed, driver }] as const
+    return [
+      field.key,
+      { name, brought: isExternal ? undefined : brought, routed, driver, isAttachable: given.attachable === true },
+    ] as const
   })
   return new Map(networks)
 }

@@ -62,7 +62,11 @@ function readDefinition(
     driver: noDriver,
     driver_opts: noDriver,
     template_driver: (child) =>
-      refuse(child, `${kind}s are given to tasks as they are; write what the template would become`, findings),
+      refuse(
+        child,
+        `${kind}s are given to tasks as they are; write what the template would become, or pass values such as {{.Task.Slot}} in \`environment\` and let the entrypoint write the file`,
+        findings,
+      ),
   })(field, findings)
   const { name, isExternal } = identityOf(given, field.key, context.stack)
   if (findings.problems.length > before) return { name, payload: undefined }

@@ -36,6 +36,8 @@ export interface SourceScalar {
   readonly text: string
   /** A warning that skein deliberately gets another value than Compose. It applies if the value is used. */
   readonly caveat?: string
+  /** The `env_file` that gave this value, if Swarm's literal reading of it gives another. */
+  readonly parsedFrom?: string
   /** This item of a list repeats one that `extends` had replaced, so Compose skips it. */
   readonly isRepeated?: boolean
 }

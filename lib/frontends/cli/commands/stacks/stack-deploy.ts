@@ -30,7 +30,8 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
   const { stacks } = await session.cluster()
   let { mode } = flags
   const ask = async (diff: StackDiff): Promise<boolean> => {
-    if (diff.mode === 'swarm' && diff.differences.length > 0 && !flags.yes && session.world.isTyped) mode = await askMode(session)
+    const differsFromCompose = diff.differences.some(({ from }) => from !== 'swarm')
+    if (diff.mode === 'swarm' && differsFromCompose && !flags.yes && session.world.isTyped) mode = await askMode(session)
     return diff.mode === (mode ?? diff.mode) && (await confirm(session, diff, flags))
   }
   return await showDeploy(session, async (call) => {

@@ -1,0 +1,120 @@
+/** What plans, deploys and the list of problems say about files from Swarm. The engine is pretended. */
+import { once } from 'node:events'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import t from 'tap'
+import { loadStack, loadStackText } from '../../lib/features/stacks/compose/index.js'
+import { configTextsOf } from '../../lib/features/stacks/swarm/config-texts.js'
+import { swarmDifferencesOf } from '../../lib/features/stacks/swarm/differences.js'
+import { inlineDriver, type RuntimeDriver } from '../../lib/index.js'
+import type { EngineStore } from '../../lib/runtime/drivers/engine-store.js'
+import { eventually, freshDir, pass, startPeer, type Teardown } from './support.js'
+
+const app = { image: `registry.test/app@sha256:${'0'.repeat(64)}`, command: 'serve', deploy: {} }
+const two = { deploy: { replicas: 2 } }
+const top = {
+  volumes: { data: {}, uploads: {}, slot: { name: 'slot-{{.Task.Slot}}' }, nfs: { driver_opts: { type: 'nfs' } } },
+  networks: { open: { attachable: true } },
+  configs: { rules: { content: 'container_label_com_docker_swarm_task_name' } },
+}
+const textOf = (services: object) => JSON.stringify({ services, ...top }, null, 1)
+const files = { 'app.env': 'SAME=hush\nQUOTED="hush"\n' }
+
+async function differences(a: object, b?: object): Promise<string> {
+  const stack = await loadStackText(textOf({ a: { ...app, ...a }, b: { ...app, ...b } }), { stack: 'shop', files })
+  return swarmDifferencesOf(stack, await configTextsOf(stack, stack.services), [])
+    .map(({ text }) => text)
+    .join('\n')
+}
+
+async function setUp(t: Teardown) {
+  const calls = {
+    listVolumes: async () => [],
+    lookAtVolumes: async ({ names }: { names: readonly string[] }) =>
+      names.map((name) => ({ name, state: 'data', ...(name === 'shop_data' && { database: '' }) })),
+  }
+  const driver: RuntimeDriver = {
+    ...inlineDriver({ functions: { serve: async ({ signal }) => void (await once(signal, 'abort')) } }),
+    name: 'docker',
+    abilities: ['images', 'mounts', 'networks'],
+    store: { calls: calls as unknown as EngineStore['calls'], connect() {} },
+  }
+  const peer = await startPeer(t, { drivers: [driver] })
+  return { peer, deploy: (services: object) => peer.stacks.deploy({ name: 'shop', text: textOf(services) }, { prune: true }) }
+}
+
+t.test('each difference comes with its edit', async (t) => {
+  const cases = [
+    [{ ...two, volumes: ['data:/data'] }, /name: "shop_data-\{\{.Task.Slot\}\}"` under volumes.data/],
+    [{ volumes: ['/run/docker.sock:/s:ro'] }, /skein docker-socket/],
+    [{ env_file: ['app.env'] }, /^(?!.*hush).* changes QUOTED; .*format: raw/],
+    [{ depends_on: ['b'], privileged: true }, /`depends_on`.*\n.*`privileged`/],
+    [{ deploy: { mode: 'global-job' } }, /max_attempts: 0.*\n.*skein service restart shop_a/],
+    [{ hostname: '{{ .Task.ID }}' }, /hostname may not work.* a-\{\{.Task.Slot\}\}/],
+    [{ networks: ['open'] }, /shop_open.*--dns/],
+    [{ configs: ['rules'] }, /com_docker_swarm_task_name with skein_task_name$/],
+    [
+      { labels: ['traefik.http.routers.a.rule=Host(`a.test`)', 'traefik.http.services.a.loadbalancer.server.port=80'] },
+      /routes: \[\]/,
+    ],
+  ] as const
+  for (const [service, words] of cases) t.match(await differences(service), words)
+  const on = (host: string) => ({ volumes: ['data:/data'], deploy: { placement: { constraints: [`node.hostname==${host}`] } } })
+  t.match(await differences(on('h1'), on('h2')), /^a, b: .*Service.Name/)
+  t.equal(await differences(on('h1'), on('h1')), '')
+})
+
+t.test('an unaffected file has no difference', async (t) => {
+  const cases = [
+    { volumes: ['data:/data'], restart: 'always', privileged: false, network_mode: 'bridge' },
+    { ...two, volumes: ['slot:/a', 'nfs:/b', '/c'] },
+    { volumes: ['data:/data'], deploy: { mode: 'global' } },
+    { env_file: [{ path: 'app.env', format: 'raw' }] },
+    { env_file: 'app.env', environment: { QUOTED: '{{.Task.Slot}}' } },
+    { depends_on: { b: { condition: 'service_completed_successfully' } } },
+  ]
+  for (const service of cases) t.equal(await differences(service), '')
+})
+
+t.test("Swarm's labels are found in a mounted directory", async (t) => {
+  const cwd = await freshDir(t)
+  mkdirSync(`${cwd}/conf/rules`, { recursive: true })
+  writeFileSync(`${cwd}/conf/rules/a.yml`, 'com.docker.swarm.node.id')
+  writeFileSync(`${cwd}/compose.yaml`, textOf({ a: { ...app, volumes: ['./conf:/conf', './missing:/missing'] } }))
+  const stack = await loadStack('compose.yaml', { stack: 'shop', cwd, env: {} })
+  t.match(swarmDifferencesOf(stack, await configTextsOf(stack, stack.services), []), [{ text: /with skein.node.id$/ }])
+})
+
+t.test('an unsupported template is refused with its place and an alternative', async (t) => {
+  for (const service of [{ hostname: '{{.Node.Colour}}' }, { volumes: ['data:/{{.Task.Slot | print}}'] }])
+    await t.rejects(differences(service), /\.ya?ml:\d+ .*use one of .*entrypoint/)
+})
+
+t.test('a deploy names a difference when it is new, and a plan always', async (t) => {
+  const { peer, deploy } = await setUp(t)
+  const a = { ...app, volumes: ['data:/data'] }
+  const isNamed = async (a: object) => (await deploy({ a })).warnings.some(({ why }) => why.includes('differs from Docker Swarm'))
+  t.same([await isNamed(a), await isNamed({ ...a, ...two }), await isNamed({ ...a, ...two })], [false, true, false])
+  t.match(await peer.stacks.plan({ name: 'shop', text: textOf({ a: { ...a, ...two } }) }), {
+    hasChanges: false,
+    differences: [{ from: 'swarm', topic: 'shared-volume', services: ['shop_a'] }],
+  })
+})
+
+t.test('several writers of a database are a problem, until one is left', async (t) => {
+  const { peer, deploy } = await setUp(t)
+  const listed = async () => (await peer.problems()).items.filter(({ id }) => id.startsWith('writers/'))
+  const mounting = (volume: string, more = {}) => ({ ...app, volumes: [volume], ...more })
+  const sound = {
+    web: mounting('uploads:/srv', two),
+    own: mounting('slot:/var/lib/mysql', two),
+    db: mounting('/srv/db:/data/db'),
+  }
+  await deploy({ ...sound, store: mounting('data:/srv', two), dump: mounting('/srv/db:/from') })
+  await pass(30_000)
+  t.same(
+    (await listed()).map(({ detail }) => detail.match(/shop_\S+\d/g)?.join()).sort((a = '', b = '') => a.localeCompare(b)),
+    ['shop_db.1,shop_dump.1', 'shop_store.1,shop_store.2'],
+  )
+  await deploy({ ...sound, store: mounting('data:/srv', { deploy: { replicas: 1 } }), dump: mounting('/srv/db:/from:ro') })
+  await eventually('both have ended', async () => (await listed()).length === 0)
+})
