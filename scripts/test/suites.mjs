@@ -96,6 +96,7 @@ const named = {
     'system/bullmq/',
     'system/routed/faults',
     'system/routed/patroni',
+    'system/swarm',
     'system/server-upgrade/',
     'system/servers/long-',
     'system/platforms/',
@@ -270,6 +271,7 @@ export const solitary = [
   'system/server-upgrade/power-cut',
   'system/servers/long-patching',
   'system/servers/long-routed',
+  'system/swarm',
 ]
 
 /** The files that run on the second engine. A whole tier repeats only those of images and builds, and `release` runs all. */
