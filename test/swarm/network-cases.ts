@@ -39,7 +39,7 @@ export const networkCases: Readonly<Record<string, Case>> = {
         })),
       }
     },
-    named: { direct: /_direct: .*dnsrr.*--routed/ },
+    named: { direct: /_direct.*dnsrr.*--routed/ },
   },
   attachable: {
     file: () => ({

@@ -50,7 +50,7 @@ export const probeName = 'skein-host-check'
 export const listenerPorts = { from: 61_000, count: 4_500 }
 
 /** The upper half of the subnet, which holds the DNS server and the virtual addresses. */
-export function virtualRangeOf({ subnet: { first, size } }: NetworkBridge): Subnet {
+export function virtualRangeOf({ subnet: { first, size } }: Pick<NetworkBridge, 'subnet'>): Subnet {
   return { first: first + size / 2, size: size / 2 }
 }
 
@@ -59,6 +59,6 @@ export function directSourceOf(bridge: NetworkBridge): string {
   return formatIPv4(virtualRangeOf(bridge).first)
 }
 
-export function dnsAddressOf(bridge: NetworkBridge): string {
+export function dnsAddressOf(bridge: Pick<NetworkBridge, 'subnet'>): string {
   return formatIPv4(virtualRangeOf(bridge).first + 1)
 }

@@ -82,7 +82,7 @@ function boundVolumes({ mode, task }: ServiceSpec): readonly string[] {
 
 function dockerSocket({ spec }: Member): readonly string[] {
   const edit =
-    'run `skein docker-socket /run/skein/docker.sock` on that node, mount `/run/skein:/run/skein`, and point the program at unix:///run/skein/docker.sock'
+    'run `mkdir -p /run/skein` and `skein docker-socket /run/skein/docker.sock` on that node, mount `/run/skein:/run/skein`, and point the program at unix:///run/skein/docker.sock'
   return bindsOf(spec)
     .filter(({ source }) => /^(?:\/var)?\/run(?:\/docker\.sock)?$/.test(posix.resolve('/', source)))
     .map(
@@ -184,8 +184,7 @@ function attachableNetworks({ spec, origin }: Member): readonly string[] {
   return [...origin.networks().values()]
     .filter(({ name, isAttachable }) => isAttachable && spec.task.networks?.includes(name))
     .map(({ name }) => {
-      const task = `docker ps -lq -f status=running -f network=${name} -f label=${label.task}`
-      const dns = `--dns $(docker inspect -f '{{index .HostConfig.Dns 0}}' $(${task}))`
+      const dns = `--dns $(docker network inspect -f '{{index .Labels "${label.dns}"}}' ${name})`
       return `the attachable network ${name} exists only on nodes with its tasks, and \`docker run\` finds services on it only with \`${dns}\``
     })
 }

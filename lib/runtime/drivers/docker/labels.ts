@@ -14,6 +14,8 @@ export const label = {
   /** On a container that only keeps a stopped service's volume in use: the volume's name. */
   holds: 'skein.holds',
   network: 'skein.network.id',
+  /** On a network: the address to give to `docker run --dns`. */
+  dns: 'skein.dns',
   /** On the containers, networks and volumes of a namespace other than `default`. */
   namespace: 'skein.namespace',
 } as const

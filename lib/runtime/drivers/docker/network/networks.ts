@@ -8,6 +8,7 @@ import { bridgeNameOption, mtuOf, mtuOption, routedBridgeOf } from '../../../../
 import { type Scoped, scopeOf } from '../../../../model/tenants/scope.js'
 import { type NetworkRef, separatesContainers } from '../../../../model/traffic/network.js'
 import { freeSubnet, parseSubnet, type Subnet, subnetOf } from '../../../../model/traffic/subnet.js'
+import { dnsAddressOf } from '../../container-names.js'
 import type { ContainerRoutes, PreparedRoutes } from '../../container-routes.js'
 import { type Attachment, aliasesOf, type NetworkUser } from '../create-body.js'
 import { type Engine, ignoring, statusOf } from '../engine.js'
@@ -177,7 +178,12 @@ export class Networks {
         Internal: settings.internal,
         Options: settings.driverOptions,
         IPAM: { Driver: 'default', Config: [addressPlan(subnet, routed && blockSizeOf(subnet))] },
-        Labels: { [label.node]: this.#node, [label.network]: id, ...namespaceLabels(owner) },
+        Labels: {
+          [label.node]: this.#node,
+          [label.network]: id,
+          [label.dns]: dnsAddressOf({ subnet }),
+          ...namespaceLabels(owner),
+        },
       }
       try {
         const { Id } = await this.#engine.call<{ Id: string }>('POST', '/networks/create', { body })
