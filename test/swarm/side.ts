@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import type Dockerode from 'dockerode'
 import { eventually, type TestEngine } from '../support/engine.js'
+import { labAddress } from '../support/lab.js'
 
 export type Observations = Readonly<Record<string, unknown>>
 type Section = Readonly<Record<string, object>>
@@ -17,7 +18,8 @@ export interface Case {
   readonly named?: Readonly<Record<string, RegExp>>
 }
 
-export const image = 'busybox:latest'
+/** In the lab's registry. Placement would otherwise depend on which engines report a local image in time. */
+export const image = `${labAddress}:5000/busybox:latest`
 export const idle = { image, command: 'sleep 9999', stop_signal: 'SIGKILL' }
 export const server = { ...idle, command: 'httpd -f -p 0.0.0.0:80 -h /etc' }
 

@@ -31,11 +31,15 @@ type Cases = Readonly<Record<string, Case>>
 const engines = await Promise.all([1, 2, 3].map(() => lab.addMachine().startEngine()))
 const [first, ...others] = engines as [TestEngine, ...TestEngine[]]
 await first.importBusybox(image, { files: { '/bin/life': life } })
-for (const { socket } of others) await run('sh', ['-c', `docker save ${image} | docker -H unix://${socket} load`])
+await lab.startRegistry()
+await cli('swarm', `push ${image}`)
+for (const { socket } of others) await cli('swarm', `-H unix://${socket} pull ${image}`)
 // Swarm's gossip needs the lab's usual port.
 const listen = ({ machine }: TestEngine) => ['--listen', `${machine.address}:7470`]
 const manager = await upInLab(first, 'h1', listen(first))
-const workers = await Promise.all(others.map((engine, at) => upInLab(engine, `h${at + 2}`, [...listen(engine), '--join', manager.invite!.worker])))
+const workers = await Promise.all(
+  others.map((engine, at) => upInLab(engine, `h${at + 2}`, [...listen(engine), '--join', manager.invite!.worker])),
+)
 t.teardown(() =>
   Promise.all([...[manager, ...workers].map((peer) => peer.end('SIGKILL')), ...engines.map((each) => each.kill())]),
 )
