@@ -43,6 +43,7 @@ const coveredInCi = [
   'virtual/stack-nodes', // virtual/compose-mode
   'virtual/absent-nodes', // virtual/returning and peer/keys/certificate-renewal
   'virtual/hung-disk', // pairs/played
+  'virtual/short-runs', // pairs/played
   'virtual/machine-deploys', // virtual/app-deploys
   'virtual/work-endings-all', // virtual/work-endings and features/queues/hand-back
   'virtual/data-warnings', // control/orchestrator/volumes/copies and features/backup/off-site/retention

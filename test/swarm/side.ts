@@ -18,7 +18,7 @@ export interface Case {
   readonly named?: Readonly<Record<string, RegExp>>
 }
 
-/** In the lab's registry. Placement would otherwise depend on which engines report a local image in time. */
+/** In the lab's registry. Placement of a local image would also depend on which engines report it. */
 export const image = `${labAddress}:5000/busybox:latest`
 export const idle = { image, command: 'sleep 9999', stop_signal: 'SIGKILL' }
 export const server = { ...idle, command: 'httpd -f -p 0.0.0.0:80 -h /etc' }

@@ -70,7 +70,7 @@ t.test('an unaffected file has no difference', async (t) => {
     { volumes: ['data:/data'], deploy: { mode: 'global' } },
     { env_file: [{ path: 'app.env', format: 'raw' }] },
     { env_file: 'app.env', environment: { QUOTED: '{{.Task.Slot}}' } },
-    { depends_on: { b: { condition: 'service_completed_successfully' } } },
+    { shm_size: '1g', depends_on: { b: { condition: 'service_completed_successfully' } } },
   ]
   for (const service of cases) t.equal(await differences(service), '')
 })

@@ -108,13 +108,14 @@ function envFileValues({ written }: Member): readonly string[] {
   )
 }
 
-/** The loader itself reports the keys that skein ignores too. Keys that Swarm rejects cannot come from a Swarm file. */
-function ignoredKeys({ spec: { task, restart, dependsOn }, written }: Member): readonly string[] {
+/** The loader itself reports the keys that skein ignores too. */
+function ignoredKeys({ spec: { task, restart, dependsOn }, written, stack, origin }: Member): readonly string[] {
+  if (stack.written?.containers.some(({ key }) => hasConditions(origin.service(key)))) return []
   const { container = {} } = task
   const effects = {
     build: has(written, 'image'),
     container_name: true,
-    depends_on: dependsOn && !hasConditions(written),
+    depends_on: dependsOn,
     devices: container.devices?.length || container.cdiDevices,
     ipc: container.ipcMode,
     links: true,
@@ -134,8 +135,9 @@ function ignoredKeys({ spec: { task, restart, dependsOn }, written }: Member): r
     )
 }
 
-function hasConditions(written: Source): boolean {
-  const dependencies = entryOf(written, 'depends_on')?.value
+/** Swarm rejects a file with such dependencies, so its keys are meant to apply. */
+function hasConditions(written: Source | undefined): boolean {
+  const dependencies = written && entryOf(written, 'depends_on')?.value
   return dependencies?.kind === 'map' && dependencies.entries.some(({ value }) => has(value, 'condition'))
 }
 
