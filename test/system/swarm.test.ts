@@ -32,7 +32,8 @@ const engines = await Promise.all([1, 2, 3].map(() => lab.addMachine().startEngi
 const [first, ...others] = engines as [TestEngine, ...TestEngine[]]
 await first.importBusybox(image, { files: { '/bin/life': life } })
 await lab.startRegistry()
-await cli('swarm', `push ${image}`)
+// A digest saves a request to the registry for each service.
+const pinned = `${image}@${/sha256:\w+/.exec(await cli('swarm', `push ${image}`))?.[0]}`
 for (const { socket } of others) await cli('swarm', `-H unix://${socket} pull ${image}`)
 // Swarm's gossip needs the lab's usual port.
 const listen = ({ machine }: TestEngine) => ['--listen', `${machine.address}:7470`]
@@ -106,7 +107,7 @@ function deploy(
       writeFileSync(`${dir}/${name}`, content)
     }
   }
-  writeFileSync(`${dir}/compose.yaml`, JSON.stringify({ version: '3.9', ...sections }, null, 2))
+  writeFileSync(`${dir}/compose.yaml`, JSON.stringify({ version: '3.9', ...sections }, null, 2).replaceAll(image, pinned))
   const flags = tool === 'swarm' ? '--detach --resolve-image never' : '--detach'
   return cli(tool, `stack deploy ${flags} -c compose.yaml ${stack}`, { DIR: dir, OUTSIDE: `outside-${tool}` })
 }
