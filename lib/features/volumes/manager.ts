@@ -1,4 +1,4 @@
-import { managerFeature } from '../../control/manager/feature.js'
+import { managerFeature, type SpecWrite } from '../../control/manager/feature.js'
 import type { FeatureWorld } from '../../control/manager/feature-list.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
@@ -8,6 +8,7 @@ import { fatesOf } from './fates.js'
 import { bindingsFor, volumeHandlers } from './handlers.js'
 import { VolumeHolds } from './holds.js'
 import { volumeProblems } from './problems.js'
+import { refuseDroppedDatabase } from './slots/dropped-database.js'
 import { refuseHiddenDatabase } from './slots/hidden-database.js'
 import { SlotVolumeKeeper } from './slots/keeper.js'
 import { projectFilesKeeper } from './stacks/files-keeper.js'
@@ -22,7 +23,7 @@ import { DatabaseWriters } from './writers/database-writers.js'
 
 /** Bound data: its marks, sizes, moves, copies and restores. */
 export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
-  const { store, engines, writer } = world
+  const { store, writer } = world
   const finished = new FinishedTransfers(store, world.clock)
   const holds = new VolumeHolds(world)
   const writers = new DatabaseWriters(world)
@@ -60,11 +61,16 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
         homesNote(store.view(), task, reason) + copyNote(store.view(), task, store.time.peek()),
     },
     prepareSpec({ service, spec, context }) {
-      if (spec.task.image === undefined || spec.task.mounts === undefined) return undefined
-      const planned = plannedIn(store.view(), context.namespace, service, spec)
-      return refuseHiddenDatabase(world, store.view().service(service), spec).then(async () => ({
-        ops: await adoptVolumes(store.view(), engines, [planned]),
-      }))
+      return spec.task.image === undefined ? undefined : prepareData(world, { service, spec, context })
     },
   })
+}
+
+async function prepareData(world: FeatureWorld, { service, spec, context }: SpecWrite) {
+  const { store, engines } = world
+  await refuseDroppedDatabase(world, store.view().service(service), spec)
+  if (spec.task.mounts === undefined) return {}
+  const planned = plannedIn(store.view(), context.namespace, service, spec)
+  await refuseHiddenDatabase(world, store.view().service(service), spec)
+  return { ops: await adoptVolumes(store.view(), engines, [planned]) }
 }

@@ -213,7 +213,8 @@ export function fillForSlot(text: string, spec: ResolvedServiceSpec, service: st
 
 /** The leader's answer to a task that is about to mount data. */
 export type Admission =
-  | { readonly type: 'wait' }
+  /** With `refusal`, the driver rejects the task for that reason. A driver that ignores it keeps waiting. */
+  | { readonly type: 'wait'; readonly refusal?: string }
   /** `existing`: the paths that have data, and that the engine must not create again. */
   | {
       readonly type: 'go'

@@ -7,12 +7,15 @@ import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { RoutingHint } from '../routing/hints.js'
+import { storageWarnings } from '../storage-warnings.js'
 import { retiredDataWarnings } from './empty-data.js'
 import type { PreparedDeploy } from './prepare.js'
 
 /** Emits what is known before the first write. */
 export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): Promise<void> {
   for (const remark of prepared.remarks) flow.emit(remark)
+  const written = [...prepared.services.create, ...prepared.services.update.map(({ spec }) => spec)]
+  for (const text of written.flatMap(storageWarnings)) flow.warn('volume', text)
   for (const text of prepared.sharedVolumes) flow.warn('volume', text)
   for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
   for (const text of await retiredDataWarnings(flow, prepared.services.create, prepared.namespace)) flow.warn('volume', text)

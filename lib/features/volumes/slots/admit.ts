@@ -15,6 +15,7 @@ import {
   recordsSlotVolumes,
 } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.js'
+import { whyTaskIsRefused } from './dropped-database.js'
 import { isCandidate, lookOps } from './survey.js'
 
 type World = Pick<ControlWorld, 'store' | 'engines'>
@@ -24,6 +25,7 @@ export type SlotAdmission =
   | { readonly type: 'go'; readonly volumes?: Readonly<Record<string, string>>; readonly ops: readonly Op[] }
   /** The task would start without its database, which these operations bind. */
   | { readonly type: 'displace'; readonly ops: readonly Op[] }
+  | { readonly type: 'refuse'; readonly why: string }
 
 /** A look may start a container. A slower node does not hold up the task, and its volume is retired. */
 const lookWithinMs = 2 * lookUpMs
@@ -42,11 +44,11 @@ export async function admitSlotVolumes(
     ...imagePaths.map((path): [string, Use] => [path, { kind: 'image' }]),
     ...anonymousPathsOf(spec).map((path): [string, Use] => [path, anonymousUseOf(store.view(), task)]),
   ].filter(([path], index) => index < imagePathLimits.count && path.length <= imagePathLimits.chars && path.isWellFormed())
-  if (wanted.length === 0) return { type: 'go', ops: [] }
   const slot = `${task.service}.${volumeSlotOf(task, spec)}`
-  const found = recordsSlotVolumes(store.view(), node)
-    ? await engines.ask(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
-    : null
+  const found =
+    wanted.length > 0 && recordsSlotVolumes(store.view(), node)
+      ? await engines.ask(node.id, 'findSlotVolumes', { slot }, 2 * lookUpMs)
+      : null
   const choose = () =>
     wanted.flatMap(([path, use]) => {
       const name = chooseVolume(store.view(), { task, spec, path, use, found: found ?? [] })
@@ -54,9 +56,11 @@ export async function admitSlotVolumes(
       return found !== null || store.view().volume(name) !== undefined ? { path, use, name } : []
     })
   const chosenBefore = choose().map(({ name }) => name)
-  const passedOver = ownVolumesOfTask(store.view(), task).filter(
-    (each) => imagePaths.includes(pathOf(each.name)) && !chosenBefore.includes(each.name) && isCandidate(store.view(), each),
-  )
+  const unused = ownVolumesOfTask(store.view(), task).filter(({ name }) => !chosenBefore.includes(name))
+  const dropped = unused.filter(({ name }) => !imagePaths.includes(pathOf(name)))
+  const why = dropped.length === 0 ? undefined : await whyTaskIsRefused(world, task, dropped)
+  if (why !== undefined) return { type: 'refuse', why }
+  const passedOver = unused.filter((each) => !dropped.includes(each) && isCandidate(store.view(), each))
   const holds = (await Promise.all(passedOver.map((binding) => databaseOps(world, binding)))).flat()
   if (holds.length > 0) return { type: 'displace', ops: holds }
   const chosen = choose()

@@ -48,7 +48,7 @@ export async function refuseHiddenDatabase(world: World, service: Service | unde
 }
 
 /** The database's directory, relative to the volume. If the node does not answer, the record decides. */
-async function databaseIn({ store, engines }: World, { name, automatic }: VolumeBinding): Promise<string | undefined> {
+export async function databaseIn({ store, engines }: World, { name, automatic }: VolumeBinding): Promise<string | undefined> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
   const [answered] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, lookWithinMs)
   return answered === undefined && automatic?.hold === 'database' ? '' : answered?.answer[0]?.database

@@ -87,6 +87,7 @@ export async function admitTask(
   if (imagePaths.length > 0 && hasMarks(view) && (view.service(task.service)?.imageVolumesVersion ?? 0) < task.specVersion)
     ops.push({ op: 'service.imageVolumes', id: task.service, specVersion: task.specVersion })
   const own = await admitSlotVolumes({ store, engines }, task, node, imagePaths)
+  if (own.type === 'refuse') return { admission: { type: 'wait', refusal: own.why }, ops: explainOps(view, task, own.why) }
   if (own.type === 'displace') return waiting([...own.ops, ...displaceOps(view, [task])])
   // A move or a database may have bound the slot meanwhile.
   if (homesOfTask(store.view(), task).some((home) => home.node !== ref)) return waiting()

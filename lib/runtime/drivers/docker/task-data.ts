@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
-import { messageOf } from '../../../base/errors.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { Logger } from '../../../base/logger.js'
 import type { Mount, VolumeMount } from '../../../model/data/mount.js'
 import { isSystemPath } from '../../../model/data/places.js'
@@ -68,7 +68,9 @@ export class TaskData {
       existing = [],
       isGlobal = false,
       volumes = {},
-    } = paths.length > 0 || mounts.some(mayHoldData) ? await this.#admitted(task, paths, signal) : {}
+    } = paths.length > 0 || mounts.some(mayHoldData) || (await this.#hasSlotVolumes(task, signal))
+      ? await this.#admitted(task, paths, signal)
+      : {}
     const owner = this.#ownerOf(task, { isGlobal })
     const named = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
     const chosen = await this.#choose(
@@ -160,17 +162,25 @@ export class TaskData {
     return chooseVolumes(task, owner, paths, ofSlot, wanted)
   }
 
+  /** An earlier image may have had a VOLUME that the task's image lacks. */
+  async #hasSlotVolumes(task: Assigned, signal: AbortSignal): Promise<boolean> {
+    return (await volumesOfSlot(this.#parts.engine, this.#ownerOf(task, { isGlobal: false }), signal)).length > 0
+  }
+
   async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
     const { engine, host, logger } = this.#parts
     for (let pauseMs = askAgain.firstMs; ; pauseMs = Math.min(2 * pauseMs, askAgain.maxMs)) {
+      let refusal: string | undefined
       try {
         const admission = await host().admit(task.id, paths, signal)
         if (admission.type === 'go') return admission
+        refusal = admission.refusal
       } catch (error) {
         logger.debug({ task: task.id, why: messageOf(error) }, "the leader could not check a task's data")
         // A missing leader is waited for. A lost engine throws here, so that the task can go to another node.
         await this.#running(signal)
       }
+      if (refusal !== undefined) throw new SkeinError('ERR_SKEIN_TASK_REJECTED', refusal, { task: task.id })
       if (engine.isClosed) throw new Error('the docker driver is closed')
       await sleep(pauseMs, undefined, { signal })
     }
