@@ -72,7 +72,7 @@ t.test('a wait says at once why a task does not start, and so does its error', a
           [Symbol.asyncIterator]()
           .next()
       ).value,
-      { startFailure: cause },
+      { startFailure: cause, crashOutput: spec.name === 'crash' ? ['no DATABASE_URL'] : undefined },
     )
     t.match(await failure, { code: 'ERR_SKEIN_NOT_CONVERGED', message })
     t.equal(logged.splice(0).length, 1)

@@ -100,6 +100,8 @@ export interface Progress {
   readonly reason?: string
   /** Names a task that has crashed or cannot start, and the cause. The wait continues while the task is retried. */
   readonly startFailure?: string
+  /** With `startFailure`, the last output of the first task that has crashed. @since 0.9.0 */
+  readonly crashOutput?: readonly string[]
   /** The state of each slot, with its node and the reason for the state. */
   readonly slots: readonly {
     /** The slot's number. */

@@ -30,7 +30,7 @@ import {
   whyUnobserved,
 } from './progress.js'
 import { isAtWork } from './progress-modes.js'
-import { lastOutput } from './rollout-end.js'
+import { lastLines, lastOutput } from './rollout-end.js'
 import { judgeService, type ServiceReading } from './service-reading.js'
 import { startFailureOf } from './start-failure.js'
 import { judgeStop } from './stop-wait.js'
@@ -151,6 +151,7 @@ class GoalTracker {
   /** Limits the pause while only the monitor period is left to wait for. */
   #restMaxMs = Number.POSITIVE_INFINITY
   #shown = ''
+  #crash: { readonly task: string; readonly lines: readonly string[] } | undefined
   #last: Progress | undefined
   /** The id of the goal's service or node, once resolved. Used to filter changes. */
   #id: string | undefined
@@ -316,7 +317,15 @@ class GoalTracker {
     // A rollout has its own reason.
     const reason = checked.progress.reason === undefined ? whyUnobserved(checked, reports, periodMs) : undefined
     const startFailure = startFailureOf(service, items, atMs)
-    const progress = { ...checked.progress, ...(reason && { reason }), ...(startFailure && { startFailure }) }
+    // The error of a failed wait or rollout has these lines already.
+    const keepsWaiting = startFailure !== undefined && failure === undefined && !isUnderWay(service.rollout)
+    const crashOutput = keepsWaiting ? await this.#crashOutput(lastFailure(service, items)) : []
+    const progress = {
+      ...checked.progress,
+      ...(reason && { reason }),
+      ...(startFailure && { startFailure }),
+      ...(crashOutput.length > 0 && { crashOutput }),
+    }
     const explained = reason === undefined ? service : { why: reason, ...service }
     return {
       checked: { ...checked, progress },
@@ -334,6 +343,13 @@ class GoalTracker {
         )
       },
     }
+  }
+
+  /** Reads each crashed task's log once, until one has output. */
+  async #crashOutput(task: Task | undefined): Promise<readonly string[]> {
+    if (task?.observed === 'failed' && task.id !== this.#crash?.task && !this.#crash?.lines.length)
+      this.#crash = { task: task.id, lines: await lastLines(this.#caller, task.id) }
+    return this.#crash?.lines ?? []
   }
 
   /** During a rollout the record decides, and the tasks are only shown. So a long list is read seldom. */

@@ -144,7 +144,7 @@ export async function lastOutput(caller: ControlCaller, task: Task | undefined):
 }
 
 /** Never rejects. */
-async function lastLines(caller: ControlCaller, task: string): Promise<readonly string[]> {
+export async function lastLines(caller: ControlCaller, task: string): Promise<readonly string[]> {
   const lines: string[] = []
   try {
     const request = { task, follow: false, tail: lastLinesMax }

@@ -15,6 +15,7 @@ export interface View {
 
 const barWidthMax = 30
 const barWidthMin = 5
+const outputColumnsMax = 500
 /** Rows kept free around a redrawn block, so that it never scrolls. */
 const rowsAround = 4
 /** A task that takes longer to stop is listed, so that the user sees what the command waits for. */
@@ -39,6 +40,7 @@ interface Said {
 export class Lines implements View {
   readonly #session: Session
   readonly #said = new Map<string, Said>()
+  readonly #crashed = new Set<string>()
 
   constructor(session: Session) {
     this.#session = session
@@ -60,6 +62,7 @@ export class Lines implements View {
       if (failure !== undefined) this.#showSlot(name, { slot: each.slot, state: 'failed', node: undefined, why: failure }, said)
       this.#showSlot(name, each, said)
     }
+    for (const line of newCrashLines(name, progress, this.#crashed)) this.#session.output.quote(line)
     const present = new Set(progress.slots.map(({ slot }) => slot))
     const ending = new Set(progress.ending?.map((task) => task.name))
     for (const slot of said.slots.keys()) {
@@ -122,6 +125,7 @@ export class Block implements View {
   readonly #session: Session
   readonly #paint: Paint
   readonly #shown = new Map<string, Progress>()
+  readonly #crashed = new Set<string>()
   #height = 0
 
   constructor(session: Session) {
@@ -140,7 +144,8 @@ export class Block implements View {
     const lines = all.slice(0, room).flatMap(([each, at]) => this.#drawOne(each, at, columns, slotsEach))
     if (all.length > room) lines.push(`and ${all.length - room} more`)
     const up = this.#height === 0 ? '' : `\u001b[${this.#height}A\u001b[J`
-    stderr.write(`${up}${lines.join('\n')}\n`)
+    // A crash's output goes above the block, where it stays.
+    stderr.write(`${up}${[...newCrashLines(name, progress, this.#crashed), ...lines].join('\n')}\n`)
     this.#height = lines.length
   }
 
@@ -167,6 +172,17 @@ export class Block implements View {
     if (room > 0 && texts.length > room) lines.push(`  and ${texts.length - room} more`)
     return [head, ...lines]
   }
+}
+
+/** @param crashed The services whose crash has been printed. This adds the service. */
+function newCrashLines(name: string, { crashOutput }: Progress, crashed: Set<string>): readonly string[] {
+  if (crashOutput === undefined || crashed.has(name)) return []
+  crashed.add(name)
+  const lines = [
+    `${name} has crashed, and the wait continues while it restarts; its last output:`,
+    ...crashOutput.map((line) => `  ${line}`),
+  ]
+  return lines.map((line) => cut(printable(line), outputColumnsMax))
 }
 
 function reasonText({ phase, reason }: Progress): string | undefined {

@@ -1,0 +1,54 @@
+/** What a deploy does about an image that would lose a database, and about an app that crashes. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { shellOf } from '../../support/compose.js'
+import { enterLab } from '../../support/engine.js'
+import { upInLab } from '../../support/lab-peer.js'
+
+const lab = await enterLab()
+const timeout = 600_000
+t.setTimeout(timeout)
+const engine = await lab.startEngine()
+await engine.importBusybox()
+await engine.importBusybox('postgres:17', { changes: ['VOLUME /pg/data'] })
+await engine.importBusybox('postgres:18', { changes: ['VOLUME /pg'] })
+const peer = await upInLab(engine, 'h1')
+t.teardown(() => peer.end('SIGTERM'))
+const shell = shellOf(engine.socket, `${engine.dir}/h1`)
+const idle = { image: 'busybox', command: 'sleep 9999', stop_grace_period: '0s', deploy: { update_config: { monitor: '1s' } } }
+
+function project(name: string, mode = 'compose') {
+  const dir = lab.dir()
+  const compose = (line: string) => shell.attempt(dir, `skein compose ${line} </dev/null`)
+  const up = (services: object) => {
+    writeFileSync(join(dir, 'compose.yaml'), JSON.stringify({ name, 'x-skein-mode': mode, services }))
+    return compose('up -d')
+  }
+  return { compose, up }
+}
+
+for (const mode of ['compose', 'swarm'])
+  t.test(`an image that drops a database's VOLUME is refused in ${mode} mode`, { timeout }, async (t) => {
+    const { compose, up } = project(mode, mode)
+    await up({ db: { ...idle, image: 'postgres:17' } })
+    await compose('exec db touch /pg/data/PG_VERSION /first-container')
+    for (const image of ['postgres:18', 'busybox']) {
+      t.match(await up({ db: { ...idle, image } }), { code: 3, stderr: /has no VOLUME \/pg\/data.* for one deploy/ }, image)
+      t.match(await compose('exec db ls /pg/data/PG_VERSION /first-container'), { code: 0 })
+    }
+    const db = { ...idle, image: 'postgres:18' }
+    t.match(await up({ db: { ...db, 'x-skein-backup': { volumes: { '/pg/data': 'skip' } } } }), { code: 0 })
+    t.match(await up({ db: { ...db, environment: ['NEXT=1'] } }), { code: 0 })
+  })
+
+t.test('a first up prints the output of a crash, and waits for the app to recover', { timeout }, async (t) => {
+  const { compose, up } = project('late')
+  const command = ['sh', '-c', 'if mkdir /data/once; then echo no password; exit 1; fi; sleep 9999']
+  const app = { ...idle, command, restart: 'always', volumes: ['./data:/data'], healthcheck: { test: 'true', interval: '1s' } }
+  const web = { ...idle, ports: ['8093:80'], stop_grace_period: '2s', depends_on: { app: { condition: 'service_healthy' } } }
+  t.match(await up({ app, web }), { code: 0, stderr: /late_app has crashed.*\n {2}no password\n/ })
+  const { code, stderr } = await compose('restart web')
+  t.equal(code, 0)
+  t.notMatch(stderr, /no suitable node/, 'a restart does not call its own port taken')
+})
