@@ -1,12 +1,15 @@
 /** A stack in Compose mode changes its node by a move, a restore or a rebuild, and its project files come along. */
+
 import { mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import { type Cluster, listBackups, makeFoundingToken, type Peer, restoreRun, verifyBackup } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
+import { fakeWorld, run as runCommand } from '../frontends/cli/fake-world.js'
 import { FileHost } from './file-hosts.js'
-import { eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
+import { clock, connect, eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
 
 t.setTimeout(240_000)
 
@@ -38,7 +41,7 @@ async function setUp(t: Test, members: object = services, namespace?: string) {
     return peer
   }
   const first = await enter('h1', h1)
-  await enter('h2', h2)
+  const second = await enter('h2', h2)
   if (namespace !== undefined) await admin.namespaces.create({ name: namespace, allow: ['host-paths'] })
   const client = namespace === undefined ? admin : admin.namespace(namespace)
   const files = { [`${dir}/html/index.html`]: 'hello', [`${dir}/web.conf`]: 'listen', [`${dir}/settings.ini`]: 'fast' }
@@ -53,7 +56,7 @@ async function setUp(t: Test, members: object = services, namespace?: string) {
     await admin.nodes.remove('h1', { force: true })
   }
   const contentsOf = (host: FileHost) => Object.fromEntries(Object.keys(data).map((path) => [path, host.read(path)]))
-  return { admin, client, h1, h2, first, dir, data, target, enter, lose, contentsOf }
+  return { admin, client, h1, h2, first, second, dir, data, target, enter, lose, contentsOf }
 }
 
 async function nodesOf(cluster: Cluster): Promise<readonly string[]> {
@@ -311,4 +314,95 @@ t.test('a spec that is passed in place of a service stands for its name', async 
   const { client } = await setUp(t, { db: services.db })
   const { spec } = await client.services.get('shop_db')
   t.match(await client.services.get(spec as never), { name: 'shop_db' })
+})
+
+function listener() {
+  const warned: string[] = []
+  return { warned, onWarning: (text: string) => void warned.push(text) }
+}
+
+t.test('a stack does not move back to its old project files, and a restart beside them warns', async (t) => {
+  const { client, h1, h2, dir } = await setUp(t, { web: services.web })
+  const [{ warned, onWarning }, conf] = [listener(), `${dir}/web.conf`]
+  writeFileSync(conf, 'listen')
+  await client.stacks.restart('shop', { onWarning })
+  t.strictSame(warned, [])
+  await client.stacks.move('shop', 'h2')
+  await client.stacks.restart('shop', { onWarning })
+  t.match(warned, [/web.conf on h2, so edits on this machine have no effect/])
+  h2.write(conf, 'edited')
+  await t.rejects(client.stacks.move('shop', 'h1'), refused(/h1 already has .*web.conf, which differs.*\n.*rename or delete/))
+  await client.nodes.drain('h2', { moveVolumes: true, wait: true })
+  await pass(10_000)
+  t.strictSame([await nodesOf(client), h1.read(conf), h2.read(conf)], [[], 'listen', 'edited'], 'nor does a drain move it')
+  await client.nodes.activate('h2')
+  await runsOn(client, 'h2', 1)
+  rmSync(h1.at(conf))
+  await client.stacks.move('shop', 'h1')
+  t.strictSame([await nodesOf(client), h1.read(conf)], [['h1'], 'edited'])
+})
+
+for (const way of ['move', 'restore', 'import'] as const)
+  t.test(`after the loss of the new node, ${way} names what the old node has kept`, async (t) => {
+    const { client, h1, second, dir, target } = await setUp(t, {
+      web: { ...base, volumes: ['./cache:/cache', './web.conf:/web.conf:ro'] },
+    })
+    const [{ warned, onWarning }, cache] = [listener(), `${dir}/cache`]
+    h1.write(`${cache}/keys`, 'saved')
+    await client.backups.run(target)
+    await pass(1_000)
+    h1.write(`${cache}/keys`, 'newer')
+    const archive = await buffer(client.volumes.export(cache))
+    await client.stacks.move('shop', 'h2')
+    await eventually('the old directory is kept', async () =>
+      (await client.volumes.copies()).items.some(({ kind }) => kind === 'replaced'),
+    )
+    await second.stop()
+    await client.nodes.remove('h2', { force: true })
+    if (way === 'move') await client.stacks.move('shop', 'h1', { onWarning })
+    if (way === 'restore')
+      await t.rejects(
+        client.rebuild.restoreVolume(cache, target, { onWarning }),
+        /is newer than the last backup.*skein volume bind/,
+      )
+    if (way === 'import') {
+      for (const { id } of (await client.volumes.copies()).items) await client.volumes.discard(id)
+      await eventually('it is deleted', async () => (await client.volumes.copies()).items.length === 0)
+      await client.volumes.import(cache, [archive], { onWarning })
+    } else await client.volumes.bind(cache, 'h1')
+    t.match(warned.join('\n'), /web.conf that h1 already has, which lacks any edits made on h2/)
+    await runsOn(client, 'h1', 1)
+    t.equal(h1.read(`${cache}/keys`), 'newer')
+  })
+
+t.test("a deleted app's directory leaves backups complete, and its last copy stays until it is removed", async (t) => {
+  const { client, h1, first, dir, target } = await setUp(t, { cache: services.cache })
+  const [cache, incomplete] = [`${dir}/cache`, refused(/is incomplete: it lacks .*cache/)]
+  h1.write(`${cache}/keys`, 'key')
+  const last = await client.backups.run(target)
+  await client.stacks.stop('shop')
+  rmSync(h1.at(dir), { recursive: true })
+  await t.rejects(client.backups.run(target), incomplete, 'a stopped service still needs it')
+  await client.stacks.remove('shop', { keepHistory: true })
+  // The cluster records 30 backups.
+  for (let count = 0; count < 30; count++) await pass(1).then(() => client.backups.run(target))
+  t.match((await client.backups.run(target)).warnings, [`retention keeps its last copy, in the backup ${last.name}`])
+  const schedule = () => client.backups.schedule({ ...target, cron: '*/20 * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
+  const names = () => pass(3_000).then(async () => (await client.backups.list()).map(({ name }) => name))
+  await schedule()
+  await eventually('retention has run', async () => (await names()).length <= 2)
+  t.ok((await names()).includes(last.name))
+  await client.backups.unschedule()
+
+  const env = { SKEIN_CONNECT: await client.invite('manager'), SKEIN_PASSPHRASE: target.passphrase }
+  const world = fakeWorld({ cwd: dir, env, clock, connect })
+  t.equal(await runCommand(world, `volume restore ./cache --from ${target.url}`), 0, world.err())
+  t.match([world.err(), h1.read(`${cache}/keys`)], [`restored from the backup ${last.name}`, 'key'])
+
+  rmSync(h1.at(dir), { recursive: true })
+  await first.stop()
+  await t.rejects(client.backups.run(target), incomplete, 'an unreachable node may still have it')
+  await client.volumes.remove(cache, { force: true })
+  await schedule()
+  await eventually('its last copy goes', async () => !(await names()).includes(last.name))
 })

@@ -10,6 +10,10 @@ interface Wanted {
   /** The id of the cluster that gets the volume. */
   readonly cluster: string
   holdsVolume(manifest: Manifest): boolean
+  /** The cluster knew the volume at that time, but it had no data. */
+  wasDeleted?(manifest: Manifest): boolean
+  /** Called if the volume comes from a backup before the newest complete one. */
+  onOlder?(run: string): void
 }
 
 const unreadable = ['ERR_SKEIN_NOT_FOUND', 'ERR_SKEIN_CORRUPT', 'ERR_SKEIN_LOCKED'] as const
@@ -32,7 +36,14 @@ export async function openNewestWith(target: Target, o: Parameters<typeof openRu
     const run = await ifReadable(openRun(target, { ...o, run: name }))
     if (run !== undefined && wanted.holdsVolume(run.manifest)) return { ...run, passedOver: runs.slice(0, at) }
   }
-  return await usual
+  if (complete === undefined || wanted.holdsVolume(complete.manifest) || !wanted.wasDeleted?.(complete.manifest)) return await usual
+  for (const { name } of runs.filter((each) => each.name < complete.name && each.manifest && !each.objects.has(damagedName))) {
+    const run = await ifReadable(openRun(target, { ...o, run: name }))
+    if (run === undefined || !wanted.holdsVolume(run.manifest)) continue
+    wanted.onOlder?.(name)
+    return run
+  }
+  return complete
 }
 
 function ifReadable(opening: Promise<OpenRun>): Promise<OpenRun | undefined> {

@@ -19,6 +19,7 @@ interface FilesRestore {
   /** The operator has named the path, so it is restored even if no task waits for it. */
   readonly isNamed: boolean
   readonly signal: AbortSignal | undefined
+  warn?(text: string): void
 }
 
 /** Resolves with the name of the stack's node, and with whether anything was written there. */
@@ -26,12 +27,13 @@ export async function restoreFiles(
   calls: Calls,
   run: OpenRun,
   files: SavedFiles,
-  { to, isNamed, signal }: FilesRestore,
+  { to, isNamed, signal, warn }: FilesRestore,
 ): Promise<{ readonly node: string; readonly isWritten: boolean }> {
   const { stack, path } = files
   const { call } = callsOver(callerIn(namespaceOf(files), calls.caller), calls.clock, calls.warnings)
   const step = { deadlineMs: stepMs, signal }
-  const { node, offset: first } = await call('stacks.openFiles', { stack, path, isNamed, ...(to && { to }) }, step)
+  const { node, offset: first, warnings = [] } = await call('stacks.openFiles', { stack, path, isNamed, ...(to && { to }) }, step)
+  for (const text of warnings) warn?.(text)
   if (first === undefined) return { node, isWritten: false }
   // The node had these links itself. With an empty index, nothing on the node is removed.
   const rules = { allowsOutsideLinks: true, destination: { isSent: false, mayBeFile: true } }

@@ -3,7 +3,7 @@
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
 import type { ClientWorld } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
-import { isCalled, namedSourceOf, sourceOf } from '../../model/data/volume.js'
+import { isCalled, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
@@ -24,11 +24,20 @@ export async function restoreVolume(
   const signal = o.signal ?? source.signal
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
   const filesIn = ({ files = [] }: Manifest) => files.filter((each) => namespaceOf(each) === namespace)
+  const warn = warnerOf(o, 'backup')
   const wanted = {
     cluster: (await call('status', {}, { signal })).cluster,
     holdsVolume: (manifest: Manifest) =>
       manifest.volumes.some((each) => namespaceOf(each) === namespace && isNamed(each, name)) ||
       filesIn(manifest).some(({ path }) => path === name),
+    wasDeleted: ({ withoutData, skipped }: Manifest) =>
+      withoutData
+        .map(unscopedData)
+        .some(
+          (each) =>
+            (each === name || isCalled(each, name)) && !skipped?.includes(labelOf({ ...inNamespace(namespace), name: each })),
+        ),
+    onOlder: (run: string) => warn(`${name} is restored from the backup ${run}, because it had no data during the newer ones`),
   }
   const run = await openSource('rebuild.restoreVolume', { ...source, signal }, clock, (target, opener) =>
     openNewestWith(target, opener, wanted),
@@ -38,7 +47,6 @@ export async function restoreVolume(
   const { volumes, misplaced = [] } = run.manifest
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
-  const warn = warnerOf(o, 'backup')
   for (const text of [...passedOverWords(run), ...holder.omissions]) warn(text)
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
@@ -52,7 +60,7 @@ export async function restoreVolume(
 /** The project files that the volume's stack waits for. They never keep the volume from being restored. */
 async function restoreAwaited(world: ClientWorld, run: OpenRun, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
   try {
-    await restoreFiles(world, run, files, { to, isNamed: false, signal })
+    await restoreFiles(world, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
   } catch (error) {
     // The volume may go into a cluster that lacks the stack, or that has no verbs for project files.
     const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
@@ -66,7 +74,12 @@ async function restoreAwaited(world: ClientWorld, run: OpenRun, files: SavedFile
 async function restorePath(world: ClientWorld, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
   const [{ path, archive }, startedAt] = [files, new Date(world.clock.wallMs())]
   passedOverWords(run).forEach(warnerOf(o, 'backup'))
-  const { node, isWritten } = await restoreFiles(world, run, files, { to: o.to, isNamed: true, signal: o.signal })
+  const { node, isWritten } = await restoreFiles(world, run, files, {
+    to: o.to,
+    isNamed: true,
+    signal: o.signal,
+    warn: warnerOf(o, 'files'),
+  })
   if (!isWritten) {
     const words = `${node} already has ${path}; project files are restored only where missing, so remove or rename it there first`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'volume', name: path })

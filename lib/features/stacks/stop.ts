@@ -18,6 +18,7 @@ import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { StackServicesOptions, StackServicesResult } from '../../protocol/contract/stacks.js'
 import type { GoalOutcome, ServiceWaitEvent } from '../../protocol/contract/waiting.js'
+import { warnOfLocalCopies } from './local-copies.js'
 import { getStack, runsOf } from './read.js'
 import { requestOf } from './releases.js'
 
@@ -55,6 +56,7 @@ export async function startStack(world: ClientWorld, stack: string, o: Options):
   const { all, chosen } = await read()
   const needed = new Set(chosen)
   for (const { spec } of needed) for (const other of all) if (dependenciesOf(spec).includes(other.name)) needed.add(other)
+  await warnOfLocalCopies(flow, stack, [...needed])
   flow.throwIfOver()
   const [written, changed] = [[] as Service[], [] as string[]]
   for (const service of inStartOrder([...needed])) {
@@ -84,6 +86,7 @@ export async function startStack(world: ClientWorld, stack: string, o: Options):
 export async function restartStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
   const { flow, wait, read, callFor } = begin(world, 'stacks.restart', stack, o)
   const { all, chosen } = await read()
+  await warnOfLocalCopies(flow, stack, chosen)
   const isSkipped = ({ name, job }: Service): boolean =>
     !o?.services?.length && (job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, name)))
   flow.throwIfOver()

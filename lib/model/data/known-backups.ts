@@ -7,6 +7,9 @@ import type { BackupHistory, KnownBackup } from './off-site.js'
 /** Twice what the default retention keeps. Each entry has a number for every volume. */
 const knownMax = 30
 
+/** From this feature level on, the newest backup of each bound volume stays on record, however old it is. */
+export const lastCopiesLevel = 9
+
 /** Stands for a binding in the cluster's record of a backup. */
 export function checksumOf({ binding }: { readonly binding: string }): number {
   return crc32(binding)
@@ -29,15 +32,15 @@ export function knownBackups({ known, good, saved = [] }: BackupHistory): readon
 
 /**
  * Incomplete backups never push out the newest complete one, which may be the only backup of a volume.
- * @param files The checksums of the project files in use. A complete backup may lack them, so their newest holders stay too.
+ * @param needed The checksums of project files and volumes. A complete backup may lack them, so their newest holders stay too.
  */
 export function withBackup(
   known: readonly KnownBackup[],
   added: KnownBackup,
-  files: readonly number[] = [],
+  needed: readonly number[] = [],
 ): readonly KnownBackup[] {
   const all = [added, ...known.filter(({ run }) => run !== added.run)].sort((a, b) => b.atMs - a.atMs)
   const complete = all.find(({ isIncomplete }) => !isIncomplete)
-  const holders = newestHolders(all, files)
+  const holders = newestHolders(all, needed)
   return all.filter((each, at) => at < knownMax || each === complete || holders.includes(each))
 }

@@ -21,6 +21,7 @@ import { isDirectory } from '../off-site/open-target.js'
 import { listRuns } from '../off-site/read-run.js'
 import { pinRun } from '../off-site/retention.js'
 import { awaitingCommands } from './awaiting-commands.js'
+import { deletedBindings, deletionWarning } from './deleted-data.js'
 import { hasImagePaths } from './image-paths.js'
 import { rememberOps } from './known-ops.js'
 import { omissionsOf } from './left-out.js'
@@ -86,6 +87,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
   const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
   const asked = [...store.view().services()].some(hasSome) ? engines.nodes() : []
   const answers = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)
+  const deleted = await deletedBindings({ store, engines })
   const view = store.view()
   const imagePaths = (service: Service): readonly string[] | 'unknown' => {
     if (hasImagePaths(service)) return declaredPathsOf(service)
@@ -93,7 +95,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
     const isUnasked = ({ node }: Task) => node !== undefined && !answers.some((each) => each.node.id === node)
     return paths.length === 0 && hasSome(service) && [...view.tasksOfService(service.id)].some(isUnasked) ? 'unknown' : paths
   }
-  const names = savedBindings(view)
+  const names = savedBindings(view).filter((name) => !deleted.includes(name))
   const skipped = skippedData(view)
   const { files, leftOut: ofFiles } = plannedFiles(view)
   const lost = [...blobUses(view)].filter(({ blob }) => blob.holders.length === 0)
@@ -112,6 +114,7 @@ async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promis
         leftOverData(view),
         (name) => `only the old cluster's backups contain ${name}, which belonged to a removed slot`,
       ),
+      ...deleted.map((name) => deletionWarning(view, name)),
       ...modeWarnings(view, names),
     ],
     ...(skipped.length > 0 && { skipped }),

@@ -4,7 +4,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { FeatureWorld } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
-import { knownBackups, newestHolders } from '../../../model/data/known-backups.js'
+import { checksumOf, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { projectChecksums } from '../../../protocol/store/nouns/stack/queries.js'
@@ -16,6 +16,7 @@ import { expiredRuns, removeRun } from '../off-site/retention.js'
 import { type Target, throwIfAborted } from '../off-site/target.js'
 import { writeRun } from '../off-site/write-run.js'
 import { forgetOps, lostBackups, rememberOps } from './known-ops.js'
+import { savedBindings } from './plan.js'
 import { guardedTarget, type StoredTarget, unsealTarget } from './stored-target.js'
 
 /** The leader lists the target this often, and so notices a run that was deleted or has failed a verification. */
@@ -131,7 +132,8 @@ class Turn {
     const rules = store.view().backupSchedule()
     if (rules === undefined || rules.prune === false) return
     const here = knownBackups(this.#history).filter(({ target }) => target === this.#schedule.target)
-    const needed = newestHolders(here, projectChecksums(store.view())).map(({ run }) => run)
+    const volumes = savedBindings(store.view()).map((binding) => checksumOf({ binding }))
+    const needed = newestHolders(here, [...projectChecksums(store.view()), ...volumes]).map(({ run }) => run)
     const expired = expiredRuns(runs, { ...rules, cluster, needed, wallMs: clock.wallMs() })
     let failure = ''
     try {

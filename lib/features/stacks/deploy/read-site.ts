@@ -25,7 +25,7 @@ export async function readSite(flow: Workflow, stack: Stack, running: readonly S
 /** Without an answer from a node's engine, its host name decides whether the caller runs there. */
 export async function readHosts(
   flow: Workflow,
-  { name, services, networks: own, paths }: Stack,
+  { name, services, networks: own, paths }: Pick<Stack, 'name' | 'services' | 'networks' | 'paths'>,
   running: readonly ServiceSpec[] = [],
 ): Promise<readonly Host[]> {
   const mounts = services.flatMap(({ task }) => task.mounts ?? [])

@@ -28,6 +28,7 @@ import type { View } from '../../../protocol/store/view.js'
 import { surveyNode } from '../slots/keeper.js'
 import { refusal } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
+import { presentFileWarning, presentPaths } from './present-files.js'
 import { type FilesWorld, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
@@ -50,7 +51,9 @@ export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): 
       const from = view().nodeByName(stack.node)
       if (from === undefined) {
         await once(context, () => submit([placeOp(view(), stack, to)], context))
-        const warnings = lostWords(view(), stack)
+        const present = await presentPaths(world, stack, to.id)
+        const lost = lostWords(view(), stack, present)
+        const warnings = [...lost, ...present.map((path) => presentFileWarning(stack, to.name, path))]
         return { ...result, warnings, ...(warnings.length > 0 && { services: [] }) }
       }
       if (membersOf(view(), stack).every(({ spec }) => stackConstraintOf(spec) === undefined))
@@ -69,17 +72,19 @@ export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): 
       const before = stackNamed(view(), context, name)
       const isMounted = projectPathsOf(view(), before).some((each) => each.path === path)
       if (!isMounted && !isNamed) return { node: before.node }
+      const warnings: string[] = []
       if (hasLostItsNode(view(), before)) {
         const node = to === undefined ? nodeForStack(view(), before) : findNode(view(), to)
         await once(context, () => submit([placeOp(view(), before, node)], context))
+        for (const each of await presentPaths(world, before, node.id)) warnings.push(presentFileWarning(before, node.name, each))
       }
       const stack = stackNamed(view(), context, name)
-      if (!isNamed && !stack.awaited.includes(path)) return { node: stack.node }
+      if (!isNamed && !stack.awaited.includes(path)) return { node: stack.node, warnings }
       const node = writableNodeOf(view(), context, stack, path)
       if ((await stateOfFiles(world, node.id, path)) !== 'data')
-        return { node: node.name, offset: await new FilesWriter(world, node.id, path, context.signal ?? never).begin() }
+        return { node: node.name, warnings, offset: await new FilesWriter(world, node.id, path, context.signal ?? never).begin() }
       await arrived(stack, path)
-      return { node: node.name }
+      return { node: node.name, warnings }
     },
     'stacks.feedFiles': async ({ stack: name, path, offset, data }, context) => {
       const stack = stackNamed(view(), context, name)
@@ -134,7 +139,7 @@ function runningServicesOf(view: View, stack: StackNode): BegunStackMove['servic
 }
 
 /** What a stack has lost with its node. */
-function lostWords(view: View, stack: StackNode): readonly string[] {
+function lostWords(view: View, stack: StackNode, present: readonly string[]): readonly string[] {
   const waits = (what: string, name: string) =>
     `${what} was on ${stack.node}, so its tasks wait; restore it with \`skein volume restore ${shellName(name)} --from URL\``
   const lost = bindingsOfStack(view, stack).filter(
@@ -142,6 +147,8 @@ function lostWords(view: View, stack: StackNode): readonly string[] {
   )
   return [
     ...lost.map((name) => waits(`the ${dataWords(name)}`, name)),
-    ...projectPathsOf(view, stack).map(({ path }) => waits(`the project path ${path}`, path)),
+    ...projectPathsOf(view, stack)
+      .filter(({ path }) => !present.includes(path))
+      .map(({ path }) => waits(`the project path ${path}`, path)),
   ]
 }

@@ -62,6 +62,15 @@ export async function prepareMove(world: FilesWorld, stack: StackNode, from: Nod
   const paths = projectPathsOf(view, stack)
   // The plan's look at a bound directory creates the parents of that directory, so this look comes first.
   const states = await Promise.all(paths.map(({ path }) => stateOfFiles(world, to.id, path)))
+  warnings.push(
+    ...(await checkPresentFiles(
+      world,
+      stack,
+      paths.filter((_, index) => states[index] === 'data'),
+      from,
+      request,
+    )),
+  )
   const [names, of] = [movingWith(view, stack), { stack: stack.stack, ...inNamespace(stack.namespace) }]
   const plan = names.length === 0 ? undefined : await movePlan(world, id, names, to, [], { ...of, has: [] })
   const [files, has] = [[] as string[], [] as string[]]
@@ -75,8 +84,6 @@ export async function prepareMove(world: FilesWorld, stack: StackNode, from: Nod
     }
     has.push(project.path)
     if (!isThere) files.push(project.path)
-    else if (await differs(world, project, from, request))
-      warnings.push(`${to.name} already has ${project.path}, which differs from that on ${from.name}; the stack uses it as it is`)
   }
   const op: Op = plan ? { op: 'transfer.begin', ...plan, stack: { ...of, has } } : placeOp(view, stack, to, has)
   return { op, files, warnings }
@@ -143,6 +150,31 @@ async function copyFiles(world: FilesWorld, project: ProjectPath, from: Node, { 
     if (signal.aborted || isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     return `the project path ${project.path} cannot be copied: ${messageOf(error)}`
   }
+}
+
+/**
+ * Either version of a file may have the edits that matter, so only the user can choose. Resolves with the warnings of a forced move.
+ * @throws {SkeinError} ERR_SKEIN_PRECONDITION
+ */
+async function checkPresentFiles(
+  world: FilesWorld,
+  stack: StackNode,
+  present: readonly ProjectPath[],
+  from: Node,
+  request: MoveRequest,
+): Promise<readonly string[]> {
+  const [{ to, force }, lines] = [request, [] as string[]]
+  for (const project of present)
+    if (await differs(world, project, from, request))
+      lines.push(`${to.name} already has ${project.path}, which differs from that on ${from.name}`)
+  if (force || lines.length === 0) return lines.map((line) => `${line}; the stack uses it as it is`)
+  const words = [
+    `moving stack ${stack.stack} would change its project files, so it stays on ${from.name}`,
+    ...lines,
+    `to take the current files along, rename or delete those on ${to.name}, and repeat the command`,
+    `to use those on ${to.name}, run \`${stackMoveCommand(stack, to.name)} --force\``,
+  ].join('\n  ')
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'data-would-be-hidden' })
 }
 
 /** Files that cannot be compared may differ. */

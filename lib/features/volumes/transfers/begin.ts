@@ -7,10 +7,11 @@ import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
 import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
-import type { TransferPlan } from '../../../model/data/transfer.js'
+import type { Spare, TransferPlan } from '../../../model/data/transfer.js'
 import { bindCommand, dataWords, shellName, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
+import { restorePointsOf } from '../../../protocol/store/nouns/backup/restore-points.js'
 import { refuseBusy } from '../../../protocol/store/nouns/transfer/ends.js'
 import { checkPlan, taken } from '../../../protocol/store/nouns/transfer/ops.js'
 import { occupantOf, sourcesWithData } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -152,9 +153,10 @@ export async function checkTarget({ store, engines }: World, plan: TransferPlan,
     if (kept === undefined || 'phase' in kept || namespaceOfData(view, kept.names[0] ?? '') !== namespaceOfData(view, name))
       continue
     const back = kept.kind === 'source' ? `go back to it with \`skein volume move ${shellName(name)} --back\`, or ` : ''
+    const newer = kind === 'restore' ? keptCopyWords(view, name, kept) : ''
     const remedy = kept.isDropped
       ? 'it is being deleted, so try again in a moment'
-      : `${back}delete it with \`skein volume snapshot rm ${kept.id}\``
+      : `${newer}${back}delete it with \`skein volume snapshot rm ${kept.id}\``
     throw taken(source, target.name, remedy)
   }
   if (kind === 'move' || spare !== undefined) checkPlan(view, plan)
@@ -163,4 +165,15 @@ export async function checkTarget({ store, engines }: World, plan: TransferPlan,
   const full = places.find((_place, index) => looks[index]?.state !== 'missing' && looks[index]?.state !== 'empty')
   if (full !== undefined) throw taken(full.source, target.name)
   return looks
+}
+
+/** The data that a move has left behind may be better than the state that a restore brings. */
+function keptCopyWords(view: View, name: string, { kind, atMs, nodeName }: Spare): string {
+  if (kind !== 'source' && kind !== 'replaced') return ''
+  const [newest] = restorePointsOf(view, name)
+  const order =
+    newest &&
+    `, and is ${newest.takenAt.getTime() < atMs ? 'newer' : 'older'} than the last ${newest.kind}, of ${newest.takenAt.toISOString()}`
+  const use = kind === 'replaced' ? `use it with \`${bindCommand(name, nodeName)}\`, or ` : ''
+  return `that copy was kept at ${new Date(atMs).toISOString()}${order ?? ''}; ${use}`
 }

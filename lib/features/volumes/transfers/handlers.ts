@@ -46,6 +46,7 @@ import { bindingNamed } from '../handlers.js'
 import { surveyNode } from '../slots/keeper.js'
 import { mayBeFilled, takenOf } from '../slots/names.js'
 import { evacuateStacks } from '../stacks/move.js'
+import { warningsOfFollowers } from '../stacks/present-files.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
@@ -121,7 +122,12 @@ export function transferHandlers(
       })
     },
     'volumes.moveBack': ({ name }, context) =>
-      begin(context, (id) => returnPlan(view(), id, bindingNamed(view(), context, name))),
+      begin(context, async (id) => {
+        const binding = bindingNamed(view(), context, name)
+        const plan = returnPlan(view(), id, binding)
+        const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(world, binding, plan.to))]
+        return warnings.length === 0 ? plan : { ...plan, warnings }
+      }),
     'volumes.cancel': async ({ name: given }, context) => {
       const name = bindingNamed(view(), context, given)
       const isRepeated = view().outcomeOf(context.requestId) !== undefined
@@ -223,7 +229,7 @@ export function transferHandlers(
         const older = passedOver(world.store, name, copy, spare)
         if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
         const newer = backupAfter(spare.atMs)
-        const warnings = [...(plan.warnings ?? [])]
+        const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(world, name, plan.to))]
         if (older !== undefined) warnings.push(`${older}, and is restored instead`)
         if (newer !== undefined) warnings.push(`${newer}, with --force once this restore is done`)
         return warnings.length === 0 ? plan : { ...plan, warnings }

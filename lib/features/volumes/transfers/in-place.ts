@@ -10,6 +10,7 @@ import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
+import { warningsOfFollowers } from '../stacks/present-files.js'
 import { lookWithinMs, refusal, type World } from './begin.js'
 import { labelsOf } from './restore-plan.js'
 import { seenPlaces } from './seen-data.js'
@@ -29,6 +30,7 @@ export async function arrivalOps({ store, engines }: World, id: string, spare: S
   const mark =
     finding?.state === 'unknown' && isPath(source) ? unseenMark : finding?.state === 'present' ? finding.mark : undefined
   if (mark === undefined) throw refusal(`the ${dataWords(name)} on ${nodeName} is gone; repeat the command`)
+  const warnings = await warningsOfFollowers({ store, engines }, name, spare)
   const ends = { from: { node, nodeName }, to: { node, nodeName } }
   return [
     {
@@ -39,6 +41,7 @@ export async function arrivalOps({ store, engines }: World, id: string, spare: S
       parts: [{ source }],
       ...ends,
       spare: spare.id,
+      ...(warnings.length > 0 && { warnings }),
     },
     { op: 'transfer.step', id, from: 'preparing', to: 'syncing' },
     { op: 'transfer.report', id, pass: 1, copiedBytes: sizeBytes, totalBytes: sizeBytes },

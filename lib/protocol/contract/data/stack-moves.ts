@@ -8,7 +8,7 @@ import { feedBytesMax, type TransferCall, type VolumeTransfer } from './transfer
 
 /** What `stacks.move` may leave behind, and how it waits. An abort or a deadline ends only the wait. */
 export interface StackMoveOptions extends Omit<TransferCall, 'wait'> {
-  /** Moves the stack although a host path or a project file stays behind. Default false. */
+  /** Moves the stack although a host path or a project file stays behind, or differs on the new node. Default false. */
   readonly force?: boolean | undefined
   /** With false, returns once the move has begun. Default true: waits until the services run on the new node. */
   readonly wait?: boolean | undefined
@@ -56,7 +56,7 @@ export const stackMoveVerbs = {
   'stacks.openFiles': verb({
     ...writes,
     params: v.strictObject({ stack: shortText, path, to: v.optional(shortText), isNamed: v.boolean() }),
-    result: returns<{ readonly node: string; readonly offset?: number }>(),
+    result: returns<{ readonly node: string; readonly offset?: number; readonly warnings?: readonly string[] }>(),
     audit: 'always',
   }),
   /** Takes the frames of the files. Empty data completes them. */

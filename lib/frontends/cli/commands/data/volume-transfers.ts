@@ -3,12 +3,12 @@
 import { open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { messageOf } from '../../../../base/errors.js'
+import { isSkeinError, messageOf } from '../../../../base/errors.js'
 import { memory } from '../../../../base/text/size-text.js'
 import { undoWords } from '../../../../model/data/restore.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
-import { bindCommand, isCalled } from '../../../../model/data/volume.js'
+import { bindCommand, isCalled, isRelative } from '../../../../model/data/volume.js'
 import { invalidOption } from '../../../../model/options.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../../protocol/contract/data/transfers.js'
@@ -22,6 +22,7 @@ import { amountText, TransferProgress } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'
 import { removeEach } from '../remove-each.js'
 import { targetAt } from './backups.js'
+import { withVolumeName } from './volume-name.js'
 
 export function addTransferCommands(volume: Command, act: Act): void {
   const add = (usage: string, words: string, parent = volume): Command =>
@@ -34,7 +35,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
     .addOption(new Option('--cancel', 'cancel the move, snapshot or restore in progress').conflicts(['to', 'back']))
     .addOption(new Option('--back', 'switch back to the data that a move retained on the source node').conflicts('to'))
     .option(...detach)
-    .action(act(move))
+    .action(act(withVolumeName(move)))
   add('transfers', 'list volume moves, snapshot transfers and restores')
     .alias('moves')
     .addOption(allNamespacesOption())
@@ -54,7 +55,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
       .option(...to)
       .option('--pin', 'keep the snapshot until you unpin or remove it; otherwise retention deletes it')
       .option(...detach)
-      .action(act(copy))
+      .action(act(withVolumeName(copy)))
   for (const command of withOlderName(
     'ls',
     'copies',
@@ -64,7 +65,7 @@ export function addTransferCommands(volume: Command, act: Act): void {
     command
       .option('--retired', "list the retired volumes of images' VOLUMEs and anonymous volumes instead")
       .addOption(allNamespacesOption())
-      .action(act(copies))
+      .action(act(withVolumeName(copies)))
   for (const command of withOlderName('rm', 'discard', '<snapshot...>', 'remove snapshots by ID')) command.action(act(discard))
   add('pin <snapshot>', 'keep a snapshot until you unpin or remove it', snapshot).action(act(pin))
   add('unpin <snapshot>', 'let retention delete a pinned snapshot', snapshot).action(act(unpin))
@@ -81,18 +82,18 @@ export function addTransferCommands(volume: Command, act: Act): void {
     .option(...to)
     .option(...force)
     .option(...detach)
-    .action(act(restore))
+    .action(act(withVolumeName(restore)))
   add('export <volume> [file]', 'export a volume as a tar archive to stdout or a file')
     .option('-o, --output <file>', 'output file, instead of the argument')
     .option('--copy <id>', 'export the snapshot or retired volume with this ID, or `newest`')
     .addOption(new Option('--live', 'export while tasks are writing, without taking a snapshot first').conflicts('copy'))
-    .action(act(exportArchive))
+    .action(act(withVolumeName(exportArchive)))
   add('import <volume> [file]', 'import a tar archive into a volume from stdin or a file')
     .option(...to)
     .option(...force)
     .option('--outside-links', 'allow symbolic links that point outside the archive')
     .option('-d, --detach', 'exit as soon as the upload finishes')
-    .action(act(importArchive))
+    .action(act(withVolumeName(importArchive)))
 }
 
 interface Flags {
@@ -210,9 +211,15 @@ async function restore(session: Session, name: string, flags: Flags): Promise<Ex
   if (url !== undefined) {
     const source = { ...targetAt(session.world, url), run, passphrase: await passphraseOf(session) }
     const { rebuild } = await session.cluster()
-    return await follow(session, flags, (_volumes, o, { onBytes, onWarning }) =>
-      rebuild.restoreVolume(name, source, { ...o, to, force, onBytes, onWarning }),
-    )
+    const restoreAs = (volume: string) =>
+      follow(session, flags, (_volumes, o, { onBytes, onWarning }) =>
+        rebuild.restoreVolume(volume, source, { ...o, to, force, onBytes, onWarning }),
+      )
+    return await restoreAs(name).catch((error: unknown) => {
+      // Project files, and directories that the cluster has forgotten, have no binding.
+      if (!isRelative(name) || !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.ref !== name) throw error
+      return restoreAs(resolve(session.world.cwd, name))
+    })
   }
   return await follow(session, flags, (volumes, o) =>
     volumes.restore(name, { ...o, ...(to && { to }), ...(copy && { copy }), ...(all && { all }), force }),

@@ -7,6 +7,7 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Column } from '../../print/print.js'
 import type { Session } from '../../session.js'
 import { removeEach } from '../remove-each.js'
+import { withVolumeName } from './volume-name.js'
 import { addTransferCommands } from './volume-transfers.js'
 
 export function addVolumeCommands(program: Command, act: Act): void {
@@ -16,10 +17,10 @@ export function addVolumeCommands(program: Command, act: Act): void {
     .option('--loose', "also list images' own VOLUMEs and anonymous volumes")
     .addOption(allNamespacesOption())
     .action(act(list))
-  add('inspect <volume>', 'show details of a volume as JSON').action(act(inspect))
+  add('inspect <volume>', 'show details of a volume as JSON').action(act(withVolumeName(inspect)))
   add('bind <volume> <node>', 'bind a volume to the node that has its data')
     .option('--empty', 'start with an empty volume if the node does not have the data')
-    .action(act(bind))
+    .action(act(withVolumeName(bind)))
   add('rm <volume...>', 'remove unused volumes and delete their data; an unbound volume is deleted on every node')
     .option('-f, --force', 'remove a volume even if its node is down or removed; its services restart with an empty volume')
     .action(act(remove))

@@ -75,7 +75,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .action(act(rollBackStack))
   add('move <stack>', 'move a stack in Compose mode to another node, with its volumes and project files')
     .requiredOption('--to <node>', 'destination node')
-    .option('-f, --force', 'move the stack even if a host path or a project file stays behind')
+    .option('-f, --force', 'move the stack even if a host path or a project file stays behind or differs')
     .option('-d, --detach', 'exit once the move has begun instead of waiting for the services to run')
     .action(act(moveStack))
   addStackStopCommands(stack, act)

@@ -2,8 +2,9 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { array, object, optional, string } from '../../../../base/wire/decode.js'
-import { knownBackups, withBackup } from '../../../../model/data/known-backups.js'
+import { checksumOf, knownBackups, lastCopiesLevel, withBackup } from '../../../../model/data/known-backups.js'
 import { type BackupHistory, scheduleId as key, pipefailLevel } from '../../../../model/data/off-site.js'
+import { levelOf } from '../../../../model/level.js'
 import { operation } from '../../operation.js'
 import { isRehearsal } from '../cluster/rebuild.js'
 import { projectChecksums } from '../stack/queries.js'
@@ -36,11 +37,13 @@ export const backupOps = {
     ({ history }) => ({ what: 'an off-site backup', level: history.withoutPipefail === undefined ? 6 : pipefailLevel }),
   ),
   'backups.remember': operation({ level: 7, isAnonymous: true, fields: { backup: knownBackup } }, (draft, { backup }) => {
+    const volumes = levelOf(draft.tables.cluster) < lastCopiesLevel ? [] : [...draft.tables.volumes()]
+    const needed = [...projectChecksums(draft.tables), ...volumes.map(({ name }) => checksumOf({ binding: name }))]
     const was = draft.tables.backupHistory()
     draft.write({
       kind: 'backupHistory',
       key,
-      record: { ...was, known: withBackup(knownBackups(was), backup, projectChecksums(draft.tables)) },
+      record: { ...was, known: withBackup(knownBackups(was), backup, needed) },
     })
   }),
   'backups.forget': operation({ level: 7, isAnonymous: true, fields: { runs: array(string) } }, (draft, { runs }) => {

@@ -1,0 +1,50 @@
+/** Finds the data of removed services that a user has deleted. A backup is complete without it. */
+
+import { lookUpMs } from '../../../control/manager/engines/engines.js'
+import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import { lastCopiesLevel } from '../../../model/data/known-backups.js'
+import { dataWords, isPath, shellName, sourceOf, unseenMark } from '../../../model/data/volume.js'
+import { levelOf } from '../../../model/level.js'
+import { inNamespace } from '../../../model/tenants/namespace.js'
+import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
+import { newestBackupOf } from '../../../protocol/store/nouns/backup/restore-points.js'
+import { closureOf, slotsWithData } from '../../../protocol/store/nouns/transfer/queries.js'
+import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../../protocol/store/view.js'
+import { savedBindings } from './plan.js'
+
+type World = Pick<FeatureWorld, 'store' | 'engines'>
+
+/** The bindings that no service mounts, and that their node reports as missing. */
+export async function deletedBindings(world: World): Promise<readonly string[]> {
+  const view = world.store.view()
+  if (levelOf(view.cluster) < lastCopiesLevel) return []
+  const mounted = new Set(slotsWithData(view).flatMap((slot) => dataOfTask(view, slot).map(({ source }) => source)))
+  const saved = savedBindings(view)
+  const unused = saved.filter((name) => !mounted.has(sourceOf(name)) && view.volume(name)?.awaits !== 'restore')
+  // Data on a node that does not respond may still exist, so the backup must fail for it.
+  const answers = await Promise.all(unused.map((name) => isMissing(world, name).catch(() => false)))
+  const missing = unused.filter((_, at) => answers[at])
+  // A directory inside another bound directory is saved as a part of that one.
+  return missing.filter((name) =>
+    closureOf(view, [name], homeOf(view, name)?.node ?? '').every((each) => missing.includes(each) || !saved.includes(each)),
+  )
+}
+
+export function deletionWarning(view: View, name: string): string {
+  const last = newestBackupOf(view, name)
+  const remove = withNamespaceFlag(`skein volume rm ${shellName(name)}`, inNamespace(namespaceOfData(view, name))?.namespace)
+  const remedy = last ? `retention keeps its last copy, in the backup ${last.id}, until you run` : 'to forget it, run'
+  return `the ${dataWords(name)} is missing on ${homeOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
+}
+
+async function isMissing({ store, engines }: World, name: string): Promise<boolean> {
+  const [node, source] = [engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node), sourceOf(name)]
+  if (node === undefined) return false
+  const [finding] = await engines.ask(node.id, 'inspectData', { sources: [source] }, 2 * lookUpMs)
+  if (finding?.state === 'present' || !isPath(source)) return finding?.state === 'missing'
+  // Only a container sees the paths that are hidden from the peer.
+  const isHidden = finding?.state === 'unknown' || store.view().volume(name)?.mark === unseenMark
+  const [look] = isHidden ? await engines.ask(node.id, 'lookAtData', { places: [{ source }] }, 4 * lookUpMs) : [finding]
+  return look?.state === 'missing'
+}

@@ -1,0 +1,26 @@
+/** After a move, the project directory exists on two machines, and edits on the old one have no effect. */
+
+import { existsSync } from 'node:fs'
+import type { Workflow } from '../../control/client/workflow.js'
+import { isWithin } from '../../model/data/transfer.js'
+import { listOf } from '../../model/nodes/host-measures.js'
+import { modeLabels } from '../../model/stacks/stack-mode.js'
+import { stackConstraintOf } from '../../model/stacks/stack-node.js'
+import type { Service } from '../../protocol/contract/service-state.js'
+import { readHosts } from './deploy/read-site.js'
+import { bindsOf, recordedHostOf } from './mode/site.js'
+
+export async function warnOfLocalCopies(flow: Workflow, stack: string, services: readonly Service[]): Promise<void> {
+  const paths = services.flatMap(({ spec }) => {
+    const dir = spec.labels?.[modeLabels.dir]
+    if (dir === undefined || stackConstraintOf(spec) === undefined) return []
+    return bindsOf(spec).flatMap(({ source }) => (isWithin(source, dir) && existsSync(source) ? source : []))
+  })
+  if (paths.length === 0) return
+  const home = recordedHostOf(await readHosts(flow, { name: stack, services: [], networks: [] }))
+  if (home === undefined || home.isCaller) return
+  flow.warn(
+    'files',
+    `${stack} mounts ${listOf([...new Set(paths)])} on ${home.name}, so edits on this machine have no effect; edit the files there`,
+  )
+}

@@ -1,0 +1,31 @@
+/** Warns of the old project files on a stack's next node, in a recovery that must not stop for them. */
+
+import type { NodeRef } from '../../../model/data/transfer.js'
+import { shellName } from '../../../model/data/volume.js'
+import type { StackNode } from '../../../model/stacks/stack-node.js'
+import { bindingsOfStack, movingWith } from '../../../protocol/store/nouns/stack/data.js'
+import { composeStacks, hasLostItsNode, projectPathsOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
+import type { World } from '../transfers/begin.js'
+import { stateOfFiles } from './read-files.js'
+
+/** The project paths that the node has. A node that does not respond may have all of them. */
+export async function presentPaths(world: World, stack: StackNode, node: string): Promise<readonly string[]> {
+  const paths = projectPathsOf(world.store.view(), stack).map(({ path }) => path)
+  const states = await Promise.all(paths.map((path) => stateOfFiles(world, node, path).catch(() => 'data')))
+  return paths.filter((_, at) => states[at] === 'data')
+}
+
+export function presentFileWarning(stack: StackNode, nodeName: string, path: string): string {
+  return `stack ${stack.stack} uses the ${path} that ${nodeName} already has, which lacks any edits made on ${stack.node}; to get it from a backup, rename it there, run \`skein volume restore ${shellName(path)} --from URL\`, and restart the stack`
+}
+
+/** The warnings for the stacks that follow this binding to a new node. */
+export async function warningsOfFollowers(world: World, binding: string, to: NodeRef): Promise<readonly string[]> {
+  const [view, warnings] = [world.store.view(), [] as string[]]
+  for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
+    const followed = hasLostItsNode(view, stack) ? bindingsOfStack(view, stack) : movingWith(view, stack)
+    if (stack.node === to.nodeName || !followed.includes(binding)) continue
+    for (const path of await presentPaths(world, stack, to.node)) warnings.push(presentFileWarning(stack, to.nodeName, path))
+  }
+  return warnings
+}

@@ -1,0 +1,18 @@
+/** Lets the volume commands take a directory by its relative path, as the Compose file has it. */
+
+import { resolve } from 'node:path'
+import { isCalled, isRelative } from '../../../../model/data/volume.js'
+import type { ExitCode } from '../../exit-codes.js'
+import type { Session } from '../../session.js'
+
+/** Wraps a command whose first argument is a volume. A path that leads to no bound directory may still name an uploaded one. */
+export function withVolumeName<Name extends string | undefined, Rest extends unknown[]>(
+  command: (session: Session, name: Name | string, ...rest: Rest) => Promise<ExitCode>,
+) {
+  return async (session: Session, name: Name, ...rest: Rest): Promise<ExitCode> => {
+    if (name === undefined || !isRelative(name)) return await command(session, name, ...rest)
+    const path = resolve(session.world.cwd, name)
+    const { items } = await (await session.cluster()).volumes.list(session.call)
+    return await command(session, items.some((each) => isCalled(each.name, path)) ? path : name, ...rest)
+  }
+}
