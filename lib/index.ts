@@ -53,6 +53,7 @@ export type { ConfigUse, Placement, RestartPolicy, SecretUse, ServiceSpec, TaskT
 export type { ReleaseOutcome } from './model/stacks/release.js'
 export type { ComposeDifference, StackMode } from './model/stacks/stack-mode.js'
 export type { CanaryPolicy, RequestCount, VersionCounts } from './model/tasks/canary.js'
+export type { EngineContainer } from './model/tasks/engine-container.js'
 export type { RunState } from './model/tasks/job-run.js'
 export type { PlannedMove, Rebalance, RebalancePlan } from './model/tasks/rebalance.js'
 export type { RolloutPhase } from './model/tasks/rollout.js'
@@ -315,7 +316,7 @@ export type {
   Stacks,
 } from './protocol/contract/stacks.js'
 export type { Status } from './protocol/contract/status.js'
-export type { Task, TaskAddresses, TaskExecOptions, Tasks, Why } from './protocol/contract/tasks.js'
+export type { Task, TaskAddresses, TaskContainer, TaskExecOptions, Tasks, Why } from './protocol/contract/tasks.js'
 export type {
   GoalOutcome,
   LongCall,

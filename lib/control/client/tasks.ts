@@ -22,6 +22,7 @@ export function tasksOver({ caller, call, logs }: Calls): Tasks {
     },
     why: (ref, o) => call('tasks.why', { ref }, o),
     addresses: (node, tasks, o) => call('tasks.addresses', { node, tasks }, o),
+    containers: (ref, o) => call('tasks.containers', { ref }, o),
     logs: (ref, o, ...extra) => logs('tasks.logs', { task: ref }, o, extra),
     ...taskAccess({ caller, call }),
   }

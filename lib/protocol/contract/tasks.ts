@@ -3,6 +3,7 @@
 import * as v from 'valibot'
 import type { TaskReason } from '../../model/reasons/task.js'
 import type { ServiceRef } from '../../model/service-ref.js'
+import type { EngineContainer } from '../../model/tasks/engine-container.js'
 import type { Gap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, PathStat, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
@@ -99,6 +100,14 @@ export interface TaskAddresses {
   readonly stale?: boolean
 }
 
+/** A container of a service. @since 0.9.0 */
+export interface TaskContainer extends EngineContainer {
+  /** The name of the node whose engine has it. */
+  readonly nodeName: string
+  /** Its image, as the service's spec names it. */
+  readonly image: string
+}
+
 /** `cluster.tasks`: the states and output of replicas, and commands inside them. */
 export interface Tasks {
   /** Looks up a task by id, id prefix or `service.slot`, which means the slot's newest task. */
@@ -156,6 +165,12 @@ export interface Tasks {
    * @throws ERR_SKEIN_NOT_FOUND (the node)
    */
   addresses(node: string, tasks: readonly string[], o?: Call): Promise<TaskAddresses>
+  /**
+   * Asks the nodes for a service's Docker containers, including the stopped ones that Compose mode keeps. Nodes that are down are left out.
+   * @throws ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION (an engine does not respond, or its node needs an upgrade)
+   * @since 0.9.0
+   */
+  containers(service: string, o?: Call): Promise<List<TaskContainer>>
   /** Yields the output of one task. */
   logs(ref: string, o?: LogSearchOptions): AsyncIterable<LogLine>
 }
@@ -214,6 +229,15 @@ export const taskVerbs = {
     access: 'everybody',
     keyRole: 'viewer',
     level: 5,
+  }),
+  'tasks.containers': verb({
+    params: byRef,
+    result: returns<List<TaskContainer>>(),
+    effect: 'read',
+    stale: 'refused',
+    access: 'everybody',
+    keyRole: 'viewer',
+    level: 9,
   }),
   'tasks.exec': verb({
     params: v.strictObject({ ref, request: taskRequestSchema }),

@@ -4,6 +4,7 @@ import type { Credentials } from '../../model/data/image.js'
 import type { BuildOutput, BuildSettings, SavedBuild } from '../../model/data/image-build.js'
 import type { Admission } from '../../model/data/volume.js'
 import type { HostProblem } from '../../model/nodes/host-problem.js'
+import type { EngineContainer } from '../../model/tasks/engine-container.js'
 import type { Scoped } from '../../model/tenants/scope.js'
 import type { DataCalls, DataHost } from './engine-data.js'
 import type { DiskCalls } from './engine-disk.js'
@@ -143,6 +144,8 @@ export interface EngineCalls extends DataCalls, DiskCalls, SlotCalls {
       readonly obstacle?: string
     },
   ]
+  /** Lists this node's containers of the service with this id. @since 0.9.0 */
+  listContainers: [{ readonly service: string }, readonly EngineContainer[]]
   /** Lists the engine's volumes. */
   listVolumes: [Record<never, never>, readonly EngineVolume[]]
   /** One finding for each volume's name or absolute path. */
@@ -171,9 +174,12 @@ export interface EngineStore {
   readonly slots?: () => Answering<keyof SlotCalls>
   /** The handlers for image lookups, builds and volume listings. */
   readonly calls: Answering<
-    Exclude<EngineMethod, keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost' | 'surveyNetworks'>
+    Exclude<
+      EngineMethod,
+      keyof DataCalls | keyof DiskCalls | keyof SlotCalls | 'surveyHost' | 'surveyNetworks' | 'listContainers'
+    >
   > &
-    Partial<Answering<'surveyHost' | 'surveyNetworks'>>
+    Partial<Answering<'surveyHost' | 'surveyNetworks' | 'listContainers'>>
   /** Called before the first task is prepared. */
   connect(host: EngineStoreHost): void
 }

@@ -129,6 +129,7 @@ const services: Record<string, Row> = {
   'tasks.addresses': missing(['web.1'], o),
   'tasks.exec': missing(['true'], { env: labels }),
   'tasks.stats': missing(o),
+  'tasks.containers': missing(o),
   'tasks.statPath': missing('/', o),
   'tasks.readArchive': missing('/', o),
   'tasks.writeArchive': missing('/', bytes, o),

@@ -3,7 +3,7 @@ import { alternatives } from '../../../lib/frontends/cli/commands/compose/altern
 import { fakeWorld, run } from './fake-world.js'
 
 t.test('what Compose has and skein lacks is a usage error that names the alternative', async (t) => {
-  for (const [keys, advice] of Object.entries({ ...alternatives, 'ps -q': 'skein compose exec' }))
+  for (const [keys, advice] of Object.entries(alternatives))
     for (const key of keys.split(', ')) {
       const world = fakeWorld()
       t.strictSame([await run(world, `compose ${key} 10`), world.out(), world.urls], [2, '', []], key)

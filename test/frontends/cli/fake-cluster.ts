@@ -327,6 +327,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
     tasks: {
       exec: () => Promise.reject(new Error('the fake cluster runs no commands')),
       stats: unmeasured,
+      containers: unmeasured,
       statPath: unmeasured,
       readArchive: needsPeers,
       writeArchive: unmeasured,

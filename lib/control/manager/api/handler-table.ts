@@ -15,6 +15,7 @@ import { rolloutHandlers } from './rollouts.js'
 import { serviceHandlers } from './services.js'
 import { accessTask } from './task-access.js'
 import { taskAddresses } from './task-addresses.js'
+import { taskContainers } from './task-containers.js'
 import { taskHandlers } from './tasks.js'
 import { watch } from './watch.js'
 import type { ControlWorld } from './world.js'
@@ -45,11 +46,14 @@ export function coreHandlers(world: ControlWorld) {
   }
 }
 
-function singleHandlers(world: ControlWorld): Handlers<'watch' | 'logs' | 'tasks.addresses' | 'tasks.exec' | 'tasks.stats'> {
+function singleHandlers(
+  world: ControlWorld,
+): Handlers<'watch' | 'logs' | 'tasks.addresses' | 'tasks.containers' | 'tasks.exec' | 'tasks.stats'> {
   return {
     watch: (params, context) => watch(world, params, context),
     logs: (params, context) => logs(world, params, context),
     'tasks.addresses': (params, context) => taskAddresses(world, params, context),
+    'tasks.containers': (params, context) => taskContainers(world, params, context),
     'tasks.exec': (params, context) => accessTask(world, params, context),
     'tasks.stats': (params, context) => accessTask(world, params, context),
   }

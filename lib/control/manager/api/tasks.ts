@@ -25,7 +25,7 @@ export const pageTasks = 500
 export function taskHandlers(
   world: ControlWorld,
   silence: () => LiveFacts['isSilent'] = () => undefined,
-): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses'>> {
+): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses' | 'tasks.containers'>> {
   const view = () => world.store.view()
   const facts = (): ControlWorld => ({ ...world, isSilent: silence() })
   return {

@@ -68,6 +68,17 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   }),
   readBuilt: bytes,
   endBuild: v.null(),
+  listContainers: v.array(
+    v.object({
+      id: v.pipe(words, v.hexadecimal()),
+      name: sentence,
+      slot: size,
+      isRunning: v.boolean(),
+      imageId: v.pipe(words, v.regex(/^[\w:]+$/)),
+      imageBytes: size,
+      ports: v.array(v.object({ target: size, protocol: sentence, address: v.pipe(words, v.ip()), published: size })),
+    }),
+  ),
   surveyHost: v.object({ machines: v.array(words), networks: v.array(words) }),
   surveyNetworks: v.object({
     ranges: v.array(

@@ -1,5 +1,4 @@
 /** What to use in place of the verbs and flags of Docker Compose that skein lacks. A test parses every command in here. */
-import { SkeinError } from '../../../../base/errors.js'
 
 const gracePeriod = 'set `stop_grace_period` in the file'
 const deadline = 'use `--timeout 60s`'
@@ -13,16 +12,13 @@ export const alternatives: Readonly<Record<string, string>> = {
   'create, up --no-start': 'use `skein compose up -d SERVICE` to start only some services',
   'watch, up -w, up --watch': 'run `skein compose up -d --build` after a change',
   'publish, push, build --push': 'use `skein image push IMAGE`',
-  images: 'use `skein compose ps` or `skein stack history STACK`',
-  port: 'use `skein compose ps` or `skein service endpoints SERVICE`',
   'scale, up --scale': 'use `skein service scale SERVICE=N`',
   events: 'use `skein events`',
-  stats: 'use `skein task stats`',
   top: 'use `skein compose exec SERVICE ps`',
   volumes: 'use `skein volume ls`',
   'wait, up --abort-on-container-exit, up --abort-on-container-failure, up --exit-code-from':
     'use `skein compose run SERVICE`, which exits with the code of its command',
-  'bridge, convert': 'use `skein compose config` or `skein stack export --kubernetes`',
+  'alpha, bridge, convert': 'use `skein compose config` or `skein stack export --kubernetes`',
   '--dry-run': 'use `skein stack plan`',
   '--ansi, --progress': 'leave it out; output is plain unless it goes to a terminal',
   '--parallel, --compatibility, --all-resources': 'leave it out',
@@ -40,11 +36,15 @@ export const alternatives: Readonly<Record<string, string>> = {
   'run --name, run -l, run --label, run --cap-add, run --cap-drop, run --env-from-file, exec --privileged': 'set it in the file',
   'run --build, run --pull': 'use `skein compose build` or `skein compose pull` first',
   'run --remove-orphans': 'use `skein compose up -d --remove-orphans`',
-  'run --quiet-pull, run --quiet-build, up --quiet-build, cp -a, cp --archive, ps --no-trunc': 'leave it out',
+  'run --quiet-pull, run --quiet-build, up --quiet-build, cp -a, cp --archive, ps --no-trunc, stats --no-trunc, stats -a, stats --all':
+    'leave it out',
   'cp --all': 'copy for each replica, with `--index`',
   'logs --until, logs --index': 'use `skein service logs SERVICE` or `skein task logs TASK`',
   'config -o, config --output': 'redirect the output in the shell',
-  'config --volumes, config --images, config --profiles, config --networks': 'use `skein compose config --format json`',
+  'config --volumes, config --profiles, config --networks': 'use `skein compose config --format json`',
+  'config --hash': 'use `skein stack plan` to see which services have changed',
+  'config --resolve-image-digests, config --lock-image-digests': 'use `skein compose images --format json`',
+  'config --environment, config --variables': 'use `skein compose config`, which fills in the variables',
   'ps --filter, ps --status, ls --filter': 'use `--format json`, and filter the output with a tool such as jq',
 }
 
@@ -56,11 +56,4 @@ const byWords = new Map(
 export function alternativeTo(verb: string | undefined, word: string): string | undefined {
   const advice = byWords.get(`${verb} ${word}`) ?? byWords.get(word)
   return advice && `skein compose has no ${word}${word === '--timeout' ? ' in seconds' : ''}; ${advice}`
-}
-
-/** Scripts pass these ids to `docker`. */
-export function refuseQuietPs(): never {
-  const words =
-    "ps -q: tasks have no fixed container; use `skein compose exec SERVICE COMMAND` or `skein compose cp` in place of docker's commands"
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'quiet' })
 }

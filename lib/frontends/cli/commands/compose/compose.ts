@@ -5,6 +5,7 @@ import { type Act, addSharedOptions } from '../../command.js'
 import { addContainerCommands } from './containers.js'
 import { addRemovalCommands } from './down.js'
 import { addImageCommands } from './images.js'
+import { addInspectCommands } from './inspect.js'
 import { addListCommands } from './lists.js'
 import { addLogsCommand } from './logs.js'
 import { addConfigCommand, addProjectOptions } from './project.js'
@@ -19,6 +20,7 @@ export function addComposeCommands(program: Command, act: Act): void {
   addRemovalCommands(compose, act)
   addImageCommands(compose, act)
   addListCommands(compose, act)
+  addInspectCommands(compose, act)
   addConfigCommand(compose, act)
   addComposeStopCommands(compose, act)
   addContainerCommands(compose, act)

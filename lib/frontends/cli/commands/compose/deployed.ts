@@ -14,13 +14,16 @@ export async function readDeployed(session: Session, refs: readonly string[]) {
   const services = list.items.filter(({ spec }) => !isOneOff(spec))
   const deployed = services.map(({ name }) => name)
   const active = files?.services.map(({ name }) => name) ?? deployed
+  const named = refs.length === 0 ? active : membersNamed(stack, refs, [...new Set([...active, ...deployed])])
   return {
     stack,
     /** Undefined if only `-p` names the project. */
     files,
     services,
     /** The named services, or else those of the active profiles. They need not be deployed. */
-    named: refs.length === 0 ? active : membersNamed(stack, refs, [...new Set([...active, ...deployed])]),
+    named,
+    /** The named services that are deployed, or else all. */
+    selected: services.filter(({ name }) => refs.length === 0 || named.includes(name)),
     orphans: deployed.filter((name) => !active.includes(name) && !files?.leftOut.includes(name)),
     version: list.version,
     stale: list.stale,

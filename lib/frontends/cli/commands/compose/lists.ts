@@ -11,12 +11,12 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { inSlotOrder, taskColumns } from '../services/task.js'
 import { listStacks } from '../stacks/stack.js'
-import { refuseQuietPs } from './alternatives.js'
 import { readDeployed } from './deployed.js'
+import { printContainerIds } from './inspect.js'
 
 export function addListCommands(compose: Command, act: Act): void {
   addSharedOptions(compose.command('ps [service...]'))
-    .description("list the project's running tasks")
+    .description("list the project's running tasks, or with -q the engine's ids of their containers")
     .option('-a, --all', 'also list the last task of each replica that has stopped')
     .option('--services', 'print only the names of their services')
     .action(act(ps))
@@ -34,11 +34,11 @@ async function ps(
   flags: { readonly all?: boolean; readonly services?: boolean },
 ): Promise<ExitCode> {
   const { output, world } = session
-  if (output.options.quiet) refuseQuietPs()
-  const { stack, services, named, version, stale } = await readDeployed(session, refs)
+  if (output.options.quiet) return await printContainerIds(session, refs, flags)
+  const { stack, selected, version, stale } = await readDeployed(session, refs)
   const { tasks } = await session.cluster()
   const items: (Task & { readonly key: string; readonly ports: readonly string[] })[] = []
-  for (const service of services.filter(({ name }) => refs.length === 0 || named.includes(name))) {
+  for (const service of selected) {
     const all = inSlotOrder((await tasks.list({ service: service.id }, session.call)).items)
     const isShown = (task: Task, at: number): boolean => isUp(task) || (flags.all === true && all[at - 1]?.slot !== task.slot)
     for (const task of all.filter(isShown))

@@ -37,6 +37,7 @@ export function addConfigCommand(compose: Command, act: Act): void {
   addSharedOptions(compose.command('config'))
     .description('print the merged Compose file, or with -q only check it')
     .option('--services', 'print only the names of the services')
+    .option('--images', 'print only the image of each service')
     .action(act(printProject))
 }
 
@@ -79,17 +80,16 @@ export async function outlineProject(
 export async function printProject(session: Session): Promise<ExitCode> {
   const { activeServices, projectText, projectValue } = await import('../../../../features/stacks/compose/print-project.js')
   const { output } = session
-  const { projectName: name, services } = session.options as ProjectFlags & { readonly services?: boolean }
-  const { parsed } = await outlineFiles(session, name, fileFlagsOf(session))
+  const {
+    projectName: name,
+    services,
+    images,
+  } = session.options as ProjectFlags & { readonly services?: boolean; readonly images?: boolean }
+  const { parsed, outline } = await outlineFiles(session, name, fileFlagsOf(session))
   if (output.options.quiet) return exitCodes.done
-  if (services)
-    output.bytes(
-      Buffer.from(
-        activeServices(parsed)
-          .map((key) => `${key}\n`)
-          .join(''),
-      ),
-    )
+  const printLines = (lines: readonly string[]) => output.bytes(Buffer.from(lines.map((line) => `${line}\n`).join('')))
+  if (services) printLines(activeServices(parsed))
+  else if (images) printLines(outline.services.flatMap(({ task }) => task.image ?? []))
   else if (output.options.format === 'table') output.bytes(Buffer.from(projectText(parsed)))
   else output.whole(projectValue(parsed))
   return exitCodes.done

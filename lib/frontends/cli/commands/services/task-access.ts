@@ -82,12 +82,25 @@ function pair(a: number | undefined, b: number | undefined): string {
 async function stats(session: Session, refs: readonly string[]): Promise<ExitCode> {
   const { tasks, services } = await session.cluster()
   const running = async (filter: { service?: string }): Promise<readonly Task[]> =>
-    (await tasks.list(filter, session.call)).items.filter(({ observed, away }) => observed === 'running' && !away)
+    (await tasks.list(filter, session.call)).items.filter(isMeasurable)
   const named = async (ref: string): Promise<readonly Task[]> =>
     ref.includes('.')
       ? [await tasks.get(ref, session.call)]
       : await running({ service: (await services.get(ref, session.call)).id })
   const chosen = refs.length === 0 ? await running({}) : (await Promise.all(refs.map(named))).flat()
+  return await printStats(session, chosen, { skipsEnded: refs.length === 0 })
+}
+
+export function isMeasurable({ observed, away }: Task): boolean {
+  return observed === 'running' && !away
+}
+
+export async function printStats(
+  session: Session,
+  chosen: readonly Task[],
+  { skipsEnded }: { readonly skipsEnded: boolean },
+): Promise<ExitCode> {
+  const { tasks } = await session.cluster()
   const inTurn = limited(measurementsMax)
   let code: ExitCode = exitCodes.done
   const measure = async ({ id, name, nodeName }: Task): Promise<readonly Row[]> => {
@@ -95,7 +108,7 @@ async function stats(session: Session, refs: readonly string[]): Promise<ExitCod
       return [{ id, name, nodeName, ...(await inTurn(() => tasks.stats(id, { signal: session.signal }))) }]
     } catch (error) {
       // A list of everything leaves out tasks that cannot be measured, and tasks that have just ended.
-      if (refs.length === 0 && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what !== 'stats') return []
+      if (skipsEnded && isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what !== 'stats') return []
       if (chosen.length === 1 || session.signal.aborted) throw error
       session.output.say(`✖ ${name}: ${printable(messageOf(error))}`)
       code = exitCodes.failed

@@ -15,6 +15,7 @@ import type { DockerData } from '../data/docker-data.js'
 import type { Holders } from '../data/holders.js'
 import type { EngineDisk } from '../disk/engine-disk.js'
 import type { Engine } from '../engine.js'
+import { listContainers } from '../host/list-containers.js'
 import { surveyHost } from '../host/survey-host.js'
 import { inspectData } from '../inspect-data.js'
 import { listSlotVolumes } from '../slot-volumes.js'
@@ -118,6 +119,7 @@ export class DockerStore implements EngineStore {
     readBuild: async ({ build, from }) => this.#builds.get(build).read(from),
     readBuilt: async ({ build, ...part }) => this.#builds.get(build).readBuilt(part),
     endBuild: ({ build }) => this.#builds.end(build),
+    listContainers: async ({ service }, signal) => listContainers(this.#engine(), this.#host.node, service, signal),
     surveyNetworks: async (_params, signal) => this.#driver().surveyNetworks(signal),
     surveyHost: async (_params, signal) => surveyHost(this.#engine(), signal),
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
