@@ -52,3 +52,13 @@ t.test('a first up prints the output of a crash, and waits for the app to recove
   t.equal(code, 0)
   t.notMatch(stderr, /no suitable node/, 'a restart does not call its own port taken')
 })
+
+t.test('such an image is refused before the update if the node has pulled it', { timeout }, async (t) => {
+  const [{ compose, up }, { address }] = [project('pulled'), await lab.startRegistry()]
+  const image = `${address}/postgres:19`
+  await engine.importBusybox(image, { changes: ['VOLUME /pg'] })
+  await shell.run(lab.dir(), `docker -H unix://${engine.socket} push ${image}`)
+  await up({ db: { ...idle, image: 'postgres:17' } })
+  await compose('exec db touch /pg/data/PG_VERSION')
+  t.match(await up({ db: { ...idle, image } }), { code: 1, stderr: /pulled_db was not updated: the new image has no VOLUME/ })
+})
