@@ -169,7 +169,9 @@ export function pendingReasonOf(view: View, task: Task, report: PlacementReport)
   const [spec, reason] = [view.spec(task.service, task.specVersion), unschedulableReason(report)]
   const [port] = report.reasons.flatMap((each) => (each.kind === 'port' && each.service === spec?.name ? each.port : []))
   if (port === undefined) return reason
-  const isStopping = ({ desired, observed }: Task): boolean => desired === 'shutdown' && !isTerminal(observed)
+  // A stop-first replacement is created, and held at `ready`, before its predecessor is told to stop.
+  const isStopping = ({ desired, observed }: Task): boolean =>
+    (desired === 'shutdown' || (desired === 'running' && task.desired === 'ready')) && !isTerminal(observed)
   if ([...view.tasksOfSlot(task.service, task.slot)].some(isStopping))
     return { code: 'other', detail: `waits for the previous task to stop, and to release port ${port}` }
   if (spec === undefined || isContainer(spec.task)) return reason

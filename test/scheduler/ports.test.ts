@@ -53,6 +53,7 @@ t.test("a process that needs its own service's port is told whether to wait, or 
   const pending = cluster.tasks(web).find(({ node }) => node === undefined) as Task
   t.match(detailOf(pending), /port 80\/tcp is taken .* listen on \$PORT/)
   const old = cluster.running(web)[0] as Task
+  t.match(detailOf({ ...pending, slot: old.slot, desired: 'ready' }), /^waits for the previous task/)
   cluster.apply({ op: 'tasks.desire', tasks: [old.handle], desired: 'shutdown' })
   t.equal(detailOf({ ...pending, slot: old.slot }), 'waits for the previous task to stop, and to release port 80/tcp')
 })

@@ -384,8 +384,11 @@ t.test("a deleted app's directory leaves backups complete, and its last copy sta
   rmSync(h1.at(dir), { recursive: true })
   await t.rejects(client.backups.run(target), incomplete, 'a stopped service still needs it')
   await client.stacks.remove('shop', { keepHistory: true })
-  // The cluster records 30 backups.
-  for (let count = 0; count < 30; count++) await pass(1).then(() => client.backups.run(target))
+  await client.backups.schedule({ ...target, cron: '* * * * * *', prune: false })
+  await eventually('more backups exist than the cluster records', () =>
+    pass(5_000).then(async () => (await client.backups.list()).length > 32),
+  )
+  await client.backups.unschedule()
   t.match((await client.backups.run(target)).warnings, [`retention keeps its last copy, in the backup ${last.name}`])
   const schedule = () => client.backups.schedule({ ...target, cron: '*/20 * * * * *', keep: { last: 1, daily: 0, weekly: 0 } })
   const names = () => pass(3_000).then(async () => (await client.backups.list()).map(({ name }) => name))

@@ -36,7 +36,8 @@ export async function openNewestWith(target: Target, o: Parameters<typeof openRu
     const run = await ifReadable(openRun(target, { ...o, run: name }))
     if (run !== undefined && wanted.holdsVolume(run.manifest)) return { ...run, passedOver: runs.slice(0, at) }
   }
-  if (complete === undefined || wanted.holdsVolume(complete.manifest) || !wanted.wasDeleted?.(complete.manifest)) return await usual
+  if (complete === undefined || wanted.holdsVolume(complete.manifest) || !wanted.wasDeleted?.(complete.manifest))
+    return await usual
   for (const { name } of runs.filter((each) => each.name < complete.name && each.manifest && !each.objects.has(damagedName))) {
     const run = await ifReadable(openRun(target, { ...o, run: name }))
     if (run === undefined || !wanted.holdsVolume(run.manifest)) continue

@@ -41,7 +41,7 @@ export function progressOfService(service: Service, tasks: readonly Task[]): Pro
       slot: task.slot,
       state: task.observed,
       node: task.nodeName,
-      why: awaitsOwnPort(task, rests) ? 'waiting for the previous task to release its port' : task.why,
+      why: task.why,
       ...(task.reason && { reason: task.reason }),
       ...failureBefore(task, failed),
     })),
@@ -170,10 +170,6 @@ function newestBySlot(tasks: readonly Task[]): readonly Task[] {
     if (best === undefined || isDone(task) || (task.generation > best.generation && !isDone(best))) newest.set(task.slot, task)
   }
   return [...newest.values()].sort((a, b) => a.slot - b.slot)
-}
-
-function awaitsOwnPort({ name, reason }: Task, { ending = [] }: Pick<Progress, 'ending'>): boolean {
-  return reason?.code === 'unschedulable' && reason.obstacles.includes('port') && ending.some((each) => each.name === name)
 }
 
 /** A task that crashes is replaced at once, so its slot would never show the crash. @param failed By slot and generation. */
