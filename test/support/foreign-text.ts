@@ -18,6 +18,7 @@ export const foreignText = {
     'control/client/waiting/goals.ts': 1,
     'features/backup/head.ts': 2,
     'features/backup/off-site/manifest.ts': 2,
+    'features/stacks/storage-warnings.ts': 1,
     'frontends/servers/unit.ts': 1,
     'lab/grader/director.ts': 1,
     'protocol/store/nouns/namespace/ops.ts': 1,
