@@ -8,6 +8,7 @@ import type { PayloadKind } from '../../model/data/payload.js'
 import { levelOf } from '../../model/level.js'
 import { isContainer } from '../../model/nodes/driver-abilities.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import type { RetentionUpdate } from '../../model/stacks/container-reuse.js'
 import { type DesiredState, isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import { labelledParts, withServiceFacts } from '../../model/tasks/task-templates.js'
 import type { CatalogUpdate } from '../../model/traffic/catalog.js'
@@ -43,6 +44,7 @@ export class AssignmentFeed {
   readonly #configs = new PayloadFeed()
   readonly #budgets: () => readonly ServiceBudget[]
   readonly #isWithheld: (task: string) => boolean
+  readonly #nextRetention: () => RetentionUpdate | undefined
   #budgetsSent: readonly ServiceBudget[] = []
   #managersSent = ''
   #sequence = 0
@@ -58,7 +60,9 @@ export class AssignmentFeed {
     nextCatalogUpdate = (): CatalogUpdate | undefined => undefined,
     budgets = (): readonly ServiceBudget[] => [],
     isWithheld = (_task: string): boolean => false,
+    nextRetention = (): RetentionUpdate | undefined => undefined,
   ) {
+    this.#nextRetention = nextRetention
     this.#isWithheld = isWithheld
     this.#budgets = budgets
     this.#node = node
@@ -82,6 +86,7 @@ export class AssignmentFeed {
       ...this.#payloadUpdates(view),
       ...this.#catalogUpdate(),
       ...this.#budgetUpdate(),
+      ...this.#retentionUpdate(),
       ...this.#routedUpdate(view),
     }
     const namespaces = levelOf(view.cluster) >= 7 && { namespaces: Array.from(view.namespaces(), ({ id }) => id) }
@@ -119,6 +124,7 @@ export class AssignmentFeed {
       ...this.#payloadUpdates(view),
       ...this.#catalogUpdate(),
       ...this.#budgetUpdate(),
+      ...this.#retentionUpdate(),
       ...(this.isRoutedPlanStale && this.#routedUpdate(view)),
       ...(this.removedNamespaces.length > 0 && { dropNamespaces: this.removedNamespaces.splice(0) }),
     }
@@ -179,6 +185,11 @@ export class AssignmentFeed {
   #catalogUpdate(): Pick<Assignments, 'routes'> {
     const routes = this.#nextCatalogUpdate()
     return routes === undefined ? {} : { routes }
+  }
+
+  #retentionUpdate(): Pick<Assignments, 'retention'> {
+    const retention = this.#nextRetention()
+    return retention === undefined ? {} : { retention }
   }
 
   #budgetUpdate(): Pick<Assignments, 'budgets'> {

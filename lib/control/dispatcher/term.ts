@@ -41,6 +41,7 @@ import { LeaderConfirmation } from './leader-confirmation.js'
 import { type Membership, NodeWatch } from './node-watch.js'
 import { RegistrationLimit, type RegistrationLimitOptions } from './registration-limit.js'
 import { hasTroubledTasks, ReportWatermarks } from './report-watermarks.js'
+import { RetentionSource } from './retention-source.js'
 import { ReusedIds } from './reused-ids.js'
 import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
@@ -117,6 +118,7 @@ export class Term {
   readonly #catalog = new CatalogSource((id) => this.#world.openSecret?.(id))
   readonly #lateBoots = new LateBoots()
   readonly #budgets = new BudgetSource()
+  readonly #retention = new RetentionSource()
   readonly #reusedIds = new ReusedIds()
   #cancelCatalog: (() => void) | undefined
   #followsPorts = false
@@ -174,6 +176,7 @@ export class Term {
     })
     this.#reusedIds.begin(store.view())
     this.#catalog.begin(store.view())
+    this.#retention.begin(store.view())
     for (const { id, spec } of store.view().services()) this.#budgets.set(id, spec)
     void this.#followPorts()
     this.#cleanups.push(store.onChange((changes) => this.#changed(changes)))
@@ -309,7 +312,8 @@ export class Term {
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
     const isWithheld = (task: string): boolean => this.#reusedIds.isWithheld(node, task)
-    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader(), () => this.#budgets.all, isWithheld)
+    const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#world.store.view(), node)]
+    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader(), budgets, isWithheld, retention)
     const stream: Stream = { session, feed, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
@@ -470,6 +474,7 @@ export class Term {
       // Wake all streams only if the manager list may have changed. Doing so for each joining worker would take quadratic time.
       if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
     }
+    if (this.#retention.apply(this.#world.store.view(), changes)) this.#sendCatalogSoon()
     for (const node of touched) this.#wake(node)
     if (this.#catalog.apply(this.#world.store.view(), changes)) this.#sendCatalogSoon()
   }

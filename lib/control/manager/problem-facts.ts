@@ -80,6 +80,7 @@ export type Finder = (facts: Facts) => Iterable<Found>
 export type Topic =
   | Exclude<Problem['kind'], 'unreachable'>
   | 'crashes'
+  | 'container'
   | 'lag'
   | 'elections'
   | 'dial'

@@ -3,6 +3,7 @@
 import { type Answer, askNode, closed, recovered, unknown } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { describeDuplicates } from '../../model/nodes/duplicates.js'
+import { endOfSetAsideContainer, findSetAsideContainers } from './of-containers.js'
 import { endOfCrashes } from './of-crashes.js'
 import { endOfDial, findDials } from './of-dials.js'
 import { endOfExpiringKey, findExpiringKeys } from './of-keys.js'
@@ -35,6 +36,7 @@ export const coreProblems = {
     findWebhook,
     findStateInMemory,
     findExpiringKeys,
+    findSetAsideContainers,
   ],
   endings: {
     // These finders read the very state that they report: a leader, the recorded failovers, the last delivery, and the voters.
@@ -57,6 +59,7 @@ export const coreProblems = {
     releases: endOfReleases,
     tasks: endOfTasks,
     crashes: endOfCrashes,
+    container: endOfSetAsideContainer,
     reach: endOfReach,
     listener: endOfListener,
     route: endOfErrors,

@@ -91,8 +91,9 @@ export async function restartStack(world: ClientWorld, stack: string, o: Options
     !o?.services?.length && (job !== undefined || all.some(({ spec }) => awaitsCompletion(spec, name)))
   flow.throwIfOver()
   const written: Service[] = []
+  const onWarning = (text: string): void => flow.warn('rollout', text)
   for (const service of inStartOrder(chosen)) {
-    if (!isSkipped(service)) written.push(await flow.cluster.services.restart(service.id, callFor(service)))
+    if (!isSkipped(service)) written.push(await flow.cluster.services.restart(service.id, { ...callFor(service), onWarning }))
     else if (service.stopped) written.push(await flow.cluster.services.start(service.id, callFor(service)))
   }
   const services = wait ? await awaitServices(flow, written, (service) => (isSkipped(service) ? 'scale' : 'restart')) : written

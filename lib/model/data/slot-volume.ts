@@ -123,6 +123,12 @@ export function digestOf(text: string, chars: number): string {
   return createHash('sha256').update(text).digest('hex').slice(0, chars)
 }
 
+/** A replacer for `JSON.stringify`. A spec that was read from a snapshot may have its keys in another order. */
+export function withSortedKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
 /** The labels by which a node finds these volumes. */
 export const slotLabels = {
   /** `SERVICE.SLOT`, with the service's id. */

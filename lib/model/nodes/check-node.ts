@@ -1,14 +1,16 @@
 /** Validates node names, labels and descriptions that come from peers and operators. */
 
 import { labelsSchema, nameSchema } from '../spec/spec-values.js'
-import { check, flag, listOf, mapOf, openObject, optional, plainData, text, wholeNumber } from '../validate.js'
+import { check, flag, listOf, mapOf, oneOf, openObject, optional, plainData, text, wholeNumber } from '../validate.js'
 import { genericCountsSchema } from './generic.js'
 import type { DriverStatus, NodeDescription } from './node.js'
+import { setAsideReasons, setAsideReportedMax } from './set-aside.js'
 
 // Node names may contain dots, as host names do. Service names may not, because `service.slot` names a task.
 const nodeNameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
 const nodeNameWords = '1 to 63 letters, digits, - _ and ., first and last a letter or digit'
 const line = text(/^[^\0]{0,255}$/, 'text of at most 255 characters')
+const setAside = openObject({ name: line, service: line, reason: oneOf(setAsideReasons) })
 
 const descriptionSchema = openObject({
   hostname: line,
@@ -30,6 +32,7 @@ const descriptionSchema = openObject({
         warning: optional(line),
         namesObstacle: optional(line),
         allowsPrivileged: optional(flag()),
+        setAside: optional(listOf(setAside, setAsideReportedMax, 'containers')),
       }),
     ),
   ),

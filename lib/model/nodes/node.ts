@@ -2,6 +2,7 @@ import type { Resources } from '../spec/resources.js'
 import type { Drain } from '../tasks/rollout.js'
 import type { NodeCertificate } from './access.js'
 import type { Declarations } from './driver-abilities.js'
+import type { SetAsideContainer } from './set-aside.js'
 
 /** The most nodes in a cluster. The list of all nodes must fit in one message. */
 export const nodesMax = 15_000
@@ -40,6 +41,8 @@ export interface DriverStatus {
   readonly allowsPrivileged?: boolean
   /** Why this node's containers find only each other by name. Known from the first container on. */
   readonly namesObstacle?: string
+  /** Only a cluster that reuses containers has any, so all its managers know the field. @internal */
+  readonly setAside?: readonly SetAsideContainer[]
 }
 
 /** A peer's release, and the highest feature level that it supports. */

@@ -347,6 +347,10 @@ export interface Service extends InNamespace {
   readonly starting?: 'changed' | 'unchanged'
   /** When the service was last started after a stop. */
   readonly startedAtMs?: number
+  /** How often its containers were discarded. It is a part of their key. Needs level 9, as does the next field. */
+  readonly discards?: number
+  /** The service was created in Compose mode with container reuse. An older one may rely on a new container after a crash. */
+  readonly keepsFailingContainers?: true
 }
 
 /** What `services.ensure` remembers. See `model/spec/ensure`. */

@@ -48,13 +48,14 @@ function checkCapacity(capacity: DriverDescription): DriverDescription {
 }
 
 /** Managers refuse a whole registration for one text that is too long. */
-function bounded({ runtime, trouble, warning, namesObstacle, allowsPrivileged }: DriverStatus): DriverStatus {
+function bounded({ runtime, trouble, warning, namesObstacle, allowsPrivileged, setAside }: DriverStatus): DriverStatus {
   const line = (text: string): string => messageOf(text).replaceAll('\0', ' ').slice(0, 255)
   return {
     ...(runtime && { runtime: line(runtime) }),
     ...(trouble && { trouble: line(trouble) }),
     ...(warning && { warning: line(warning) }),
     ...(namesObstacle && { namesObstacle: line(namesObstacle) }),
+    ...(setAside && { setAside }),
     ...(allowsPrivileged !== undefined && { allowsPrivileged: Boolean(allowsPrivileged) }),
   }
 }

@@ -296,6 +296,16 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 2,
   }),
+  /** In Compose mode, gives the service's next tasks new containers. */
+  'services.discardContainers': verb({
+    params: byRef,
+    result: returns<null>(),
+    effect: 'write',
+    target: ['ref'],
+    access: 'operators',
+    keyRole: 'deployer',
+    level: 9,
+  }),
   'services.stop': verb({
     params: byRef,
     result: returns<Service>(),

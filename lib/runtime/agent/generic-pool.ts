@@ -10,11 +10,14 @@ import type { AssignedTask } from '../../protocol/contract/peers/session.js'
 
 export class GenericPool {
   readonly #declared: GenericIds
+  readonly #retained: (task: AssignedTask) => GenericIds | undefined
   /** By task id. */
   readonly #held = new Map<string, GenericIds>()
   #released = deferred()
 
-  constructor(declared: GenericIds = {}) {
+  /** @param retained The ids of the container that a task would start again. */
+  constructor(declared: GenericIds = {}, retained = (_task: AssignedTask): GenericIds | undefined => undefined) {
+    this.#retained = retained
     this.#declared = declared
   }
 
@@ -31,7 +34,7 @@ export class GenericPool {
     // A task that is prepared again after a restart may hold ids that the node no longer declares.
     this.release(task.id)
     for (;;) {
-      const ids = this.#choose(task)
+      const ids = this.#reclaim(task) ?? this.#choose(task)
       if (ids !== undefined) {
         this.#held.set(task.id, ids)
         return ids
@@ -44,6 +47,15 @@ export class GenericPool {
     if (!this.#held.delete(task)) return
     this.#released.resolve()
     this.#released = deferred()
+  }
+
+  /** The slot's earlier task may still hold the ids, because the two never run their container at the same time. */
+  #reclaim(task: AssignedTask): GenericIds | undefined {
+    const retained = this.#retained(task)
+    const others = [...this.#held].flatMap(([id, ids]) => (id.startsWith(`${task.service}.${task.slot}.`) ? [] : [ids]))
+    const isFree = (kind: string, id: string): boolean =>
+      ofKind(this.#declared, kind)?.includes(id) === true && !others.some((ids) => ofKind(ids, kind)?.includes(id))
+    return Object.entries(retained ?? {}).every(([kind, ids]) => ids.every((id) => isFree(kind, id))) ? retained : undefined
   }
 
   /** All kinds or none, so that two waiting tasks never block each other. */

@@ -98,7 +98,9 @@ export class Worker {
       drivers: () => options.drivers.all(),
       tasksOf: (driver) => this.#startedOn(driver),
     })
-    this.#generic = new GenericPool(options.generic)
+    this.#generic = new GenericPool(options.generic, ({ id, service, spec, desired }) =>
+      options.drivers.get(spec.driver).retainedIds?.({ id, service, isHeld: desired === 'ready' }),
+    )
     this.#fence = new Fence({
       clock: options.clock,
       tasks: () => this.#fencedTasks(),
@@ -185,6 +187,7 @@ export class Worker {
     if (this.#closing) return
     this.#applyPayloads(assignments)
     this.#applyBudgets(assignments)
+    this.#applyRetention(assignments)
     this.#purgeLogs(assignments)
     const { type, set, remove, routes: catalog = type === 'complete' ? emptyCatalog : undefined } = assignments
     if (catalog !== undefined) this.#options.traffic?.updateCatalog(catalog)
@@ -355,6 +358,10 @@ export class Worker {
     if (budgets === undefined) return
     for (const each of this.#options.drivers.all())
       each.setBudgets?.(new Map(budgets.filter(({ driver }) => driver === each.name).map((own) => [own.service, own.minRunning])))
+  }
+
+  #applyRetention({ type, retention = type === 'complete' ? { set: [], drop: [] } : undefined }: Assignments): void {
+    if (retention !== undefined) for (const driver of this.#options.drivers.all()) driver.retain?.(retention, type)
   }
 
   #purgeLogs({ namespaces, dropNamespaces }: Assignments): void {

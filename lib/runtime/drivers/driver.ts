@@ -4,6 +4,7 @@ import type { DriverAbility } from '../../model/nodes/driver-abilities.js'
 import type { DriverStatus } from '../../model/nodes/node.js'
 import type { HealthCheck } from '../../model/spec/health.js'
 import type { ResolvedServiceSpec } from '../../model/spec/service.js'
+import type { RetentionUpdate } from '../../model/stacks/container-reuse.js'
 import type { ExecOptions, LogOptions, PathStat, UnitLogLine, UnitStats } from '../../model/tasks/task-io.js'
 import type { ContainerNames } from './container-names.js'
 import type { ContainerRoutes } from './container-routes.js'
@@ -46,6 +47,10 @@ export interface RuntimeDriver {
   kept?(): Promise<ReadonlyMap<string, KeptLog>>
   /** Takes the `minRunning` of all this driver's services by their ids, for a system that evicts tasks by itself. @internal */
   setBudgets?(minRunning: ReadonlyMap<string, number>): void
+  /** Takes which containers outlast their tasks. Called before the tasks of the same message are prepared. @internal */
+  retain?(update: RetentionUpdate, type: 'complete' | 'incremental'): void
+  /** The generic resources of the container that this task would start again. @internal */
+  retainedIds?(task: Pick<Assigned, 'id' | 'service' | 'isHeld'>): Assigned['genericIds']
   /** Releases the driver's own resources, such as helpers and watchers. The agent stops the units first. */
   close?(): Promise<void>
 }

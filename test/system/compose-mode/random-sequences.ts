@@ -1,7 +1,7 @@
-/** Seeded sequences of commands and changes, under `skein compose` and Docker Compose. */
+/** Seeded sequences of commands, changes and outages, under `skein compose` and Docker Compose. */
 import t from 'tap'
 import { pick, seededRandom } from '../../../lib/base/random.js'
-import { shopOf, timeout } from './shop.js'
+import { editSecrets, prune, shopWithSite, timeout, twins } from './shop.js'
 
 const commands = [
   ...['', ' db', ' web', ' worker', ' --no-deps web', ' --build', ' --pull always', ' --force-recreate db'].map(
@@ -11,12 +11,25 @@ const commands = [
   ...['down', 'down -v', 'rm -f', 'rm -sf web', 'exec -T web true', "run --rm web sh -c 'cat /edition >>/data/run.log'"],
 ]
 
-export function playRandomSequences(firstSeed: number, lastSeed: number): void {
+const events = [
+  ...Object.values(twins.outages),
+  ...['crash db', 'crash site', editSecrets, 'docker network prune -f'],
+  // After a prune, only `up` brings a service back under Compose. skein's `start` and `restart` do so too.
+  `${prune} && compose up -d`,
+]
+
+/** SKEIN_TEST_SEQUENCES=101-120 plays those seeds instead. */
+export function playRandomSequences(...usual: readonly [number, number]): void {
+  const [firstSeed = 0, lastSeed = firstSeed] = process.env.SKEIN_TEST_SEQUENCES?.split('-').map(Number) ?? usual
   for (let seed = firstSeed; seed <= lastSeed; seed++)
     t.test(`random sequence ${seed}`, { timeout }, async (t) => {
       const random = seededRandom(seed)
-      const { project, changes } = await shopOf(t, `random${seed}`)
-      const next = () => (random() < 0.25 ? pick(random, Object.values(changes)) : `compose ${pick(random, commands)}`)
+      const { project, changes } = await shopWithSite(t, `random${seed}`)
+      const next = () => {
+        const draw = random()
+        if (draw < 0.2) return pick(random, Object.values(changes))
+        return draw < 0.45 ? pick(random, events) : `compose ${pick(random, commands)}`
+      }
       await project.steps(['compose up -d', ...Array.from({ length: 12 }, next).flatMap((step) => step ?? [])])
     })
 }

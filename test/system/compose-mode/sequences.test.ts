@@ -1,9 +1,28 @@
-/** The same commands under `skein compose` and Docker Compose give the same exit codes, running services, images and data. */
+/** The same commands under `skein compose` and Docker Compose give the same exit codes, containers, images and data. */
 import t from 'tap'
 import { importImage, postgresImage, withoutPostgres } from '../../support/databases.js'
-import { shopOf, timeout, twins } from './shop.js'
+import { editSecrets, prune, shopOf, shopWithSite, timeout, twins } from './shop.js'
 
-const { registry, publisher, push } = twins
+const { registry, publisher, push, outages } = twins
+
+t.test('a container lasts until it is recreated or pruned', { timeout }, async (t) => {
+  const { project } = await shopWithSite(t, 'reuse')
+  await project.steps([
+    'compose up -d',
+    'compose restart',
+    'crash web',
+    editSecrets,
+    ...Object.values(outages),
+    'compose stop',
+    'docker network prune -f',
+    'compose start',
+    ['compose exec -T web wget -qO- site:8080/edition', 'base'],
+    'compose stop db worker',
+    'compose up -d --force-recreate db',
+    prune,
+    'compose up -d',
+  ])
+})
 
 t.test('stop, pull, up', { timeout }, async (t) => {
   const { project, changes } = await shopOf(t, 'upgrade')

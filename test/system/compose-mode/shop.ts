@@ -9,15 +9,15 @@ if (realCompose === undefined) {
   process.exit()
 }
 export const twins = await startTwins(await enterLab())
-const { peer, registry, publish, projectOf } = twins
-t.teardown(() => peer.end('SIGTERM'))
+const { host, registry, publish, projectOf } = twins
+t.teardown(() => host.peer.end('SIGTERM'))
 t.setTimeout(1_800_000)
 export const timeout = 900_000
 await publish('base', 'base')
 
-/** Each start adds a line to the service's log in a named volume, and in an anonymous one. So a needless restart shows. */
+/** Each start adds a line to the service's log in a named volume, an anonymous one and the container. So a needless restart shows. */
 function serviceOf(key: string, more: object) {
-  const note = `echo "$$(cat /edition /built 2>/dev/null) $$SETTING" | tee -a /data/${key}.log /cache/starts`
+  const note = `echo "$$(cat /edition /built 2>/dev/null) $$SETTING" | tee -a /data/${key}.log /cache/starts /own-starts`
   return {
     command: ['sh', '-c', `trap exit TERM; ${note}; sleep 9999 & wait`],
     volumes: ['data:/data', '/cache'],
@@ -25,6 +25,28 @@ function serviceOf(key: string, more: object) {
     deploy: { update_config: { monitor: '100ms' } },
     ...more,
   }
+}
+
+/** A routed service without volumes. It notes only its first start, because `up` restarts it for an edited secret. */
+const site = {
+  image: `${registry}/base`,
+  command: ['sh', '-c', 'trap exit TERM; [ -f /own-host ] || hostname >/own-host; httpd -f -p 8080 & wait'],
+  secrets: ['password'],
+  configs: ['settings'],
+  restart: 'unless-stopped',
+  deploy: { update_config: { monitor: '100ms', order: 'stop-first' } },
+}
+
+export const prune = 'docker system prune -f'
+/** Compose sees these edits at once, and skein with the next `up`. */
+export const editSecrets = 'echo more | tee -a password settings; compose up -d site'
+
+export async function shopWithSite(t: Test, name: string) {
+  const { project, changes, files } = await shopOf(t, name)
+  const services = { ...files.services, site: { ...site, 'x-skein-routes': [{ host: `${name}.test`, port: 8080 }] } }
+  const payloads = { secrets: { password: { file: './password' } }, configs: { settings: { file: './settings' } } }
+  project.write({ 'compose.yaml': { ...files, services, ...payloads }, password: 'secret\n', settings: 'plain\n' })
+  return { project, changes }
 }
 
 export async function shopOf(t: Test, name: string) {

@@ -3,20 +3,33 @@ import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import { eventually, type Lab, type TestEngine } from '../../support/engine.js'
 import { cliMain } from '../../support/engine-cli.js'
-import { upInLab } from '../../support/lab-peer.js'
 import { realCompose } from '../../support/real-compose.js'
 import { outcomeOf } from '../../support/servers.js'
+import { LabHost, restartEngine } from './lab-host.js'
 
 interface Side {
   readonly engine: TestEngine
   /** Defines the shell's function `compose`, and on skein's side `skein`. */
   readonly functions: string
   readonly dir: string
+  /** By service, the container that it had after the last step. */
+  readonly known: Map<string, string>
 }
+
+/** What happens to both hosts. Compose has no peer. */
+export interface Outage {
+  readonly name: string
+  play(): Promise<unknown>
+}
+
+/** `crash SERVICE` kills a service's process, if it runs, and waits until it runs again. */
+const crash = `pid_of() { docker ps -qf "name=$(basename "$PWD")[-_]$1[-.]1" | xargs -r docker inspect -f '{{.State.Pid}}' | grep -vx 0; }
+crash() { pid=$(pid_of $1) || return 0; kill -KILL $pid; until pid_of $1 | grep -qvx $pid; do sleep 0.5; done; }`
 
 export async function startTwins(lab: Lab) {
   const machines = [lab.here, lab.addMachine(), lab.addMachine()]
@@ -25,7 +38,16 @@ export async function startTwins(lab: Lab) {
     TestEngine,
     TestEngine,
   ]
-  const [peer, { address: registry }] = await Promise.all([upInLab(ours, 'h1'), lab.startRegistry()])
+  const [host, { address: registry }] = await Promise.all([LabHost.start(ours), lab.startRegistry()])
+  const outages = {
+    peer: { name: 'the peer is killed, and starts again', play: () => host.restartPeer() },
+    engine: { name: 'the engine restarts', play: () => Promise.all([ours, theirs].map(restartEngine)) },
+    reboot: { name: 'the host reboots', play: () => Promise.all([host.reboot('SIGTERM'), restartEngine(theirs)]) },
+    power: {
+      name: 'the host reboots without stopping the peer',
+      play: () => Promise.all([host.reboot(), restartEngine(theirs)]),
+    },
+  } satisfies Record<string, Outage>
   const push = async (name: string): Promise<void> => {
     const answer = await text(
       await publisher.docker.getImage(name).push({ authconfig: { username: '', password: '', serveraddress: '' } }),
@@ -42,11 +64,11 @@ export async function startTwins(lab: Lab) {
     const sides = [
       { engine: ours, functions: `${skein}; compose() { skein compose "$@"; }; export -f skein` },
       { engine: theirs, functions: `compose() { '${realCompose}' "$@"; }` },
-    ].map((side) => ({ ...side, dir: join(lab.dir(), name) }))
+    ].map((side) => ({ ...side, dir: join(lab.dir(), name), known: new Map() }))
     for (const { dir } of sides) mkdirSync(dir)
     return new Project(t, name, sides)
   }
-  return { peer, registry, publisher, push, publish, projectOf }
+  return { host, outages, registry, publisher, push, publish, projectOf }
 }
 
 export class Project {
@@ -78,45 +100,63 @@ export class Project {
     const shown = outcomes.map(({ code, stdout }) => ({ code, ...(prints !== undefined && { stdout }) }))
     const told = { story: this.#story, said: outcomes.map(({ stdout, stderr }) => stdout + stderr) }
     if (prints !== undefined) this.#t.equal(outcomes[1]?.stdout, prints, `Compose: ${line}`, told)
-    let states: unknown[] = []
+    let states: (string | { readonly seen: object; readonly ids: ReadonlyMap<string, string> })[] = []
+    const seen = () => states.map((state) => (typeof state === 'string' ? state : state.seen))
     // Compose returns before its containers have written anything.
     const agree = async (): Promise<boolean> => {
       states = await Promise.all(this.#sides.map((side) => this.#stateOf(side).catch(String)))
-      return isDeepStrictEqual(states[0], states[1]) && typeof states[0] !== 'string'
+      return isDeepStrictEqual(seen()[0], seen()[1]) && typeof states[0] !== 'string'
     }
-    await eventually('both agree', agree, 15_000).catch(() => undefined)
-    return this.#t.strictSame([shown[0], states[0]], [shown[1], states[1]], line, told)
+    // After an outage, skein starts the containers with a restart delay.
+    await eventually('both agree', async () => (await agree()) || sleep(500, false), 90_000).catch(() => undefined)
+    for (const [at, state] of states.entries())
+      for (const [name, id] of typeof state === 'string' ? [] : state.ids) this.#sides[at]?.known.set(name, id)
+    return this.#t.strictSame([shown[0], seen()[0]], [shown[1], seen()[1]], line, told)
   }
 
-  async steps(lines: readonly (string | readonly [string, string] | (() => unknown))[]): Promise<void> {
+  async steps(lines: readonly (string | readonly [string, string] | Outage | (() => unknown))[]): Promise<void> {
     for (const line of lines) {
       if (typeof line === 'function') await line()
-      else if (!(await (typeof line === 'string' ? this.step(line) : this.step(...line)))) break
+      else if (typeof line === 'object' && 'play' in line) {
+        await line.play()
+        if (!(await this.step(`# ${line.name}`))) break
+      } else if (!(await (typeof line === 'string' ? this.step(line) : this.step(...line)))) break
     }
     await this.step("compose --profile '*' down -v --remove-orphans")
   }
 
-  /** The running containers, with their image's edition, a variable and an anonymous volume. The logs in the named volumes. */
-  async #stateOf({ engine }: Side) {
-    const running: Record<string, string> = {}
-    for (const { Id, Labels } of await engine.docker.listContainers()) {
+  /** The project's containers, including stopped ones, and the logs in its named volumes. */
+  async #stateOf({ engine, known }: Side) {
+    const [containers, ids] = [{} as Record<string, object[]>, new Map<string, string>()]
+    for (const { Id, Labels, State } of await engine.docker.listContainers({ all: true })) {
       const name =
         Labels['skein.service.name'] ?? `${Labels['com.docker.compose.project']}_${Labels['com.docker.compose.service']}`
       if (!name.startsWith(`${this.#name}_`)) continue
-      const Cmd = ['sh', '-c', 'cat /edition /built /cache/* 2>/dev/null; echo " $SETTING"']
-      const exec = await engine.docker.getContainer(Id).exec({ Cmd, AttachStdout: true, Tty: true })
-      running[name] = await text(await exec.start({ Tty: true }))
+      const inside = State === 'running' ? await insideOf(engine, Id) : 'stopped'
+      containers[name] = [...(containers[name] ?? []), { isSame: known.get(name) === Id, inside }]
+      ids.set(name, Id)
     }
     const volumes = (await engine.docker.listVolumes()).Volumes.filter(({ Name }) => Name.startsWith(`${this.#name}_`))
     const logsIn = (dir: string) =>
       (existsSync(dir) ? readdirSync(dir) : [])
         .sort()
         .flatMap((file) => (file.endsWith('.log') ? `${file}: ${readFileSync(join(dir, file))}` : []))
-    return { running, volumes: Object.fromEntries(volumes.map(({ Name, Mountpoint }) => [Name, logsIn(Mountpoint)])) }
+    const logs = Object.fromEntries(volumes.map(({ Name, Mountpoint }) => [Name, logsIn(Mountpoint)]))
+    return { seen: { containers, logs }, ids }
   }
+}
+
+/** A container's image edition, anonymous volume, own files, secrets, variable and host name. */
+async function insideOf(engine: TestEngine, id: string): Promise<string> {
+  const files = '/edition /built /cache/* /own-* /run/secrets/* /settings'
+  const Cmd = ['sh', '-c', `grep -s "" ${files}; echo "$SETTING on $(hostname)"`]
+  const exec = await engine.docker.getContainer(id).exec({ Cmd, AttachStdout: true, Tty: true })
+  return (await text(await exec.start({ Tty: true }))).replaceAll(id.slice(0, 12), 'ITS-ID')
 }
 
 function run({ engine, functions, dir }: Side, line: string) {
   const env = { PATH: process.env.PATH, HOME: dir, DOCKER_HOST: `unix://${engine.socket}`, DOCKER_BUILDKIT: '0' }
-  return outcomeOf(spawn('bash', ['-o', 'pipefail', '-c', `${functions}; export -f compose\n${line}`], { cwd: dir, env }))
+  return outcomeOf(
+    spawn('bash', ['-o', 'pipefail', '-c', `${crash}\n${functions}; export -f compose\n${line}`], { cwd: dir, env }),
+  )
 }

@@ -24,8 +24,9 @@ import {
 } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
 import type { CallContext, Handlers } from './handlers.js'
+import { containerWarnings } from './present/container-warnings.js'
 import { refuseEndState } from './present/end-state.js'
-import { presentService } from './present/present.js'
+import { presentService, withWarnings } from './present/present.js'
 import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
 import type { ControlWorld } from './world.js'
@@ -45,8 +46,9 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
   const shown = (ref: string, visibility: Visibility) => presentService(view(), find(ref, visibility))
   return {
     'rollouts.rollback': async ({ ref, to }, context) => {
+      const was = find(ref, context)
       await once(context, () => submit([requestedRollback(view(), findStarted(ref, context), to)], context))
-      return shown(ref, context)
+      return withWarnings(shown(ref, context), containerWarnings(view(), was))
     },
     'rollouts.steer': async ({ ref, action }, context) => {
       const { id } = findStarted(ref, context)

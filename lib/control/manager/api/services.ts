@@ -31,6 +31,7 @@ import { prepareSpec } from '../engines/prepare-spec.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
+import { containerWarnings } from './present/container-warnings.js'
 import { presentService, withWarnings } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
 import type { ControlWorld } from './world.js'
@@ -101,7 +102,11 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
         ? [...startOps(view(), dependenciesIn(view(), service)), { op: 'service.start', id, isChanged: true }]
         : []
       await submit([{ op: 'service.restart', id, tasks: 'all' }, ...start], context)
-      return shown(id, context)
+      return withWarnings(shown(id, context), containerWarnings(view(), service))
+    },
+    'services.discardContainers': async ({ ref }, context) => {
+      await submit([{ op: 'service.discardContainers', id: find(ref, context).id }], context)
+      return null
     },
     'services.stop': async ({ ref }, context) => {
       const { id, spec } = find(ref, context)

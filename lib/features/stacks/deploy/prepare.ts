@@ -28,6 +28,7 @@ import { movedTagWarnings } from '../images/moved-tags.js'
 import { withoutRejectedImages } from '../images/rejected.js'
 import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
 import { readMemory, refuseWithoutMemory } from '../memory.js'
+import { newContainerNotes } from '../mode/new-containers.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
@@ -38,7 +39,7 @@ import { intentOf } from './intent.js'
 import { networksToMake, planSubnets } from './networks.js'
 import { secondWriters } from './orphaned-writers.js'
 import { type PayloadPlan, planPayloads } from './payloads.js'
-import { toRecreate, withAnonymousVolumes } from './recreate.js'
+import { toDiscard, toRecreate, withAnonymousVolumes } from './recreate.js'
 import { refuseRemoteLacks } from './remote.js'
 import { admitSecondWriters } from './second-writers.js'
 import { refuseConflicts, select, withoutAbsentDependencies } from './selection.js'
@@ -69,6 +70,8 @@ export interface PreparedDeploy extends AppliedMode {
   readonly lacksServices: boolean
   /** The services whose tasks are replaced although their spec does not ask for that. */
   readonly recreated: readonly string[]
+  /** The services that get new containers although their spec does not ask for that. */
+  readonly discarded: readonly string[]
   /** The services whose pulled or built image is outdated by this deploy. */
   readonly unprepared: readonly string[]
   /** The specs of the services that are stopped, or that the stack remembers as removed. */
@@ -159,6 +162,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...ofNetworks,
       ...applied.remarks,
       ...stack.services.flatMap(downtimeNotes),
+      ...newContainerNotes(services.update, o),
       ...stopped.remarks,
       ...orphanNotes(orphans),
       ...accessWarnings(services, o),
@@ -183,6 +187,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     isPartial,
     lacksServices: others.some(({ name }) => !running.has(name)),
     recreated: o.recreate || renews ? toRecreate(stack.services, named, current) : [],
+    discarded: o.recreate || renews ? toDiscard(stack.services, named, current) : [],
     unprepared: outdatedImages(given, memory, pull),
     starts: stopped.starts,
   }

@@ -1,10 +1,13 @@
 /** Decides which unchanged services get new tasks, and which anonymous volumes the next tasks get. */
 
 import { randomBytes } from 'node:crypto'
+import type { Workflow } from '../../../control/client/workflow.js'
+import { levelOf } from '../../../model/level.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { haveSameProgram } from '../../../model/spec/spec-change.js'
 import { carriedTemplateOf, withCarriedTemplate } from '../../../model/stacks/carried-volumes.js'
+import { containerReuseLevel, shareContainers } from '../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
@@ -20,7 +23,9 @@ export function withAnonymousVolumes(
   const template = templates.find(({ service }) => service === spec.name)?.template
   if (current === undefined || template === undefined || modeOfService(spec) !== 'compose') return spec
   if (policy === 'renew') return withCarriedTemplate(spec, randomBytes(8).toString('hex'))
-  const keeps = replacesTasks(current, spec) ? policy === 'keep' : carriedTemplateOf(current) !== undefined
+  const keeps = replacesTasks(current, spec)
+    ? policy === 'keep' || keepsContainers(current, spec)
+    : carriedTemplateOf(current) !== undefined
   return keeps ? withCarriedTemplate(spec, template) : spec
 }
 
@@ -34,6 +39,28 @@ export function toRecreate(
     const was = named.includes(spec.name) ? current.find(({ name }) => name === spec.name) : undefined
     return was === undefined || was.stopped || spec.mode?.schedule !== undefined || replacesTasks(was.spec, spec) ? [] : spec.name
   })
+}
+
+/** The named services that would otherwise start their old containers again, including stopped ones. */
+export function toDiscard(
+  specs: readonly ServiceSpec[],
+  named: readonly string[],
+  current: readonly Service[],
+): readonly string[] {
+  return specs.flatMap((spec) => {
+    const was = named.includes(spec.name) ? current.find(({ name }) => name === spec.name) : undefined
+    return was !== undefined && keepsContainers(was.spec, spec) ? spec.name : []
+  })
+}
+
+/** Comes before the deploy waits for any service, because a service may be failing for its container's files. */
+export async function discardContainers(flow: Workflow, services: readonly string[]): Promise<void> {
+  if (services.length === 0 || levelOf(await flow.cluster.clusterStatus(flow.call)) < containerReuseLevel) return
+  for (const ref of services) await flow.calls.call('services.discardContainers', { ref }, flow.call, { name: flow.name })
+}
+
+function keepsContainers(was: ServiceSpec, now: ServiceSpec): boolean {
+  return shareContainers(resolveServiceSpec(was).resolved, resolveServiceSpec(now).resolved)
 }
 
 function replacesTasks(was: ServiceSpec, now: ServiceSpec): boolean {

@@ -5,6 +5,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { Note } from '../../../model/stacks/note.js'
 import { interruptionWarnings } from '../../../model/tasks/interruptions.js'
 import { originOf } from '../compose/load-from.js'
+import { warnOfOlderNode } from '../mode/new-containers.js'
 import { dataLinesOfRemoval } from '../remove/remove.js'
 import type { RoutingHint } from '../routing/hints.js'
 import { storageWarnings } from '../storage-warnings.js'
@@ -20,6 +21,7 @@ export async function remarkOnChange(flow: Workflow, prepared: PreparedDeploy): 
   for (const text of await dataLinesOfRemoval(flow, prepared.services.remove)) flow.warn('volume', text)
   for (const text of await retiredDataWarnings(flow, prepared.services.create, prepared.namespace)) flow.warn('volume', text)
   for (const text of [...prepared.secrets.warnings, ...prepared.configs.warnings]) flow.warn('rollout', text)
+  await warnOfOlderNode(flow, prepared.stack.services)
   await warnOfInterruptions(flow, prepared)
 }
 

@@ -1,6 +1,6 @@
 /** Chooses the volume that a task gets for a VOLUME of its image, or for an anonymous volume. Pure. */
 
-import { digestOf, newVolumeName, type SlotVolumeKind, slotBindingName } from '../../../model/data/slot-volume.js'
+import { digestOf, newVolumeName, type SlotVolumeKind, slotBindingName, withSortedKeys } from '../../../model/data/slot-volume.js'
 import type { Spare } from '../../../model/data/transfer.js'
 import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
@@ -109,10 +109,4 @@ function isBusy(view: View, name: string, found: readonly FoundVolume[]): boolea
 /** Subtraction cannot compare two infinite times. */
 function compare(a: number, b: number): number {
   return Number(a > b) - Number(a < b)
-}
-
-/** A spec that was read from a snapshot may have its keys in another order. */
-function withSortedKeys(_key: string, value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
 }

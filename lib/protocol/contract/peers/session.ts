@@ -2,6 +2,7 @@ import type { GenericIds } from '../../../model/nodes/generic.js'
 import type { NodeDescription } from '../../../model/nodes/node.js'
 import type { RoutedPlan } from '../../../model/routed/plan.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
+import type { RetentionUpdate } from '../../../model/stacks/container-reuse.js'
 import type { DesiredState, TaskState } from '../../../model/tasks/task.js'
 import type { TaskStatus } from '../../../model/tasks/task-status.js'
 import type { CatalogUpdate, ServiceVariable } from '../../../model/traffic/catalog.js'
@@ -154,6 +155,8 @@ export interface Assignments {
   readonly routedPlan?: RoutedPlan | null
   /** All budgets, when one has changed. A `complete` message without it means that there are none. */
   readonly budgets?: readonly ServiceBudget[]
+  /** Which stopped containers to keep. A `complete` message has the entries of all services. */
+  readonly retention?: RetentionUpdate
   /** In a `complete` message from level 7 on: the ids of all namespaces. The worker deletes the logs of any other. */
   readonly namespaces?: readonly string[]
   /** Ids of namespaces that were removed since the last message. */

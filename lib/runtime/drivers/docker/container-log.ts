@@ -19,9 +19,16 @@ const copiedLinesMax = 50_000
 const copyWithinMs = 10_000
 const notReadableStatus = 501
 
+interface LogSource {
+  /** Undefined until the task has a container. */
+  readonly id: string | undefined
+  /** The lines up to this time belong to the container's earlier tasks. */
+  readonly afterMs?: number | undefined
+}
+
 export class ContainerLog {
   readonly #engine: Engine
-  readonly #container: { readonly id: string }
+  readonly #container: LogSource
   readonly #task: Assigned
   readonly #logStore: LogStore
   readonly #readable = deferred()
@@ -30,7 +37,7 @@ export class ContainerLog {
   #isClosed = false
   #isRemoved = false
 
-  constructor(engine: Engine, container: { readonly id: string }, task: Assigned, logStore: LogStore) {
+  constructor(engine: Engine, container: LogSource, task: Assigned, logStore: LogStore) {
     this.#engine = engine
     this.#container = container
     this.#task = task
@@ -120,16 +127,18 @@ export class ContainerLog {
 
   async *#fromEngine(options: LogOptions & { readonly signal: AbortSignal }): AsyncGenerator<StampedLines, void> {
     const { follow, tail, since, streams = ['stdout', 'stderr'], signal } = options
-    if (streams.length === 0) return
+    const { id, afterMs = -1 } = this.#container
+    if (streams.length === 0 || id === undefined) return
+    const sinceMs = Math.max(afterMs + 1, since?.getTime() ?? 0)
     const query = {
       follow,
       tail: tail && streams.length === 1 ? await this.#tailOfBoth(tail, streams, signal) : tail,
-      since: since && (Math.max(0, since.getTime()) / 1000).toFixed(3),
+      since: sinceMs > 0 ? (sinceMs / 1000).toFixed(3) : undefined,
       stdout: streams.includes('stdout'),
       stderr: streams.includes('stderr'),
       timestamps: true,
     }
-    const path = `/containers/${this.#container.id}/logs`
+    const path = `/containers/${id}/logs`
     const response = addAbortSignal(signal, await this.#engine.stream('GET', path, { query, signal }))
     yield* stampedLines(this.#task.spec.container?.tty ? terminalFrames(response) : frames(response))
   }

@@ -1,4 +1,4 @@
-/** One container, from its creation to its removal. An ended container is removed at once, and only its log stays. */
+/** One run of a container. Afterwards its log is copied, and the container is removed unless its slot retains it. */
 
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -23,12 +23,16 @@ import { type Engine, ignoring } from './engine.js'
 import { execIn } from './exec.js'
 import { endedWithHost } from './network/host-end.js'
 import { despitePrunes } from './prunes.js'
+import type { Ending, Run } from './reuse/rules.js'
+import { runOf } from './reuse/stopped-container.js'
 import { type EngineStats, statsOf } from './stats.js'
 
 export interface ContainerParts {
   readonly engine: Engine
-  /** The engine's id of the container. `recreate` changes it. */
+  /** The engine's id of the container. `recreate` and `beforeStart` change it, and a reused one is unknown before. */
   readonly id: string
+  /** When the log of a reused container's earlier runs ends. */
+  readonly afterMs: number | undefined
   readonly task: Assigned
   readonly imageHealth: HealthCheck | undefined
   readonly forwardsPorts: boolean
@@ -43,12 +47,14 @@ export interface ContainerParts {
   /** Reports that the engine has stopped answering for the running container. */
   lost(): void
   entered(phase: ContainerPhase): void
-  /** Resolves when no other container is in the way of the start. */
-  awaitPredecessors(signal: AbortSignal): Promise<void>
+  /** What to add to the error of a run. */
+  adviceOn(run: Run): string | undefined
+  /** Resolves when the task has its container, and no other one is in the way of the start. */
+  beforeStart(signal: AbortSignal): Promise<void>
   /** Replaces a container that has not started. */
   recreate(signal: AbortSignal): Promise<void>
-  /** Removes the container with its files and unused networks. Never rejects. */
-  release(): Promise<void>
+  /** Gives up the container with its files and unused networks. Never rejects. */
+  release(ending: Ending): Promise<void>
   /** Like `release`, for an engine that is away. The log is copied, and the container removed, when the engine is back. */
   abandon(log: ContainerLog): Promise<void>
 }
@@ -76,6 +82,7 @@ export class ContainerUnit implements Unit {
   #isEngineAway = false
   #isSignalled = false
   #hasExited = false
+  #ending: Ending = 'cancelled'
   #forcedAfterMs: number | undefined
   #evictedWhy: string | undefined
   #usage: Unit['usage']
@@ -118,6 +125,7 @@ export class ContainerUnit implements Unit {
   adopt(inspected: Inspected): this {
     this.#starting ??= Promise.resolve()
     this.#inspected = inspected
+    this.#ending = 'stopped'
     this.#parts.entered(inspected)
     this.#log.started()
     void this.#watch().then((end) => end && this.#finish(end))
@@ -218,7 +226,7 @@ export class ContainerUnit implements Unit {
       attachment?.close()
       try {
         if (attempt === 'again') await this.#parts.recreate(unwanted)
-        await this.#parts.awaitPredecessors(unwanted)
+        await this.#parts.beforeStart(unwanted)
       } catch (error) {
         if (!unwanted.aborted) throw error
       }
@@ -240,7 +248,9 @@ export class ContainerUnit implements Unit {
       const isAborted = isSkeinError(cause, 'ERR_SKEIN_ABORTED')
       if (!isAborted) failed()
       this.#isEngineAway = !isAborted && (await engine.isGone(cause))
-      const why = this.#isEngineAway ? engineLost : startFailure(messageOf(cause))
+      if (!isAborted) this.#ending = 'refused'
+      const advice = this.#parts.adviceOn({ ending: this.#ending, exitCode: 126, lastedMs: 0 })
+      const why = this.#isEngineAway ? engineLost : [startFailure(messageOf(cause)), advice ?? []].flat().join('; ')
       await this.#finish({ code: isAborted ? killedCode : 126, why })
       throw isAborted ? cause : new Error(why, { cause })
     }
@@ -273,6 +283,7 @@ export class ContainerUnit implements Unit {
           const isLost =
             lostAtMs !== undefined ||
             (!this.#isSignalled && !this.#evictedWhy && (await this.#disk.unlessStalled(endedWithHost(engine, found.State))))
+          if (!isLost && !this.#stopping.signal.aborted) this.#ending = 'exited'
           return isLost ? { code: found.State.ExitCode, why: engineLost } : this.#endOf(found)
         }
         lostAtMs = undefined
@@ -296,13 +307,16 @@ export class ContainerUnit implements Unit {
     return (await readFile(`/proc/${this.pid}/cgroup`, 'latin1').catch(() => '')).includes(this.#parts.id)
   }
 
-  #endOf({ State: { ExitCode: code, OOMKilled } }: Inspected): UnitEnd {
+  #endOf(found: Inspected): UnitEnd {
+    const { ExitCode: code, OOMKilled } = found.State
     if (code === killedCode && this.#evictedWhy !== undefined) return { code, why: this.#evictedWhy }
     if (code === killedCode && this.#forcedAfterMs !== undefined)
       return { code, why: `did not stop within ${this.#forcedAfterMs} ms and was killed` }
     const { memoryBytes } = this.#parts.task.spec.limit
     const limit = memoryBytes === undefined ? '' : `; its limit is ${Math.round(memoryBytes / 1024 ** 2)} MiB`
     if (code !== 0 && OOMKilled) return { code, why: `${driverPhrases.outOfMemory} and was killed${limit}` }
+    const advice = code === 0 ? undefined : this.#parts.adviceOn(runOf(this.#ending, found))
+    if (advice !== undefined) return { code, why: `${legacyTaskText({ code: 'exited', exitCode: code })}; ${advice}` }
     // The kernel's notice can reach the engine after the exit.
     return code === killedCode && limit !== '' && !this.#stopping.signal.aborted
       ? { code, why: `was killed, possibly for lack of memory${limit}` }
@@ -332,7 +346,7 @@ export class ContainerUnit implements Unit {
         .copy()
         .catch((error: unknown) => logger.warn({ task: task.id, why: messageOf(error) }, "could not store a container's log"))
     this.#log.close()
-    await release()
+    await release(this.#evictedWhy === undefined ? this.#ending : 'evicted')
   }
 }
 

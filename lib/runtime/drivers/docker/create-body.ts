@@ -38,6 +38,8 @@ export interface ContainerSetting {
   readonly dnsServers?: readonly string[] | undefined
   readonly dnsOptions?: readonly string[] | undefined
   readonly cpus: number
+  /** Set if the container will outlast its task. */
+  readonly retained?: { readonly key: string; readonly slot: number } | undefined
   /** With `isLeftToEngine`, the engine's own bounds apply. */
   readonly log: {
     readonly driver: string
@@ -125,6 +127,7 @@ export function createBody(task: Assigned, around: ContainerSetting) {
       [label.task]: id,
       [label.taskName]: `${serviceName}.${slot}`,
       [label.container]: containerName(task),
+      ...(around.retained && { [label.key]: around.retained.key, [label.slot]: String(around.retained.slot) }),
     },
     ExposedPorts: Object.fromEntries(Object.keys(portBindings(spec, around)).map((port) => [port, {}])),
     HostConfig: hostConfig(task, around),

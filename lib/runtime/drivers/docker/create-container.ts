@@ -5,7 +5,7 @@ import { type ContainerSetting, containerName, createBody } from './create-body.
 import { type Engine, ignoring, statusOf } from './engine.js'
 import { answerWithinMs } from './engine-watch.js'
 import { isMark } from './images/image-marks.js'
-import { label } from './labels.js'
+import { label, ofNode } from './labels.js'
 
 /** Resolves with the container's id. @param remove Removes a container that this node has created for the task before. */
 export async function createContainer(
@@ -24,7 +24,7 @@ export async function createContainer(
   } catch (cause) {
     if (statusOf(cause) !== 409) throw cause
     // An earlier start of this peer may have prepared the same task.
-    const own = await ownContainer(engine, around.node, task)
+    const own = await ownContainer(engine, around.node, name)
     if (own === undefined)
       throw new Error(`the name ${name} is taken by a container that this node did not create; rename or remove that container`, {
         cause,
@@ -37,9 +37,16 @@ export async function createContainer(
 export async function ownContainer(
   engine: Engine,
   node: string,
-  task: Assigned,
+  name: string,
 ): Promise<Dockerode.ContainerInspectInfo | undefined> {
-  const path = `/containers/${containerName(task)}/json`
+  const path = `/containers/${name}/json`
   const found = await engine.read<Dockerode.ContainerInspectInfo>(path, { timeoutMs: answerWithinMs }).catch(ignoring(404))
   return found?.Config.Labels?.[label.node] === node ? found : undefined
+}
+
+/** The containers that a node has created, including stopped ones. */
+export async function ownContainers(engine: Engine, node: string): Promise<readonly Dockerode.ContainerInfo[]> {
+  const query = { all: true, filters: ofNode(node) }
+  const listed = await engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+  return listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
 }

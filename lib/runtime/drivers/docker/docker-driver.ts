@@ -1,17 +1,15 @@
-import { randomUUID } from 'node:crypto'
 import { mkdir, rm } from 'node:fs/promises'
 import type Dockerode from 'dockerode'
 import { abortable } from '../../../base/async/abort.js'
 import { limited } from '../../../base/async/limited.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import { silentLogger } from '../../../base/logger.js'
-import { refuseOnWindows } from '../../../base/windows.js'
 import { legacyTaskText } from '../../../model/legacy-text/tasks.js'
 import type { HostProblem } from '../../../model/nodes/host-problem.js'
 import type { DriverStatus } from '../../../model/nodes/node.js'
 import type { HealthCheck } from '../../../model/spec/health.js'
+import type { RetentionUpdate } from '../../../model/stacks/container-reuse.js'
 import { type Scoped, withoutScopes } from '../../../model/tenants/scope.js'
-import type { Assigned, DriverDescription, DriverHost, KeptLog, RuntimeDriver, Unit } from '../driver.js'
+import type { Assigned, DriverDescription, DriverHost, KeptLog, Unit } from '../driver.js'
 import { LogStore } from '../log-store.js'
 import { admit } from './admit.js'
 import { ContainerGuard } from './container-guard.js'
@@ -26,7 +24,7 @@ import {
   imageHealthOf,
   type NetworkUser,
 } from './create-body.js'
-import { createContainer, ownContainer } from './create-container.js'
+import { createContainer } from './create-container.js'
 import type { DockerData } from './data/docker-data.js'
 import { Holders } from './data/holders.js'
 import { EngineDisk } from './disk/engine-disk.js'
@@ -34,68 +32,22 @@ import { Engine, ignoring } from './engine.js'
 import { answerWithinMs, type EngineInfo, EngineWatch, hidesBridges } from './engine-watch.js'
 import { HostCheck } from './host/host-check.js'
 import { isProbe } from './host/probe.js'
-import { DockerStore } from './images/image-store.js'
-import { label, ofNode } from './labels.js'
-import { LogBounds } from './log-bounds.js'
+import type { DockerStore } from './images/image-store.js'
+import { label } from './labels.js'
+import { LogBounds, leavesSizeOpen } from './log-bounds.js'
 import { DefaultBridge, defaultBridgeName } from './network/default-bridge.js'
 import { Names, type Naming } from './network/names.js'
 import { Networks } from './network/networks.js'
-import { type DockerDriverOptions, type DockerSettings, resolveDockerOptions } from './options.js'
+import type { DockerSettings } from './options.js'
 import { Pauses } from './pauses.js'
 import { PayloadFiles, type WrittenFiles } from './payload-files.js'
 import { despitePrunes } from './prunes.js'
+import { RetainedContainers } from './reuse/retained-containers.js'
+import type { Ending } from './reuse/rules.js'
+import { createFolders, reconnect } from './reuse/stopped-container.js'
 import { SentFiles } from './sent-files.js'
 import { TaskData } from './task-data.js'
-
-/**
- * Runs each task as a container of the Docker engine on this host. Containers survive a crash of the peer, and its next start
- * takes them over. See docs/guides/containers.md.
- * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
- * @example
- * import { createPeer, dockerDriver, processDriver } from 'skein'
- *
- * const peer = await createPeer({ dir: '.skein', drivers: [dockerDriver(), processDriver()] })
- */
-export function dockerDriver(options: DockerDriverOptions = {}): RuntimeDriver {
-  refuseOnWindows('the docker driver')
-  const settings = resolveDockerOptions(options)
-  let driver: DockerDriver | undefined
-  let isAttached = false
-  const store = new DockerStore(() => attached(), settings.credentialHelpers)
-  // Without a peer, as in the contract suite, the driver owns its containers under a random id.
-  const attached = (): DockerDriver => {
-    driver ??= new DockerDriver(settings, store, { node: randomUUID(), dir: undefined, logger: silentLogger, statusChanged() {} })
-    return driver
-  }
-  return {
-    name: 'docker',
-    isSelfSupervised: true,
-    abilities: ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'],
-    store,
-    attach(host) {
-      if (isAttached)
-        throw new SkeinError(
-          'ERR_SKEIN_INVALID_OPTION',
-          'drivers: another peer uses this docker driver; call dockerDriver() for each peer',
-          { option: 'drivers' },
-        )
-      isAttached = true
-      void driver?.close()
-      driver = new DockerDriver(settings, store, host)
-    },
-    status: () => attached().status(),
-    ping: (signal) => attached().ping(signal),
-    describe: () => attached().describe(),
-    prepare: (task, signal) => attached().prepare(task, signal),
-    recover: (tasks) => attached().recover(tasks),
-    kept: () => attached().kept(),
-    async close() {
-      isAttached = false
-      await store.close()
-      await driver?.close()
-    },
-  }
-}
+import { removeContainer } from './volume-mounts.js'
 
 /** More requests at once only queue inside the engine, where they run into their deadlines. Fewer leave processors idle. */
 const requestsAtOnceMax = 8
@@ -104,13 +56,21 @@ const requestsAtOnceMax = 8
 interface Made {
   id: string | undefined
   files?: WrittenFiles
+  plan?: Plan
+  /** See `ContainerParts`. */
+  afterMs?: number | undefined
+}
+
+interface Plan extends ContainerSetting {
+  readonly networks: readonly Attachment[]
 }
 
 /** The driver for one start of one peer. */
-class DockerDriver {
+export class DockerDriver {
   readonly disk: EngineDisk
   readonly data: TaskData
   readonly holders: Holders
+  readonly retained: RetainedContainers
   readonly #settings: DockerSettings
   readonly #host: DriverHost
   readonly #engine: Engine
@@ -130,7 +90,7 @@ class DockerDriver {
   readonly #uncopied = new Map<string, ContainerLog>()
   readonly #unadopted = new Map<string, KeptLog>()
   readonly #inTurn = limited(requestsAtOnceMax)
-  /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
+  /** The tasks whose containers are wanted. Any other container of this node is a leftover, unless it is retained. */
   readonly #tasks = new Set<string>()
   /** Preparations and sweeps under way. `close` waits for them, because they may still have something to remove. */
   readonly #pending = new Set<Promise<unknown>>()
@@ -146,7 +106,8 @@ class DockerDriver {
     this.#host = host
     this.#engine = new Engine(settings.socket)
     this.#watch = new EngineWatch(this.#engine, (hasChanged) => this.#checked(hasChanged))
-    this.#networks = new Networks(this.#engine, host.node, settings.pools, host.routes)
+    this.retained = new RetainedContainers({ ...host, engine: this.#engine, copyLog: (task) => this.#copyLog(task) })
+    this.#networks = new Networks(this.#engine, host.node, settings.pools, host.routes, () => this.retained.ledger.networks())
     this.#defaultBridge = new DefaultBridge(this.#engine, host.node)
     this.#names = new Names(host)
     this.#files = new PayloadFiles(settings.secretsDir, host.node)
@@ -167,6 +128,7 @@ class DockerDriver {
       logger: host.logger,
       host: () => store.host,
       isWanted: (task) => this.#tasks.has(task),
+      lastTaskOf: (container) => this.retained.ledger.get(container)?.task,
     })
     this.holders = new Holders(this.#engine, host.node, this.#tasks)
     this.#sent = new SentFiles({ ...host, engine: this.#engine, cluster: () => store.host.cluster })
@@ -207,7 +169,7 @@ class DockerDriver {
       return { dir, release }
     }
     const setPaused = (container: string, isPaused: boolean) => this.#pauses.set(this.#engine, container, isPaused)
-    const world = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused }
+    const world = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused, retained: this.retained }
     this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(world))
     return this.#transfers
   }
@@ -234,10 +196,12 @@ class DockerDriver {
 
   status(): DriverStatus {
     const obstacle = this.#names.obstacle ?? this.#hostCheck.obstacle
+    const setAside = this.retained.ledger.setAside()
     return {
       ...this.#watch.status,
       allowsPrivileged: this.#settings.allowPrivileged,
       ...(obstacle && { namesObstacle: obstacle }),
+      ...(setAside.length > 0 && { setAside }),
     }
   }
 
@@ -258,14 +222,18 @@ class DockerDriver {
     return this.#tracked(this.#prepare(task, signal))
   }
 
+  retain(update: RetentionUpdate, type: 'complete' | 'incremental'): void {
+    if (this.retained.retain(update, type)) void this.#tracked(this.#sweep())
+  }
+
   /** Never rejects: a node whose engine is down still runs processes. Containers that cannot be adopted are removed later. */
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
     const units = new Map<string, Unit>()
-    await Promise.all([this.#watch.check(), this.disk.retired.open()])
+    await Promise.all([this.#watch.check(), this.disk.retired.open(), this.retained.open(tasks)])
     try {
       for (const task of this.#watch.info === undefined ? [] : tasks) {
-        const found = await ownContainer(this.#engine, this.#host.node, task)
-        if (found === undefined || found.State.Status === 'created') continue
+        const found = await this.retained.findStarted(task)
+        if (found === undefined) continue
         // The last peer died while it took a copy. Its guard may be resuming the container too.
         if (found.State.Paused) await this.#pauses.set(this.#engine, found.Id, false).catch(ignoring(409, 500))
         const imageHealth = await this.#imageHealth(found.Image).catch(ignoring(404))
@@ -274,8 +242,9 @@ class DockerDriver {
         this.#tasks.add(task.id)
         if (task.spec.selfFenceAfterMs !== undefined)
           this.#guard.watch(task.id, { container: found.Id, networks: [], dir: undefined })
-        await this.#rejoin(task, found)
-        const unit = this.#unit(task, { id: found.Id }, imageHealth)
+        this.#files.adopt(task.id, found)
+        this.retained.adopt(task, await this.#rejoin(task, found))
+        const unit = this.#unit(task, { ...this.retained.sourceOf(task), id: found.Id }, imageHealth)
         await this.disk.watch(task, found.Id, 'running', unit)
         units.set(task.id, unit.adopt(found))
       }
@@ -283,7 +252,9 @@ class DockerDriver {
       this.#host.logger.warn({ why: messageOf(error) }, 'could not take over the containers of the last start')
     }
     for (const task of tasks.filter(({ id }) => !units.has(id))) {
-      const log = new ContainerLog(this.#engine, { id: containerName(task) }, task, this.#logStore)
+      const source = this.retained.sourceOf(task)
+      if (source === undefined) continue
+      const log = new ContainerLog(this.#engine, source, task, this.#logStore)
       log.close()
       this.#uncopied.set(task.id, log)
       this.#unadopted.set(task.id, { logs: (options) => log.read(options), remove: () => log.remove() })
@@ -325,7 +296,7 @@ class DockerDriver {
         return await this.#assemble(task, made, signal)
       })
       const unit = this.#unit(task, made, imageHealth)
-      await this.disk.watch(task, made.id as string, 'new', unit)
+      if (made.id !== undefined) await this.disk.watch(task, made.id, 'new', unit)
       signal.throwIfAborted()
       return unit
     } catch (cause) {
@@ -344,9 +315,8 @@ class DockerDriver {
     }
   }
 
-  /** Creates the container and all that it needs. Resolves with the image's health check. */
+  /** Creates all that the container needs, and the container unless the slot has one. Resolves with the image's health check. */
   async #assemble(task: Assigned, made: Made, signal: AbortSignal): Promise<HealthCheck | undefined> {
-    const { node, dir } = this.#host
     await this.disk.awaitRoom(task, signal)
     const info = await this.#ready()
     admit(task, info, this.#settings)
@@ -358,12 +328,13 @@ class DockerDriver {
     if (dnsServers !== undefined && !isProbe(task)) await abortable(this.#hostCheck.watch(), signal, 'prepare')
     made.files ??= await this.#files.write(task)
     const log = { driver: info.LoggingDriver, bytesMax: this.#settings.logBytesMax, filesMax: this.#settings.logFilesMax }
-    const around = {
-      node,
+    made.plan = {
+      node: this.#host.node,
       image,
       mounts: [...Mounts, ...sent.Mounts, ...made.files.mounts],
       binds: [...Binds, ...sent.Binds],
       tmpfs: Tmpfs,
+      networks,
       network: networks[0],
       dnsServers,
       dnsOptions,
@@ -371,21 +342,40 @@ class DockerDriver {
       cpus: info.NCPU,
       log,
     }
-    made.id = await this.#inTurn(() => this.#createBounded(task, around, signal))
+    if (this.retained.ledger.candidateFor(task) === undefined) await this.#createConnected(task, made, signal)
+    return imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
+  }
+
+  async #createConnected(task: Assigned, made: Made, signal: AbortSignal): Promise<void> {
+    const [{ dir }, { networks, ...around }] = [this.#host, made.plan as Plan]
+    made.id = await this.#inTurn(() => this.#create(task, { ...around, retained: this.retained.ledger.keyOf(task) }, signal))
     if (dir === undefined || task.spec.selfFenceAfterMs !== undefined || task.spec.attach !== undefined) {
       const own = dir === undefined ? networks.filter(({ bridge }) => bridge !== undefined && !bridge.isShared) : []
-      this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files.dir })
+      this.#guard.watch(task.id, { container: made.id, networks: own.map((network) => network.id), dir: made.files?.dir })
     }
     for (const network of networks.slice(1))
       await this.#engine.call('POST', `/networks/${network.id}/connect`, {
         body: { Container: made.id, EndpointConfig: endpointOf(network) },
       })
-    return imageHealthOf((imageInfo.Config as ImageConfig | null) ?? {})
+  }
+
+  /** Gives the task its slot's container, or else a new one. The slot may have got or lost one since the task was prepared. */
+  async #claim(task: Assigned, made: Made, signal: AbortSignal): Promise<void> {
+    const [plan, unused] = [made.plan as Plan, made.id]
+    const found = await this.retained.claim(task, plan, signal)
+    if (found === undefined) return unused === undefined ? await this.#createConnected(task, made, signal) : undefined
+    Object.assign(made, this.retained.sourceOf(task), { id: found.Id })
+    if (unused !== undefined) await this.#remove(unused, task.id)
+    made.files &&= await this.#files.moveInto(task.id, made.files, found)
+    await this.#names.keepServers(task, found.HostConfig.Dns ?? [], plan.dnsServers)
+    await reconnect(this.#engine, found, plan.networks)
+    await createFolders(this.#engine, found, plan, task.id, signal)
   }
 
   /** Makes way for another `#assemble`. The task's files stay, because its secrets are no longer in memory. */
   async #undo(task: Assigned, made: Made): Promise<void> {
-    await this.#discard(task, made.id)
+    await this.#discard(task, made.id, 'cancelled')
+    made.id = undefined
     await this.#leave(task)
     this.#networks.forget()
   }
@@ -398,13 +388,16 @@ class DockerDriver {
   }
 
   /** A container that has outlived the peer is adopted even if its names cannot be served. */
-  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<void> {
+  async #rejoin(task: Assigned, { HostConfig }: Dockerode.ContainerInspectInfo): Promise<readonly Attachment[]> {
     try {
       const info = this.#watch.info ?? (await this.#ready())
-      const { dnsServers } = await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName)
+      const { networks, dnsServers } = await this.#join(task, info, HostConfig.NetworkMode === defaultBridgeName)
       if (dnsServers !== undefined) this.#hostCheck.watchLater()
+      if (this.retained.sourceOf(task)?.afterMs) await this.#names.keepServers(task, HostConfig.Dns ?? [], dnsServers)
+      return networks
     } catch (error) {
       this.#host.logger.warn({ task: task.id, why: messageOf(error) }, 'a running container may not find services by name')
+      return []
     }
   }
 
@@ -423,29 +416,27 @@ class DockerDriver {
     return imageHealthOf((await this.#engine.read<{ Config: ImageConfig | null }>(`/images/${image}/json`)).Config ?? {})
   }
 
-  async #createBounded(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
-    const { driver = around.log.driver, options } = task.spec.container?.logging ?? {}
-    if (task.spec.attach !== undefined) return await this.#create(task, around, signal)
-    if (driver !== 'json-file' || around.log.driver !== driver) return await this.#create(task, around, signal)
-    // With a size of its own, a task would show that size and not the engine's.
-    if (options?.['max-size'] !== undefined) return await this.#create(task, around, signal)
-    return await this.#logBounds.create(
-      (bounds) => this.#create(task, { ...around, log: { ...around.log, isLeftToEngine: bounds === 'engine' } }, signal),
-      (id) => this.#remove(id, task.id),
-    )
-  }
-
   async #create(task: Assigned, around: ContainerSetting, signal: AbortSignal): Promise<string> {
-    signal.throwIfAborted()
-    return await createContainer(this.#engine, task, around, (id) => this.#remove(id, task.id))
+    const remove = (id: string) => this.#remove(id, task.id)
+    const vacate = async (id: string) => ((await this.retained.vacate(containerName(task))) ? undefined : await remove(id))
+    const create = async (bounds: 'own' | 'engine'): Promise<string> => {
+      signal.throwIfAborted()
+      const log = { ...around.log, isLeftToEngine: bounds === 'engine' }
+      return await createContainer(this.#engine, task, { ...around, log }, vacate)
+    }
+    return await (leavesSizeOpen(task, around.log.driver) ? this.#logBounds.create(create, remove) : create('own'))
   }
 
   #unit(task: Assigned, made: Made, imageHealth: HealthCheck | undefined): ContainerUnit {
     const id = (): string => made.id as string
+    let watched = made.id
     const unit: ContainerUnit = new ContainerUnit({
       engine: this.#engine,
       get id() {
         return id()
+      },
+      get afterMs() {
+        return made.afterMs
       },
       task,
       imageHealth,
@@ -461,18 +452,22 @@ class DockerDriver {
         this.#failed()
       },
       entered: (phase) => this.#names.entered(task.id, phase),
-      awaitPredecessors: async (signal) => {
+      adviceOn: (run) => this.retained.adviceOn(task.id, run),
+      beforeStart: async (signal) => {
         await this.disk.awaitRoom(task, signal)
+        await this.#claim(task, made, signal)
+        if (watched !== id()) await this.disk.watch(task, id(), 'new', unit)
+        watched = undefined
         await this.data.awaitPredecessors(task, signal)
         await this.#sent.beforeStart(task, id(), signal)
         await this.#networks.beforeStart(task, signal)
+        await this.retained.beforeStart(task, made.plan?.networks ?? [])
       },
       recreate: async (signal) => {
         await this.#undo(task, made)
         await this.#assemble(task, made, signal)
-        await this.disk.watch(task, id(), 'new', unit)
       },
-      release: () => this.#tracked(this.#release(task, id())),
+      release: (ending) => this.#tracked(this.#release(task, id(), ending)),
       abandon: async (log) => {
         this.#uncopied.set(task.id, log)
         await this.#tracked(this.#release(task, undefined))
@@ -482,18 +477,21 @@ class DockerDriver {
     return unit
   }
 
-  async #release(task: Assigned, container: string | undefined): Promise<void> {
+  async #release(task: Assigned, container: string | undefined, ending?: Ending): Promise<void> {
     await this.#files.remove(task).catch((error: unknown) => this.#sweepLater(error))
-    await this.#discard(task, container)
+    await this.#discard(task, container, ending)
     this.#tasks.delete(task.id)
     await this.#leave(task)
   }
 
-  async #discard(task: Assigned, container: string | undefined): Promise<void> {
+  async #discard(task: Assigned, container: string | undefined, ending: Ending | undefined): Promise<void> {
     const later = (error: unknown): void => this.#sweepLater(error)
     this.disk.release(task.id)
     await this.#sent.release(task, container, async () => {
-      if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
+      if (this.retained.ledger.claimedBy(task.id)) {
+        await this.retained.release(task.id, ending).catch(later)
+        await this.data.release(task.id).catch(later)
+      } else if (container !== undefined) await this.#inTurn(() => this.#dispose(container, task.id)).catch(later)
       else if (!this.#uncopied.has(task.id)) this.data.forget(task.id)
     })
   }
@@ -511,14 +509,7 @@ class DockerDriver {
 
   /** Removes anonymous volumes too, except those that belong to the slot. */
   async #remove(container: string, task: string): Promise<void> {
-    try {
-      await this.#engine
-        .call('DELETE', `/containers/${container}`, { query: { force: true, v: !this.data.hasAnonymous(task) } })
-        .catch(ignoring(404))
-    } catch (error) {
-      if (!messageOf(error).includes('already in progress')) throw error
-      await this.#engine.call('POST', `/containers/${container}/wait`, { query: { condition: 'removed' } }).catch(ignoring(404))
-    }
+    await removeContainer(this.#engine, container, { withVolumes: !this.data.hasAnonymous(task) })
   }
 
   /** After a failed request the engine's state is unknown: it may have created what was asked for, or lost a network. */
@@ -536,6 +527,8 @@ class DockerDriver {
     if (hasChanged) this.#defaultBridge.forget()
     if (hasChanged) this.#logBounds.forget()
     if (hasChanged) this.#host.statusChanged()
+    // The operator may have removed a container that was set aside.
+    this.#hasLeftovers ||= this.retained.ledger.setAside().length > 0
     if (this.#hasLeftovers && this.#watch.info !== undefined) void this.#tracked(this.#sweep())
   }
 
@@ -546,11 +539,8 @@ class DockerDriver {
     try {
       await this.#files.keepOnly(this.#tasks).catch(later)
       if (this.#watch.info === undefined) return later(this.#watch.status.trouble)
-      const query = { all: true, filters: ofNode(this.#host.node) }
-      const listed = await this.#engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
-      const own = listed.filter(({ Names, Labels }) => Names.includes(`/${Labels[label.container]}`))
-      const left = own.filter(({ Labels }) => !this.#tasks.has(Labels[label.task] ?? ''))
-      await Promise.all(left.map((container) => this.#retire(container).catch(later)))
+      const left = (await this.retained.listOthers()).filter(({ Labels }) => !this.#tasks.has(Labels[label.task] ?? ''))
+      await Promise.all([this.retained.sweep().catch(later), ...left.map((container) => this.#retire(container).catch(later))])
       await this.#networks.prune()
       await this.#sent.sweep()
     } catch (error) {
@@ -562,12 +552,16 @@ class DockerDriver {
   async #retire({ Id, State, Labels }: Dockerode.ContainerInfo): Promise<void> {
     if (State === 'running') await this.#engine.call('POST', `/containers/${Id}/stop`).catch(ignoring(404))
     const task = Labels[label.task] ?? ''
+    await this.#copyLog(task)
+    await this.#dispose(Id, task)
+  }
+
+  async #copyLog(task: string): Promise<void> {
     const log = this.#uncopied.get(task)
     this.#uncopied.delete(task)
     await log
       ?.copy()
       .catch((error: unknown) => this.#host.logger.warn({ task, why: messageOf(error) }, "could not store a container's log"))
-    await this.#dispose(Id, task)
   }
 
   #sweepLater(error: unknown): void {

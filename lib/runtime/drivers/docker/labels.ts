@@ -11,6 +11,9 @@ export const label = {
   taskName: 'skein.task.name',
   /** The container's own name. A container made from a committed image inherits all labels, but has another name. */
   container: 'skein.container.name',
+  /** On a container that outlasts its task: its key and its slot. `task` then names its first task. */
+  key: 'skein.container.key',
+  slot: 'skein.container.slot',
   /** On a container that only keeps a stopped service's volume in use: the volume's name. */
   holds: 'skein.holds',
   network: 'skein.network.id',

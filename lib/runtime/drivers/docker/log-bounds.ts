@@ -1,6 +1,7 @@
 /** Bounds a container's log only if the engine has no bound of its own. An engine shows its default only on a created container. */
 import type Dockerode from 'dockerode'
 import { limited } from '../../../base/async/limited.js'
+import type { Assigned } from '../driver.js'
 import type { Engine } from './engine.js'
 
 export class LogBounds {
@@ -34,6 +35,12 @@ export class LogBounds {
       : undefined)
     return first ?? (this.#isEngineBounded ? await attempt() : undefined) ?? (await create('own'))
   }
+}
+
+/** Whether the task's log is a `json-file` whose size neither its spec nor another logging driver decides. */
+export function leavesSizeOpen({ spec }: Assigned, engineDriver: string): boolean {
+  const { driver = engineDriver, options } = spec.container?.logging ?? {}
+  return spec.attach === undefined && driver === 'json-file' && engineDriver === driver && options?.['max-size'] === undefined
 }
 
 function isBounded(options: Readonly<Record<string, string>> | null | undefined): boolean {

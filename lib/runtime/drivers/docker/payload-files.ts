@@ -4,10 +4,12 @@
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { chmod, chown, lstat, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { chmod, chown, lstat, mkdir, mkdtemp, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
-import { join, posix } from 'node:path'
+import { basename, dirname, join, posix } from 'node:path'
 import type Dockerode from 'dockerode'
+import { limited } from '../../../base/async/limited.js'
+import { rename } from '../../../base/storage/busy-files.js'
 import type { PayloadRef } from '../../../model/data/payload.js'
 import type { Assigned } from '../driver.js'
 import { makePrivate, restoreAfterLogout } from '../process/private-dir.js'
@@ -29,6 +31,10 @@ export class PayloadFiles {
   readonly #prefix: string
   /** By directory, the function that stops restoring its files. */
   readonly #watches = new Map<string, () => void>()
+  /** By directory, the digest of the task that has it now. A reused container's directory is named after its first task. */
+  readonly #heirs = new Map<string, string>()
+  /** Keeps a removal out of a directory that passes to another task. */
+  readonly #inTurn = limited(1)
 
   constructor(memory: string, node: string) {
     this.#memory = memory
@@ -51,7 +57,41 @@ export class PayloadFiles {
         mounts.push({ Type: 'bind', Source: file, Target: posix.resolve(bases[kind], target), ReadOnly: true })
       }
     }
-    // A running container keeps its mounts, but the engine needs the paths for a start and for each copy.
+    return this.#watched(dir, mounts)
+  }
+
+  /** Moves a task's files to the paths that an existing container mounts. */
+  moveInto(task: string, written: WrittenFiles, container: Dockerode.ContainerInspectInfo): Promise<WrittenFiles> {
+    return this.#inTurn(async () => {
+      if (written.dir === undefined) return written
+      const dir = this.adopt(task, container)
+      if (dir === undefined) throw new Error(`its secrets and configs were mounted from another directory than ${this.#root}`)
+      if (dir === written.dir) return written
+      this.#unwatch(dir)
+      this.#unwatch(written.dir)
+      makePrivate(dir)
+      const mounts: Dockerode.MountSettings[] = []
+      for (const mount of written.mounts) {
+        // Containers with the same key number their files alike.
+        const Source = join(dir, basename(mount.Source))
+        await rename(mount.Source, Source)
+        mounts.push({ ...mount, Source })
+      }
+      await rmdir(written.dir)
+      return this.#watched(dir, mounts)
+    })
+  }
+
+  /** Makes the directory of a container's files the task's, and returns it. The files are the container's last mounts. */
+  adopt(task: string, { HostConfig }: Dockerode.ContainerInspectInfo): string | undefined {
+    const dir = dirname(HostConfig.Mounts?.at(-1)?.Source ?? '')
+    if (dir !== join(this.#root, basename(dir)) || !basename(dir).startsWith(this.#prefix)) return undefined
+    this.#heirs.set(dir, digest(task))
+    return dir
+  }
+
+  /** A running container keeps its mounts, but the engine needs the paths for a start and for each copy. */
+  #watched(dir: string, mounts: WrittenFiles['mounts']): WrittenFiles {
     const files = mounts.map(({ Source }) => Source)
     this.#watches.set(
       dir,
@@ -68,14 +108,17 @@ export class PayloadFiles {
 
   async remove({ id, spec, secrets, configs }: Assigned): Promise<void> {
     if (spec.secrets.length + spec.configs.length + secrets.size + configs.size === 0) return
-    await this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id)))
+    await this.#inTurn(async () => this.#removeAll((await this.#list()).filter(({ task }) => task === digest(id))))
+    for (const [dir, task] of this.#heirs) if (task === digest(id)) this.#heirs.delete(dir)
   }
 
   /** Removes the files of all other tasks. Reads `tasks` after listing the files, so that a task that starts meanwhile is safe. */
   async keepOnly(tasks: ReadonlySet<string>): Promise<void> {
-    const found = await this.#list()
-    const kept = new Set([...tasks].map(digest))
-    await this.#removeAll(found.filter(({ task }) => !kept.has(task)))
+    await this.#inTurn(async () => {
+      const found = await this.#list()
+      const kept = new Set([...tasks].map(digest))
+      await this.#removeAll(found.filter(({ task }) => !kept.has(task)))
+    })
   }
 
   /** The files stay, as their containers do. */
@@ -86,13 +129,20 @@ export class PayloadFiles {
   async #list(): Promise<readonly { readonly task: string; readonly dir: string }[]> {
     const { length } = this.#prefix
     const names = (existsSync(this.#root) ? await readdir(this.#root) : []).filter((name) => name.startsWith(this.#prefix))
-    return names.map((name) => ({ task: name.slice(length, length + digestChars), dir: join(this.#root, name) }))
+    return names.map((name) => {
+      const dir = join(this.#root, name)
+      return { task: this.#heirs.get(dir) ?? name.slice(length, length + digestChars), dir }
+    })
+  }
+
+  #unwatch(dir: string): void {
+    this.#watches.get(dir)?.()
+    this.#watches.delete(dir)
   }
 
   async #removeAll(found: readonly { readonly dir: string }[]): Promise<void> {
     for (const { dir } of found) {
-      this.#watches.get(dir)?.()
-      this.#watches.delete(dir)
+      this.#unwatch(dir)
       // Any user can create a directory with a matching name.
       const owner = (await lstat(dir).catch(() => undefined))?.uid
       if (owner === process.getuid?.()) await rm(dir, { recursive: true, force: true })

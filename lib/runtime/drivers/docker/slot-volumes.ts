@@ -149,6 +149,7 @@ export async function findSlotVolumes(
   engine: Engine,
   cluster: string,
   slot: string | undefined,
+  taskOf: (container: Dockerode.ContainerInfo) => string,
   signal: AbortSignal,
 ): Promise<readonly FoundVolume[]> {
   const volumes = await (slot === undefined
@@ -157,11 +158,11 @@ export async function findSlotVolumes(
   if (volumes.length === 0) return []
   const filters = slot === undefined ? undefined : JSON.stringify({ volume: volumes.map((each) => heldOf(each).source) })
   const users = new Map<string | undefined, string[]>()
-  for (const { Mounts, Labels } of await engine.read<Dockerode.ContainerInfo[]>('/containers/json', {
+  for (const container of await engine.read<Dockerode.ContainerInfo[]>('/containers/json', {
     query: { all: true, filters },
     signal,
   }))
-    for (const { Name } of Mounts ?? []) users.set(Name, [...(users.get(Name) ?? []), Labels?.[label.task] ?? ''])
+    for (const { Name } of container.Mounts ?? []) users.set(Name, [...(users.get(Name) ?? []), taskOf(container)])
   const found: FoundVolume[] = []
   for (const volume of volumes) {
     const [{ Labels, CreatedAt = '' }, { name, source, path }] = [volume, heldOf(volume)]

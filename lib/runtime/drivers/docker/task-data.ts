@@ -38,6 +38,8 @@ export interface TaskDataParts {
   host(): EngineStoreHost
   /** False for the task of a leftover, which is about to be stopped. */
   isWanted(task: string): boolean
+  /** The last task of a retained container, by its name. Its label names the first. */
+  lastTaskOf(container: string): string | undefined
 }
 
 /** A waiting task asks again after a pause that doubles. A longer limit delays the start after the remedy. */
@@ -108,14 +110,14 @@ export class TaskData {
     const { engine, host } = this.#parts
     this.#isRecorded = true
     for (const container of slot === undefined && this.#unlabelled.size > 0 ? await this.#running(signal) : []) {
-      const task = this.#unlabelled.get(container.Labels[label.task] ?? '')
+      const task = this.#unlabelled.get(this.#taskOf(container))
       if (task === undefined) continue
       const owner = this.#ownerOf(task, { isGlobal: false })
       this.#withAnonymous.add(task.id)
       await adoptVolumes(engine, task, owner, anonymousPathsOf(task), container, { [volumeLabel.anonymous]: 'true' })
       this.#unlabelled.delete(task.id)
     }
-    return await findSlotVolumes(engine, host().cluster, slot, signal)
+    return await findSlotVolumes(engine, host().cluster, slot, (container) => this.#taskOf(container), signal)
   }
 
   /** Waits until no container runs with the task's image volumes, and no leftover of its service still writes. */
@@ -201,7 +203,11 @@ export class TaskData {
 
   #isLeftover({ Names, Labels }: Dockerode.ContainerInfo): boolean {
     const isOwn = Labels?.[label.node] === this.#parts.node && Names.includes(`/${Labels[label.container]}`)
-    return isOwn && !this.#parts.isWanted(Labels[label.task] ?? '')
+    return isOwn && !this.#parts.isWanted(this.#taskOf({ Names, Labels }))
+  }
+
+  #taskOf({ Names, Labels }: Pick<Dockerode.ContainerInfo, 'Names' | 'Labels'>): string {
+    return this.#parts.lastTaskOf(Names[0]?.slice(1) ?? '') ?? Labels?.[label.task] ?? ''
   }
 }
 

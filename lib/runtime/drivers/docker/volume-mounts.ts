@@ -2,7 +2,7 @@
 
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
-import { SkeinError } from '../../../base/errors.js'
+import { messageOf, SkeinError } from '../../../base/errors.js'
 import type { BindMount, FilesMount, Mount, TmpfsMount } from '../../../model/data/mount.js'
 import { isOnNodeDisk } from '../../../model/data/volume.js'
 import type { Scoped } from '../../../model/tenants/scope.js'
@@ -123,6 +123,16 @@ export async function removeVolume(engine: Engine, name: string, signal?: AbortS
     return null
   } catch (error) {
     throw new SkeinError('ERR_SKEIN_PRECONDITION', failureOf(error).why, { what: 'volume', reason: 'engine-failed' })
+  }
+}
+
+/** @param how `withVolumes` removes its anonymous volumes too. */
+export async function removeContainer(engine: Engine, id: string, how: { readonly withVolumes: boolean }): Promise<void> {
+  try {
+    await engine.call('DELETE', `/containers/${id}`, { query: { force: true, v: how.withVolumes } }).catch(ignoring(404))
+  } catch (error) {
+    if (!messageOf(error).includes('already in progress')) throw error
+    await engine.call('POST', `/containers/${id}/wait`, { query: { condition: 'removed' } }).catch(ignoring(404))
   }
 }
 

@@ -81,6 +81,7 @@ export function containerKeys(context: FileContext) {
       return lacksDirectory(mount.source, field, enclosure, findings) ? undefined : placed
     }),
     'x-skein-send': readFlag,
+    'x-skein-reuse-container': readFlag,
     tmpfs: oneOrListOf(readTmpfs),
     restart: readRestart,
     scale: readCount,

@@ -3,6 +3,7 @@
 import { builtContainerLabel } from '../../../../model/spec/built-container.js'
 import type { RestartPolicy, ServiceSpec, TaskTemplate } from '../../../../model/spec/service.js'
 import { specFields } from '../../../../model/spec/spec-fields.js'
+import { reuseLabel } from '../../../../model/stacks/container-reuse.js'
 import { hasTemplate, templateAdvice, unknownTemplates } from '../../../../model/tasks/task-templates.js'
 import { defaultNetwork } from '../../../../model/traffic/network.js'
 import type { Port } from '../../../../model/traffic/port.js'
@@ -68,6 +69,7 @@ export function specOf(
     labels: {
       ...deploy.labels,
       ...defined({ [imageLabel]: given.image, [builtContainerLabel]: context.containers?.has(service.key) ? 'true' : undefined }),
+      ...(given['x-skein-reuse-container'] === false && { [reuseLabel]: 'false' }),
       [namespaceLabel]: context.stack,
     },
     task,

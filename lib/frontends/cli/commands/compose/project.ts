@@ -46,6 +46,14 @@ export async function readProject(session: Session, named: readonly string[] = [
   return await readStackFiles(session, (session.options as ProjectFlags).projectName, fileFlagsOf(session), named)
 }
 
+/** Like `readProject`, but prints nothing. */
+export async function loadQuietly(session: Session, enable: readonly string[]): Promise<Stack> {
+  const { loadProject } = await import('../../../../features/stacks/compose/load-project.js')
+  const flags = fileFlagsOf(session)
+  const supply = supplyOf(session, (session.options as ProjectFlags).projectName, flags)
+  return await loadProject({ ...supply, ...clusterSupply(session), enable }, wishesOf(flags), findDeployed(session))
+}
+
 /** The name of the project's stack. With `-p` or COMPOSE_PROJECT_NAME, it needs no files. */
 export async function projectName(session: Session): Promise<string> {
   const { Project } = await import('../../../../features/stacks/compose/project.js')

@@ -29,7 +29,7 @@ export function addUpCommand(compose: Command, act: Act): void {
     .option('-d, --detach', 'exit once the services are running, instead of following their logs')
     .option('--wait', 'the same as --detach')
     .option('--no-deps', 'do not deploy the dependencies of the named services')
-    .option('--force-recreate', 'replace the tasks even if nothing has changed')
+    .option('--force-recreate', 'replace the containers even if nothing has changed; erases their files outside volumes')
     .option('-V, --renew-anon-volumes', 'replace the tasks, and give them new anonymous volumes')
     .option('--remove-orphans', 'remove services that are no longer in the Compose files')
     .option('--build', 'build images even if they exist')

@@ -16,12 +16,15 @@ import {
 } from '../../../../base/wire/decode.js'
 import { blobsOfTask } from '../../../../model/data/blob.js'
 import type { PayloadKind } from '../../../../model/data/payload.js'
+import { levelOf } from '../../../../model/level.js'
 import type { Autoscaled } from '../../../../model/spec/autoscale.js'
 import { remembered } from '../../../../model/spec/ensure.js'
 import { type IdFinder, resolveServiceSpec } from '../../../../model/spec/resolve-service.js'
 import type { ResolvedServiceSpec, Service, ServiceSpec } from '../../../../model/spec/service.js'
 import { haveSameProgram, haveSameVersion } from '../../../../model/spec/spec-change.js'
 import { newestFieldOf } from '../../../../model/spec/spec-level.js'
+import { containerReuseLevel } from '../../../../model/stacks/container-reuse.js'
+import { modeOfService } from '../../../../model/stacks/stack-mode.js'
 import type { RollbackCause } from '../../../../model/tasks/rollout.js'
 import { rank } from '../../../../model/tasks/task.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -109,6 +112,11 @@ export const serviceOps = {
     draft.write({ kind: 'spec', key: specKey(id, specVersion), record: resolved && withReplicas(resolved, count?.replicas) })
     forgetSpecsOf(draft, was)
   }),
+  /** Gives the service's next tasks new containers. Running tasks stay. */
+  'service.discardContainers': operation({ level: containerReuseLevel, fields: { id: string } }, (draft, { id }) => {
+    const was = serviceOf(draft, id)
+    draft.write({ kind: 'service', key: id, record: { ...was, discards: (was.discards ?? 0) + 1, updatedAtMs: draft.atMs } })
+  }),
   /**
    * Replaces `service.create` (no `was`) and `service.update` in the log from level 2 on. The leader has validated the spec.
    * Apply checks only what depends on the tables, so managers of different releases agree even if their validation differs.
@@ -188,6 +196,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     const words = `service ${spec.name} exists already; update it, or choose another name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: spec.name })
   }
+  const reusesContainers = modeOfService(spec) === 'compose' && levelOf(draft.tables.cluster) >= containerReuseLevel
   const record: Service = {
     id,
     spec,
@@ -202,6 +211,7 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     preDeployedVersion: undefined,
     ...inNamespace(namespace),
     ...leftSlots(draft.tables, resolved, id),
+    ...(reusesContainers && { keepsFailingContainers: true }),
   }
   draft.write({ kind: 'service', key: id, record: withCount(record, count) })
   draft.write({ kind: 'spec', key: specKey(id, 1), record: resolved })

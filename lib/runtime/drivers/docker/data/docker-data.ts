@@ -127,8 +127,11 @@ export class DockerData {
     // A copy that is half deleted must not pass for a complete one.
     if (places.some(({ source }) => source === copyVolumeOf(id))) await removeVolume(engine, noteVolumeOf(id), signal)
     if (paths.length > 0) await this.#once('clear', paths, signal)
-    for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
-      if (!onlyOwn || (await findVolume(engine, name))?.Labels?.[volumeLabel.id] === id) await removeVolume(engine, name, signal)
+    for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? []))) {
+      if (onlyOwn && (await findVolume(engine, name))?.Labels?.[volumeLabel.id] !== id) continue
+      await this.#world.retained?.freeVolume(name)
+      await removeVolume(engine, name, signal)
+    }
     return null
   }
 

@@ -7,6 +7,7 @@ import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
 import { Mover, type MoverWorld } from './mover.js'
 
 export interface SessionWorld extends MoverWorld {
+  readonly retained?: { freeVolume(name: string): Promise<void> }
   readonly host: DataHost
   /** The peer's own directory, which must never be moved. */
   readonly dir: string | undefined

@@ -18,6 +18,7 @@ import type { Engine } from '../engine.js'
 import { listContainers } from '../host/list-containers.js'
 import { surveyHost } from '../host/survey-host.js'
 import { inspectData } from '../inspect-data.js'
+import type { RetainedContainers } from '../reuse/retained-containers.js'
 import { listSlotVolumes } from '../slot-volumes.js'
 import type { TaskData } from '../task-data.js'
 import { listVolumes, removeVolume } from '../volume-mounts.js'
@@ -43,6 +44,7 @@ export interface StoreDriver {
   readonly dir: string | undefined
   readonly disk: Pick<EngineDisk, 'calls' | 'looks' | 'retired'>
   readonly data: Pick<TaskData, 'find'>
+  readonly retained: Pick<RetainedContainers, 'freeVolume'>
   readonly holders: Pick<Holders, 'hold'>
   checkHost(): Promise<readonly HostProblem[]>
   surveyNetworks(signal: AbortSignal): Promise<EngineCalls['surveyNetworks'][1]>
@@ -125,7 +127,10 @@ export class DockerStore implements EngineStore {
     listVolumes: async (_params, signal) => listVolumes(this.#engine(), this.#host.cluster, signal),
     inspectData: async ({ sources }, signal) => inspectData(this.#engine(), this.#host, sources, signal),
     listSlotVolumes: async (_params, signal) => listSlotVolumes(this.#engine(), this.#host.cluster, signal),
-    removeVolume: async ({ name }, signal) => removeVolume(this.#engine(), name, signal),
+    removeVolume: async ({ name }, signal) => {
+      await this.#driver().retained.freeVolume(name)
+      return await removeVolume(this.#engine(), name, signal)
+    },
   }
 
   readonly data: NonNullable<EngineStore['data']> = async () => ({

@@ -1,4 +1,5 @@
 /** Gives containers the node's DNS server. Where the node cannot provide one, the engine's aliases serve within the node. */
+import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../../../base/errors.js'
 import { dnsAddressOf, type NamedContainer } from '../../container-names.js'
 import type { DriverHost } from '../../driver.js'
@@ -58,6 +59,16 @@ export class Names {
       // A service's name must win over the host's search domains. The engine's resolver sets the same option.
       dnsOptions: bridges[0].isShared ? ['ndots:0'] : planOptions(options, host),
     }
+  }
+
+  /** An existing container keeps its DNS servers. If the host has other resolvers by now, the node forwards queries to those. */
+  async keepServers(task: NetworkUser, present: readonly string[], wanted: readonly string[] = []): Promise<void> {
+    const joined = this.#joined.get(task.id)
+    if (joined === undefined || isDeepStrictEqual(present, wanted)) return
+    if (present[0] !== wanted[0])
+      throw new Error(`its network's DNS server has moved to ${wanted[0]}, so it would find no service`)
+    if (task.spec.networks.every(({ engine }) => engine?.internal === true)) return
+    this.#joined.set(task.id, { ...joined, container: { ...joined.container, forwardTo: (await hostDns()).servers } })
   }
 
   entered(task: string, phase: ContainerPhase): void {

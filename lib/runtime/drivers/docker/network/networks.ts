@@ -1,4 +1,4 @@
-/** Keeps a bridge network on the engine for each cluster network, for as long as a task of this node uses it. */
+/** Keeps a bridge network on the engine for each cluster network, for as long as a task or a stopped container uses it. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type Dockerode from 'dockerode'
@@ -7,13 +7,14 @@ import { blockSizeOf } from '../../../../model/routed/allocate.js'
 import { bridgeNameOption, mtuOf, mtuOption, routedBridgeOf } from '../../../../model/routed/network.js'
 import { type Scoped, scopeOf } from '../../../../model/tenants/scope.js'
 import { type NetworkRef, separatesContainers } from '../../../../model/traffic/network.js'
-import { freeSubnet, parseSubnet, type Subnet, subnetOf } from '../../../../model/traffic/subnet.js'
+import { freeSubnet, overlaps, parseSubnet, type Subnet, subnetOf } from '../../../../model/traffic/subnet.js'
 import { dnsAddressOf } from '../../container-names.js'
 import type { ContainerRoutes, PreparedRoutes } from '../../container-routes.js'
 import { type Attachment, aliasesOf, type NetworkUser } from '../create-body.js'
 import { type Engine, ignoring, statusOf } from '../engine.js'
 import type { EngineInfo } from '../engine-watch.js'
 import { label, namespaceLabels, ofNode } from '../labels.js'
+import type { RetainedNetwork } from '../reuse/records.js'
 import { addressPlan, subnetSize } from './subnets.js'
 import { surveyNetworks, usedRanges } from './survey-networks.js'
 
@@ -31,6 +32,8 @@ export class Networks {
   readonly #node: string
   readonly #pools: readonly Subnet[]
   readonly #routes: ContainerRoutes | undefined
+  /** The networks of the containers that will start again, by their ids in the cluster. */
+  readonly #retained: () => ReadonlyMap<string, RetainedNetwork>
   /** By task id. */
   readonly #prepared = new Map<string, PreparedRoutes>()
   /** The ids of the tasks on each cluster network. */
@@ -38,7 +41,14 @@ export class Networks {
   readonly #bridges = new Map<string, Bridge>()
   #queue: Promise<unknown> = Promise.resolve()
 
-  constructor(engine: Engine, node: string, pools: readonly Subnet[], routes?: ContainerRoutes) {
+  constructor(
+    engine: Engine,
+    node: string,
+    pools: readonly Subnet[],
+    routes?: ContainerRoutes,
+    retained = (): ReadonlyMap<string, RetainedNetwork> => new Map(),
+  ) {
+    this.#retained = retained
     this.#routes = routes
     this.#engine = engine
     this.#node = node
@@ -110,7 +120,7 @@ export class Networks {
       const failures: unknown[] = []
       for (const { Id, Labels } of await this.#engine.read<Listed[]>('/networks', { query: { filters: ofNode(this.#node) } })) {
         const network = Labels?.[label.network] ?? ''
-        if (this.#users.has(network)) continue
+        if (this.#users.has(network) || this.#retained().has(network)) continue
         this.#bridges.delete(network)
         await this.#engine
           .call('DELETE', `/networks/${Id}`)
@@ -165,11 +175,17 @@ export class Networks {
     const taken = [...(await usedRanges(listed)).map((range) => subnetOf(range.subnet)), ...(this.#routes?.subnets() ?? [])]
     const plainName = reservedNames.includes(name) ? `skein_${name}` : name
     const fixed = parseSubnet(settings.subnet ?? '')
+    // After a prune, stopped containers need the name and the subnet that they were created with.
+    const retained = this.#retained().get(id)
+    const firstName = retained?.name ?? plainName
+    const former = parseSubnet(retained?.subnet ?? '')
+    const reserved = Array.from(this.#retained().values(), ({ subnet }) => subnetOf(subnet))
     for (let tries = 1; ; tries++) {
       // Older engines allow duplicate names in a race. Two peers also pick the same subnet then, and the loser takes a suffix.
-      const isFree = tries === 1 && !listed.some(({ Name }) => Name === plainName)
-      const Name = isFree ? plainName : `${plainName}-${this.#node.slice(0, 6)}${id.slice(0, 6)}`
-      const subnet = fixed ?? freeSubnet(this.#pools, taken, name, subnetSize)
+      const isFree = tries === 1 && !listed.some(({ Name }) => Name === firstName)
+      const Name = isFree ? firstName : `${plainName}-${this.#node.slice(0, 6)}${id.slice(0, 6)}`
+      const isFormerFree = former !== undefined && !taken.some((each) => overlaps(each, former))
+      const subnet = fixed ?? (isFormerFree ? former : freeSubnet(this.#pools, [...taken, ...reserved], name, subnetSize))
       if (subnet === undefined) throw new Error('no subnet is free; give the peer more addresses with --address-pool')
       const body = {
         Name,

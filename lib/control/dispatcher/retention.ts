@@ -1,0 +1,70 @@
+/** Decides from the tables which containers of a service the nodes keep. Pure. */
+
+import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
+import { containerKeyOf, type RetainedSlot, type Retention } from '../../model/stacks/container-reuse.js'
+import { hasEnded } from '../../model/tasks/rollout.js'
+import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
+import { hasReason } from '../../model/tasks/task-status.js'
+import { chosenReplicas } from '../../model/traffic/handover.js'
+import { slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
+import type { View } from '../../protocol/store/view.js'
+
+/** A lower number gives up on a container that only waits for its database. A higher number prolongs an outage. */
+const usualFailuresMax = 3
+
+/** Undefined if the service reuses no containers. */
+export function retentionOf(view: View, service: Service): Retention | undefined {
+  const { id, rollout, kept = [] } = service
+  const spec = view.spec(id, service.specVersion)
+  // An automatic rollback returns to the container of an earlier version.
+  const versions = [service, ...(hasEnded(rollout) ? [] : kept)]
+  const keys = versions.flatMap(({ specVersion }) => keyOf(view, service, specVersion) ?? [])
+  if (spec === undefined || keys.length === 0) return undefined
+  const slots = spec.mode.isGlobal
+    ? [{ slot: 0, tasks: slotsInUse(view, service).flatMap((slot) => retainedSlot(view, service, slot).tasks) }]
+    : slotNumbersOf(view, service, spec).map((slot) => retainedSlot(view, service, slot))
+  return {
+    service: id,
+    keys: [...new Set([...keys, ...slots.flatMap(({ tasks }) => tasks.map(({ key }) => key))])],
+    slots,
+    changedAtMs: Math.max(service.updatedAtMs, rollout?.phaseAtMs ?? 0),
+    ...(!service.keepsFailingContainers && { failuresMax: failuresMaxOf(spec) }),
+  }
+}
+
+function keyOf(view: View, { id, discards = 0 }: Service, specVersion: number): string | undefined {
+  const spec = view.spec(id, specVersion)
+  const key = spec && containerKeyOf(spec)
+  // On a routed network, the address and the host name belong to the task.
+  if (key === undefined || spec?.task.networks.some((network) => view.routedNetwork(network.id))) return undefined
+  return `${key}.${discards}`
+}
+
+/** A service that sleeps, or has made way for a successor, has no tasks but will fill its lowest slots again. */
+function slotNumbersOf(view: View, service: Service, { mode }: ResolvedServiceSpec): readonly number[] {
+  const slots = new Set(slotsInUse(view, service))
+  const count = service.autoscaled === undefined ? (chosenReplicas(service.spec) ?? mode.replicas) : 1
+  for (let slot = 1; slots.size < count; slot++) slots.add(slot)
+  return [...slots]
+}
+
+function retainedSlot(view: View, service: Service, slot: number): RetainedSlot {
+  const all = [...view.tasksOfSlot(service.id, slot)]
+  const last = all.findLast(({ observed, desired }) => observed === 'running' && desired === 'running') ?? all.findLast(hasRun)
+  const tasks = all.flatMap((task) => {
+    const key = task === last || !isTerminal(task.observed) ? keyOf(view, service, task.specVersion) : undefined
+    const isMeantToRun = task.desired === 'running' && !isTerminal(task.observed)
+    return key === undefined ? [] : { id: taskId(task), key, createdAtMs: task.createdAtMs, isMeantToRun }
+  })
+  return { slot, tasks, ...(last?.node !== undefined && { lastRun: { node: last.node, generation: last.generation } }) }
+}
+
+function hasRun(task: Task): boolean {
+  return rank(task.observed) >= rank('running') && task.observed !== 'rejected' && !hasReason(task, 'never-started')
+}
+
+/** The new container needs one of the restart attempts. */
+function failuresMaxOf({ restart: { attemptsMax, when } }: ResolvedServiceSpec): number {
+  if (when === 'none' || attemptsMax === 0) return usualFailuresMax
+  return Math.min(usualFailuresMax, Math.max(1, attemptsMax - 1))
+}

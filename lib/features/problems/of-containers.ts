@@ -1,0 +1,42 @@
+/** Finds the containers of Compose mode that their slots no longer use, although nobody has replaced them. Pure. */
+
+import { askNode, closed, type Ending } from '../../control/manager/problem-answer.js'
+import type { Facts, Found } from '../../control/manager/problem-facts.js'
+import type { SetAsideContainer } from '../../model/nodes/set-aside.js'
+import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
+
+const causes: Readonly<Record<SetAsideContainer['reason'], string>> = {
+  missing: 'was removed, for example by a prune, together with a volume, or because it filled the disk',
+  failing: 'kept failing, and is kept with its files',
+  changed: 'has other volumes or GPUs than the service has now, and is kept with its files',
+  unknown: 'is stopped, and kept with its files; a manager was restored, or the node has missed a removal',
+}
+
+export function* findSetAsideContainers({ view }: Facts): Generator<Found> {
+  for (const node of view.nodes()) {
+    const statuses = node.state === 'down' ? [] : Object.values(node.description?.driverStatus ?? {})
+    for (const { name, service: id, reason } of statuses.flatMap(({ setAside = [] }) => setAside)) {
+      const service = view.service(id)
+      if (service === undefined && reason === 'missing') continue
+      yield {
+        id: `container/${node.id}/${name}`,
+        kind: 'volume',
+        severity: 'warning',
+        title:
+          service === undefined || reason === 'unknown'
+            ? `${node.name} has a container that the cluster does not know`
+            : `${qualifiedName(service, service.spec.name)} has a new container, without the old one's files outside volumes`,
+        detail: `${name} on ${node.name} ${causes[reason]}`,
+        remedy:
+          reason === 'missing'
+            ? 'restore any data that it held, and mount a volume for that data; this problem closes after a day'
+            : `on ${node.name}, save what you need with docker export -o files.tar ${name}, then run docker rm ${name}`,
+        node: node.id,
+        ...(service && { scope: namespaceOf(service), service: id }),
+      }
+    }
+  }
+}
+
+export const endOfSetAsideContainer: Ending = (facts, id) =>
+  askNode(facts, id.split('/')[0] ?? '', () => closed('the container is gone'))

@@ -1,0 +1,54 @@
+/** Says when a deploy in Compose mode replaces a container that Compose would keep. */
+
+import type { Workflow } from '../../../control/client/workflow.js'
+import { nodeLevelOf } from '../../../model/level.js'
+import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
+import type { ResolvedServiceSpec, ServiceSpec } from '../../../model/spec/service.js'
+import { haveSameProgram } from '../../../model/spec/spec-change.js'
+import {
+  containerKeyOf,
+  containerReuseLevel,
+  newContainerText,
+  shareContainers,
+  startFirstText,
+} from '../../../model/stacks/container-reuse.js'
+import { modeLabels, modeOfService } from '../../../model/stacks/stack-mode.js'
+import { updateOrderOf } from '../../../model/tasks/update-order.js'
+import type { Service } from '../../../protocol/contract/service-state.js'
+import type { Remark } from '../../../protocol/contract/waiting.js'
+
+interface Update {
+  readonly current: Pick<Service, 'spec' | 'running'>
+  readonly spec: ServiceSpec
+}
+
+/** Pure. */
+export function newContainerNotes(updates: readonly Update[], o: { readonly isRollback?: boolean }): readonly Remark[] {
+  return updates.flatMap((update) => {
+    const text = modeOfService(update.spec) === 'compose' ? noteOn(update, o) : undefined
+    return text === undefined ? [] : { type: 'note', about: 'rollout', text }
+  })
+}
+
+export async function warnOfOlderNode(flow: Workflow, specs: readonly ServiceSpec[]): Promise<void> {
+  const home = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
+  if (home === undefined) return
+  const node = (await flow.cluster.nodes.list(flow.call)).items.find(({ name }) => name === home)
+  if (node?.description?.software !== undefined && nodeLevelOf(node) < containerReuseLevel)
+    flow.warn('mode', `${home} runs an older release, so every restart erases a container's files outside volumes; upgrade it`)
+}
+
+function noteOn({ current, spec }: Update, { isRollback }: { readonly isRollback?: boolean }): string | undefined {
+  const [was, now] = [resolveServiceSpec(current.spec).resolved, resolveServiceSpec(spec).resolved]
+  if (containerKeyOf(was) === undefined || haveSameProgram(was, now)) return undefined
+  if (shareContainers(was, now))
+    return current.running > 0 && updateOrderOf(spec, now) === 'start-first' ? startFirstText(spec.name) : undefined
+  if (isRollback) return newContainerText(spec.name, 'it is rolled back')
+  const hasOnlyNewFiles = shareContainers(withoutUploads(was), withoutUploads(now))
+  return hasOnlyNewFiles ? newContainerText(spec.name, 'its uploaded read-only files have changed') : undefined
+}
+
+function withoutUploads(spec: ResolvedServiceSpec): ResolvedServiceSpec {
+  const mounts = (spec.task.mounts ?? []).map((mount) => (mount.type === 'files' ? { ...mount, digest: '' } : mount))
+  return { ...spec, task: { ...spec.task, mounts } }
+}

@@ -1,0 +1,91 @@
+/** In Compose mode a container belongs to its slot, and a task is one run of it. Tasks with the same key share a container. Pure. */
+
+import { digestOf, withSortedKeys } from '../data/slot-volume.js'
+import { isContainer } from '../nodes/driver-abilities.js'
+import { oneOffLabel, preDeployLabels } from '../spec/one-off.js'
+import type { ResolvedServiceSpec } from '../spec/service.js'
+import { withServiceFacts } from '../tasks/task-templates.js'
+import { modeOfService } from './stack-mode.js'
+
+export const containerReuseLevel = 9
+
+/** With the value `false`, each task of the service gets a new container. */
+export const reuseLabel = 'skein.stack.reuse-container'
+
+/** Which containers of one service the nodes keep. @internal */
+export interface Retention {
+  readonly service: string
+  readonly keys: readonly string[]
+  /** A global service has only slot 0, because its slots are numbered anew when a node returns. */
+  readonly slots: readonly RetainedSlot[]
+  /** The leader's time of the last change that can have removed a key or a slot. */
+  readonly changedAtMs: number
+  /** Set for a service from before container reuse. After this many failed runs in a row, it gets a new container. */
+  readonly failuresMax?: number
+}
+
+/** @internal */
+export interface RetainedSlot {
+  readonly slot: number
+  /** The tasks that have not ended, and the last one that has run. */
+  readonly tasks: readonly KeyedTask[]
+  readonly lastRun?: { readonly node: string; readonly generation: number }
+}
+
+/** @internal */
+export interface KeyedTask {
+  readonly id: string
+  readonly key: string
+  readonly createdAtMs: number
+  readonly isMeantToRun: boolean
+}
+
+/** @internal */
+export interface RetentionUpdate {
+  readonly set: readonly Retention[]
+  /** The ids of services that were removed, or no longer reuse containers. */
+  readonly drop: readonly string[]
+}
+
+const keys = new WeakMap<ResolvedServiceSpec, string | undefined>()
+
+/**
+ * Undefined if each task gets a new container. The result must never change between releases: another key deletes the files of
+ * every container at its next restart.
+ */
+export function containerKeyOf(spec: ResolvedServiceSpec): string | undefined {
+  if (modeOfService(spec) !== 'compose') return undefined
+  if (!keys.has(spec))
+    keys.set(spec, isReusable(spec) ? digestOf(JSON.stringify(fixedPartOf(spec), withSortedKeys), 16) : undefined)
+  return keys.get(spec)
+}
+
+export function shareContainers(one: ResolvedServiceSpec, other: ResolvedServiceSpec): boolean {
+  return containerKeyOf(one) !== undefined && containerKeyOf(one) === containerKeyOf(other)
+}
+
+export function newContainerText(service: string, cause: string): string {
+  return `${service} gets a new container, without the old one's files outside volumes, because ${cause}`
+}
+
+export function startFirstText(service: string): string {
+  return `${newContainerText(service, 'the two overlap')}; to keep the container, set \`order: stop-first\` in \`deploy.update_config\``
+}
+
+function isReusable({ labels, mode, task }: ResolvedServiceSpec): boolean {
+  if (!isContainer(task) || labels[reuseLabel] === 'false') return false
+  if (oneOffLabel in labels || preDeployLabels.service in labels || mode.schedule !== undefined) return false
+  const namesTask = /\{\{\s*\.Task\.(?:ID|Name)\s*\}\}/.test(JSON.stringify([task.env, task.mounts, task.container?.hostname]))
+  return !namesTask && task.selfFenceAfterMs === undefined && task.attach === undefined
+}
+
+/** Leaves out the contents of secrets, configs and writable uploads, which the node writes before each start. */
+function fixedPartOf(spec: ResolvedServiceSpec): object {
+  const task = withServiceFacts(spec)
+  return {
+    ...task,
+    secrets: task.secrets.map(({ id: _, ...file }) => file),
+    configs: task.configs.map(({ id: _, ...file }) => file),
+    mounts: task.mounts?.map((mount) => (mount.type === 'files' && mount.copy ? { ...mount, digest: undefined } : mount)),
+  }
+}

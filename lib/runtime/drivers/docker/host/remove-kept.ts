@@ -1,0 +1,53 @@
+import type Dockerode from 'dockerode'
+import { ownContainers } from '../create-container.js'
+import { Engine, ignoring } from '../engine.js'
+import { label } from '../labels.js'
+import { Networks } from '../network/networks.js'
+import { resolveDockerOptions } from '../options.js'
+import { PayloadFiles } from '../payload-files.js'
+import { RecordFile } from '../reuse/records.js'
+
+/**
+ * Stops and removes the containers that a node's peer has left, with their secrets and networks. Volumes stay, and so do the
+ * containers of Compose mode. Each container gets the stop signal and grace period that the engine has stored.
+ * Resolves with the names of the containers that it has stopped or removed.
+ * @param dir The driver's directory.
+ * @throws {SkeinError} ERR_SKEIN_UNREACHABLE
+ */
+export async function removeKept(node: string, socket: string, dir: string): Promise<readonly string[]> {
+  const settings = resolveDockerOptions({ socket })
+  const engine = new Engine(settings.socket)
+  try {
+    const own = await toEnd(engine, node, dir)
+    await Promise.all(
+      own.map(async ({ Id, isRetained }) => {
+        await engine.call('POST', `/containers/${Id}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(304, 404))
+        if (!isRetained) await engine.call('DELETE', `/containers/${Id}`, { query: { force: true } }).catch(ignoring(404, 409))
+      }),
+    )
+    await new PayloadFiles(settings.secretsDir, node).keepOnly(new Set())
+    await new Networks(engine, node, settings.pools).prune()
+    return own.map(nameOf)
+  } finally {
+    engine.close()
+  }
+}
+
+/** The names of the containers that `removeKept` would end. @throws {SkeinError} ERR_SKEIN_UNREACHABLE */
+export async function listKept(node: string, socket: string, dir: string): Promise<readonly string[]> {
+  const engine = new Engine(resolveDockerOptions({ socket }).socket)
+  return (await toEnd(engine, node, dir).finally(() => engine.close())).map(nameOf)
+}
+
+async function toEnd(engine: Engine, node: string, dir: string) {
+  const records = await new RecordFile(dir).read()
+  const isRetained = (container: Dockerode.ContainerInfo): boolean =>
+    records?.some(({ name, key, isDiscarded }) => name === nameOf(container) && key !== undefined && !isDiscarded) ??
+    label.key in container.Labels
+  const own = (await ownContainers(engine, node)).map((container) => ({ ...container, isRetained: isRetained(container) }))
+  return own.filter((container) => !container.isRetained || container.State !== 'exited')
+}
+
+function nameOf({ Labels }: Dockerode.ContainerInfo): string {
+  return Labels[label.container] ?? ''
+}

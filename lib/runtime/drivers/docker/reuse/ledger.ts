@@ -1,0 +1,128 @@
+/** A node's retained containers, the tasks that have them, and the leader's latest list. It performs no I/O. */
+
+import { type Deferred, deferred } from '../../../../base/async/deferred.js'
+import { type SetAsideContainer, setAsideReportedMax } from '../../../../model/nodes/set-aside.js'
+import type { Retention, RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
+import type { Assigned } from '../../driver.js'
+import type { ContainerRecord, RetainedNetwork } from './records.js'
+import { keyedTaskOf, serves, verdictOn } from './rules.js'
+
+type TaskRef = Pick<Assigned, 'id' | 'service' | 'isHeld'>
+
+export class ContainerLedger {
+  readonly #node: string
+  /** By name, oldest first. */
+  readonly #records = new Map<string, ContainerRecord>()
+  /** By name, the containers that a task has now. Each resolves at its release. */
+  readonly #claims = new Map<string, Deferred<void>>()
+  readonly #retentions = new Map<string, Retention>()
+  #hasList = false
+
+  constructor(node: string) {
+    this.#node = node
+  }
+
+  get all(): readonly ContainerRecord[] {
+    return [...this.#records.values()]
+  }
+
+  get(name: string | undefined): ContainerRecord | undefined {
+    return this.#records.get(name ?? '')
+  }
+
+  put(record: ContainerRecord): void {
+    this.#records.set(record.name, record)
+  }
+
+  change(name: string, fields: Partial<ContainerRecord>): void {
+    const record = this.get(name)
+    if (record !== undefined) this.put({ ...record, ...fields })
+  }
+
+  delete(name: string): void {
+    this.#records.delete(name)
+  }
+
+  claim(name: string): void {
+    this.#claims.set(name, deferred())
+  }
+
+  release(name: string): void {
+    this.#claims.get(name)?.resolve()
+    this.#claims.delete(name)
+  }
+
+  /** Undefined if no task has the container. */
+  released(name: string): Promise<void> | undefined {
+    return this.#claims.get(name)?.promise
+  }
+
+  claimedBy(task: string): ContainerRecord | undefined {
+    return this.all.find((record) => record.task === task && this.#claims.has(record.name))
+  }
+
+  retentionOf(service: string): Retention | undefined {
+    return this.#retentions.get(service)
+  }
+
+  /** The fields that the leader gives to the record of a task's container. Undefined if the task has no key. */
+  keyOf({ id, service }: TaskRef): Required<Pick<ContainerRecord, 'slot' | 'key' | 'taskAtMs'>> | undefined {
+    const found = keyedTaskOf(this.retentionOf(service), id)
+    return found && { slot: found.slot, key: found.key, taskAtMs: found.createdAtMs }
+  }
+
+  /** The container that the task would start again. A task that starts beside its predecessor gets none. */
+  candidateFor(task: TaskRef): ContainerRecord | undefined {
+    const key = this.keyOf(task)
+    if (key === undefined) return undefined
+    const keepsRunning = (record: ContainerRecord): boolean =>
+      this.#claims.has(record.name) && keyedTaskOf(this.retentionOf(task.service), record.task)?.isMeantToRun === true
+    const matches = this.all.filter((record) => serves(record, { service: task.service, ...key }))
+    return !task.isHeld && matches.some(keepsRunning) ? undefined : matches[0]
+  }
+
+  /** Takes the leader's list, and returns whether it has changed a record. */
+  apply({ set, drop }: RetentionUpdate, type: 'complete' | 'incremental', nowMs: number): boolean {
+    if (type === 'complete') this.#retentions.clear()
+    const known = new Set(this.#retentions.keys())
+    for (const service of drop) this.#retentions.delete(service)
+    for (const retention of set) this.#retentions.set(retention.service, retention)
+    this.#hasList = true
+    const before = this.all
+    for (const { name, service, task, key } of before) {
+      const arrived = key === undefined ? this.keyOf({ id: task, service }) : undefined
+      if (arrived !== undefined) this.change(name, arrived)
+    }
+    for (const record of this.all.filter(({ isDiscarded }) => !isDiscarded)) {
+      const { name, service } = record
+      const listing = { retention: this.retentionOf(service), isDropped: drop.includes(service), isFirst: !known.has(service) }
+      const verdict = verdictOn(record, listing, this.#node)
+      if (verdict === 'remove') this.change(name, { isDiscarded: true })
+      if (verdict === 'unknown') this.change(name, { setAside: { reason: 'unknown', atMs: nowMs } })
+    }
+    return before.some((record) => record !== this.get(record.name))
+  }
+
+  /** Whether the container goes once no task has it. After a start-first restart, the one that still runs stays. */
+  isUnwanted(record: ContainerRecord): boolean {
+    if (record.isDiscarded) return true
+    if (record.key === undefined) return this.#hasList
+    const isSuccessor = (other: ContainerRecord): boolean =>
+      other.name !== record.name && this.#claims.has(other.name) && serves(other, record)
+    return record.setAside === undefined && this.all.some(isSuccessor)
+  }
+
+  /** By the id of a cluster network. */
+  networks(): ReadonlyMap<string, RetainedNetwork> {
+    const wanted = this.all.filter((record) => serves(record, record))
+    return new Map(wanted.flatMap(({ networks = {} }) => Object.entries(networks)))
+  }
+
+  setAside(): readonly SetAsideContainer[] {
+    return this.all
+      .flatMap(({ name, service, setAside, isDiscarded }) =>
+        setAside && !isDiscarded ? { name, service, reason: setAside.reason } : [],
+      )
+      .slice(-setAsideReportedMax)
+  }
+}

@@ -1,0 +1,95 @@
+/** The file in which a node records the containers that outlast their tasks. */
+
+import { mkdir, readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { limited } from '../../../../base/async/limited.js'
+import { writeWhole } from '../../../../base/storage/whole-file.js'
+import { array, boolean, natural, number, object, oneOf, optional, read, record, string } from '../../../../base/wire/decode.js'
+import type { GenericIds } from '../../../../model/nodes/generic.js'
+import { type SetAsideContainer, setAsideReasons } from '../../../../model/nodes/set-aside.js'
+
+export interface ContainerRecord {
+  /** The container's name in the engine. */
+  readonly name: string
+  readonly service: string
+  readonly slot: number
+  /** Absent until the leader has sent it, for a container that was started without one. */
+  readonly key?: string
+  /** The last task that has claimed the container. */
+  readonly task: string
+  /** When the leader created that task. */
+  readonly taskAtMs?: number
+  /** The run before that task's. While the engine shows this `StartedAt`, the task has not started. */
+  readonly previous?: { readonly startedAt: string; readonly logEndMs: number }
+  /** By the id of a cluster network. The container's DNS address lies in its first subnet. */
+  readonly networks?: Readonly<Record<string, RetainedNetwork>>
+  readonly genericIds?: GenericIds
+  readonly history?: RunHistory
+  /** The container is removed as soon as no task has it. */
+  readonly isDiscarded?: boolean
+  /** No task gets the container again. */
+  readonly setAside?: { readonly reason: SetAsideContainer['reason']; readonly atMs: number }
+}
+
+export interface RetainedNetwork {
+  readonly name: string
+  readonly subnet: string
+}
+
+export interface RunHistory {
+  /** The number of failed runs in a row. */
+  readonly failures: number
+  /** At least one run did not fail, so the container may hold data. */
+  readonly hasWorked: boolean
+  /** The last such run ended without a clean exit, and may have left a PID file. */
+  readonly hasCrashed: boolean
+}
+
+const storedRecords = array(
+  object({
+    name: string,
+    service: string,
+    slot: natural,
+    key: optional(string),
+    task: string,
+    taskAtMs: optional(number),
+    previous: optional(object({ startedAt: string, logEndMs: number })),
+    networks: optional(record(object({ name: string, subnet: string }))),
+    genericIds: optional(record(array(string))),
+    history: optional(object({ failures: natural, hasWorked: boolean, hasCrashed: boolean })),
+    isDiscarded: optional(boolean),
+    setAside: optional(object({ reason: oneOf(...setAsideReasons), atMs: number })),
+  }),
+)
+
+export class RecordFile {
+  readonly #path: string
+  readonly #inTurn = limited(1)
+  #written = '[]'
+
+  /** @param dir The driver's directory. */
+  constructor(dir: string) {
+    this.#path = join(dir, 'containers.json')
+  }
+
+  /** Undefined if the file is missing or damaged. */
+  async read(): Promise<readonly ContainerRecord[] | undefined> {
+    try {
+      this.#written = await readFile(this.#path, 'utf8')
+      return read(storedRecords, JSON.parse(this.#written), this.#path)
+    } catch {
+      return undefined // the containers' labels take its place
+    }
+  }
+
+  /** @param current Called when the write has its turn, so that one write serves all waiting callers. */
+  write(current: () => readonly ContainerRecord[]): Promise<void> {
+    return this.#inTurn(async () => {
+      const text = JSON.stringify(current())
+      if (text === this.#written) return
+      await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 })
+      await writeWhole(this.#path, text)
+      this.#written = text
+    })
+  }
+}

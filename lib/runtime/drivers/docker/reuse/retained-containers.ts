@@ -1,0 +1,274 @@
+/** Hands a slot's container from task to task, and removes it when the leader says so. `rules` has the decisions. */
+
+import { randomUUID } from 'node:crypto'
+import type Dockerode from 'dockerode'
+import { abortable } from '../../../../base/async/abort.js'
+import type { RetentionUpdate } from '../../../../model/stacks/container-reuse.js'
+import { formatSubnet } from '../../../../model/traffic/subnet.js'
+import type { Assigned, DriverHost } from '../../driver.js'
+import { type Attachment, type ContainerSetting, containerName } from '../create-body.js'
+import { ownContainer, ownContainers } from '../create-container.js'
+import { type Engine, ignoring } from '../engine.js'
+import { label, volumeLabel } from '../labels.js'
+import { readVolumes, removeContainer } from '../volume-mounts.js'
+import { ContainerLedger } from './ledger.js'
+import { type ContainerRecord, RecordFile } from './records.js'
+import { type Ending, historyAfter, isFailedRun, mayGetKey, noRuns, type Run, recreateAdvice, startOf } from './rules.js'
+import { ensureStopped, type Inspected, logEndOf, runOf } from './stopped-container.js'
+
+interface RetainedParts extends Pick<DriverHost, 'node' | 'dir' | 'statusChanged'> {
+  readonly engine: Engine
+  /** Copies a task's log, unless that was done at its end. Never rejects. */
+  copyLog(task: string): Promise<void>
+}
+
+/** How long a container that has vanished is reported. */
+const missingReportedMs = 86_400_000
+
+export class RetainedContainers {
+  readonly ledger: ContainerLedger
+  readonly #parts: RetainedParts
+  /** A peer without a directory retains nothing. */
+  readonly #file: RecordFile | undefined
+  /** By name, the cleanup that is under way. No task claims the container meanwhile. These never reject. */
+  readonly #cleanups = new Map<string, Promise<unknown>>()
+  #opened: Promise<void> | undefined
+  #needsRebuild = false
+  #reported = '[]'
+
+  constructor(parts: RetainedParts) {
+    this.#parts = parts
+    this.ledger = new ContainerLedger(parts.node)
+    this.#file = parts.dir === undefined ? undefined : new RecordFile(parts.dir)
+  }
+
+  /** Never rejects. @param tasks Those that may have run under the last peer. Their containers stay until the leader's list. */
+  async open(tasks: readonly Assigned[] = []): Promise<void> {
+    this.#opened ??= this.#file?.read().then((records) => {
+      this.#needsRebuild = records === undefined
+      for (const record of records ?? []) this.ledger.put(record)
+      this.#reported = JSON.stringify(this.ledger.setAside())
+    })
+    await this.#opened
+    for (const task of this.#file === undefined ? [] : tasks.filter(mayGetKey))
+      if (!this.ledger.all.some((each) => each.task === task.id || each.name === containerName(task)))
+        this.ledger.put(newRecord(task))
+  }
+
+  /** Where the task's lines are. Undefined if its container has passed to another task. */
+  sourceOf(task: Assigned): { readonly id: string; readonly afterMs?: number | undefined } | undefined {
+    const record = this.ledger.all.findLast((each) => each.task === task.id)
+    if (record !== undefined) return { id: record.name, afterMs: record.previous?.logEndMs }
+    return this.ledger.get(containerName(task)) ? undefined : { id: containerName(task) }
+  }
+
+  /** The container that the task has started under the last peer. */
+  async findStarted(task: Assigned): Promise<Inspected | undefined> {
+    const name = this.sourceOf(task)?.id
+    const found = name === undefined ? undefined : await ownContainer(this.#parts.engine, this.#parts.node, name)
+    const isUnstarted = found?.State.Status === 'created' || found?.State.StartedAt === this.ledger.get(name)?.previous?.startedAt
+    return isUnstarted ? undefined : found
+  }
+
+  /** Gives a recovered task its container. */
+  adopt(task: Assigned, networks: readonly Attachment[]): void {
+    const record = this.ledger.get(this.sourceOf(task)?.id)
+    if (record === undefined) return
+    this.ledger.put({ networks: networksOf(networks), ...record })
+    this.ledger.claim(record.name)
+  }
+
+  /** Returns whether `sweep` has work. */
+  retain(update: RetentionUpdate, type: 'complete' | 'incremental'): boolean {
+    if (this.#file === undefined) return false
+    return this.ledger.apply(update, type, Date.now()) || (type === 'complete' && this.ledger.all.length > 0)
+  }
+
+  /**
+   * Waits until the slot's container is free and stopped, and records it as the task's. Resolves with undefined if the task needs a
+   * new container. Call `release` afterwards, also after a failure.
+   */
+  async claim(task: Assigned, setting: ContainerSetting, signal: AbortSignal): Promise<Inspected | undefined> {
+    const { ledger } = this
+    if (this.#needsRebuild && ledger.keyOf(task)) await this.listOthers()
+    for (;;) {
+      signal.throwIfAborted()
+      const record = ledger.candidateFor({ ...task, isHeld: false })
+      if (record === undefined) return undefined
+      const busy = ledger.released(record.name) ?? this.#cleanups.get(record.name)
+      if (busy !== undefined) await abortable(busy, signal, 'start')
+      else return await this.#exclusively(record.name, () => this.#take(record, task, setting))
+    }
+  }
+
+  /** Records the task's container durably. Call it just before each start. */
+  async beforeStart(task: Assigned, networks: readonly Attachment[]): Promise<void> {
+    const [claimed, key] = [this.ledger.claimedBy(task.id), this.ledger.keyOf(task)]
+    if (this.#file === undefined || !(claimed ?? key ?? mayGetKey(task))) return
+    const record = claimed ?? { ...newRecord(task), ...key }
+    this.ledger.put({ ...record, networks: networksOf(networks) })
+    if (claimed === undefined) this.ledger.claim(record.name)
+    if (record.key !== undefined) await this.#save()
+  }
+
+  /** What the error of a failed run adds, if the container's own files may be the cause. */
+  adviceOn(task: string, run: Run): string | undefined {
+    const { previous, history = noRuns } = this.ledger.claimedBy(task) ?? {}
+    const isSuspect = previous !== undefined && (history.hasWorked || run.ending === 'refused')
+    return isSuspect && isFailedRun(history, run) ? recreateAdvice : undefined
+  }
+
+  /** Ends the task's claim. The container stays unless it is unwanted. @param ending Undefined if the engine is away. */
+  async release(task: string, ending: Ending | undefined): Promise<void> {
+    const { ledger } = this
+    const record = ledger.claimedBy(task)
+    if (record === undefined) return
+    const { name, previous, history = noRuns } = record
+    ledger.release(name)
+    if (ending === undefined)
+      return ledger.change(name, { history: historyAfter(history, { ending: 'stopped', exitCode: 255, lastedMs: 0 }) })
+    await this.#exclusively(name, async () => {
+      const found = await ensureStopped(this.#parts.engine, name)
+      const isUnused =
+        previous === undefined && (found ? found.State.Status === 'created' : ending === 'cancelled' || ending === 'refused')
+      if (isUnused || ledger.isUnwanted(ledger.get(name) ?? record)) return await this.#remove(name)
+      // The record stays, so that the next task reports the loss.
+      if (ending === 'evicted') await this.#removeFromEngine(name)
+      else if (found !== undefined) ledger.change(name, { history: historyAfter(history, runOf(ending, found)) })
+    })
+    await this.#save()
+  }
+
+  /** Frees the name of a retained container, because a restored manager has reused its task's id. False if there is none. */
+  async vacate(name: string): Promise<boolean> {
+    await (this.ledger.released(name) ?? this.#cleanups.get(name))
+    const record = this.ledger.get(name)
+    if (record === undefined) return false
+    const renamed = `${name}.${randomUUID().slice(0, 8)}`
+    await this.#parts.engine.call('POST', `/containers/${name}/rename`, { query: { name: renamed } })
+    this.ledger.delete(name)
+    this.ledger.put({ ...record, name: renamed })
+    return true
+  }
+
+  /** Removes the stopped containers that keep a volume from being deleted. Their slots' next tasks report the loss. */
+  async freeVolume(volume: string): Promise<void> {
+    if (this.ledger.all.length === 0) return
+    const query = { all: true, filters: JSON.stringify({ volume: [volume] }) }
+    const users = await this.#parts.engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
+    const names = users.flatMap(({ Names, Labels }) => (label.holds in Labels ? [] : (Names[0]?.slice(1) ?? '')))
+    const isIdle = (name: string): boolean => this.ledger.get(name) !== undefined && !this.ledger.released(name)
+    // With any other user, the volume stays anyway.
+    for (const name of names.every(isIdle) ? names : []) {
+      while (this.#cleanups.has(name)) await this.#cleanups.get(name)
+      if (isIdle(name)) await this.#exclusively(name, () => this.#removeFromEngine(name))
+    }
+  }
+
+  /** The node's containers that are not retained. */
+  async listOthers(): Promise<readonly Dockerode.ContainerInfo[]> {
+    await this.open()
+    const listed = await ownContainers(this.#parts.engine, this.#parts.node)
+    this.#rebuild(listed)
+    return listed.filter(({ Labels }) => this.ledger.get(Labels[label.container]) === undefined)
+  }
+
+  /** Stops the containers that no task has, and removes the unwanted ones. */
+  async sweep(): Promise<void> {
+    const outcomes = await Promise.allSettled(this.ledger.all.map(({ name }) => this.#tidy(name)))
+    await this.#save()
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  }
+
+  async #take(record: ContainerRecord, task: Assigned, { mounts }: ContainerSetting): Promise<Inspected | undefined> {
+    const [{ ledger }, { engine, copyLog }, { name, service, slot }] = [this, this.#parts, record]
+    const found = await ensureStopped(engine, name)
+    await copyLog(record.task)
+    const earlier = (reason: string) =>
+      ledger.all.find((each) => each.service === service && each.slot === slot && each.setAside?.reason === reason)
+    const start = startOf(record, {
+      volumes: found?.Mounts.flatMap(({ Name }) => Name ?? []),
+      wantedVolumes: mounts.flatMap(({ Type, Source }) => (Type === 'volume' && Source ? Source : [])),
+      wantedIds: task.genericIds,
+      failuresMax: ledger.retentionOf(service)?.failuresMax,
+      hasSetAside: earlier('failing') !== undefined,
+    })
+    if (start === 'missing') ledger.delete(earlier('missing')?.name ?? '')
+    if (start === 'discard') await this.#remove(name)
+    else if (start !== 'reuse') ledger.change(name, { setAside: { reason: start, atMs: Date.now() } })
+    if (start !== 'reuse' || found === undefined) return undefined
+    const previous = { startedAt: found.State.StartedAt, logEndMs: await logEndOf(engine, found) }
+    ledger.change(name, { task: task.id, taskAtMs: ledger.keyOf(task)?.taskAtMs ?? 0, previous })
+    ledger.claim(name)
+    return found
+  }
+
+  async #tidy(name: string): Promise<void> {
+    while (this.#cleanups.has(name)) await this.#cleanups.get(name)
+    const record = this.ledger.get(name)
+    if (record === undefined || this.ledger.released(name)) return
+    await this.#exclusively(name, async () => {
+      const found = await ensureStopped(this.#parts.engine, name)
+      if (found !== undefined) await this.#parts.copyLog(record.task)
+      const { setAside } = record
+      const isOver = setAside?.reason === 'missing' ? Date.now() - setAside.atMs > missingReportedMs : setAside && !found
+      if (isOver || this.ledger.isUnwanted(this.ledger.get(name) ?? record)) await this.#remove(name)
+    })
+  }
+
+  #rebuild(listed: readonly Dockerode.ContainerInfo[]): void {
+    for (const { Labels, State } of this.#needsRebuild ? listed : []) {
+      const { [label.container]: name = '', [label.service]: service = '', [label.task]: task = '', [label.key]: key } = Labels
+      if (key === undefined || State === 'created' || this.ledger.get(name) !== undefined) continue
+      const slot = Number(Labels[label.slot])
+      // `open` has assumed that the slot's last task had a container of its own.
+      for (const each of this.ledger.all)
+        if (each.service === service && !listed.some(({ Names }) => Names.includes(`/${each.name}`)))
+          this.ledger.delete(each.name)
+      this.ledger.put({ name, service, slot, key, task })
+    }
+    this.#needsRebuild = false
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.ledger.change(name, { isDiscarded: true })
+    await this.#removeFromEngine(name)
+    this.ledger.delete(name)
+  }
+
+  /** In a container of an early release, a slot's data may be in an anonymous volume, which must stay. */
+  async #removeFromEngine(name: string): Promise<void> {
+    const { engine } = this.#parts
+    const found = await engine.read<Inspected>(`/containers/${name}/json`).catch(ignoring(404))
+    if (found === undefined) return
+    const adopted = (await readVolumes(engine, [volumeLabel.standsFor])).map(({ Labels }) => Labels[volumeLabel.standsFor])
+    await removeContainer(engine, found.Id, { withVolumes: !found.Mounts.some(({ Name }) => adopted.includes(Name)) })
+  }
+
+  #exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const done = work().finally(() => this.#cleanups.delete(name))
+    this.#cleanups.set(name, Promise.allSettled([done]))
+    return done
+  }
+
+  async #save(): Promise<void> {
+    const before = this.#reported
+    this.#reported = JSON.stringify(this.ledger.setAside())
+    if (this.#reported !== before) this.#parts.statusChanged()
+    // A file without the records that the labels will give would pass for complete.
+    if (!this.#needsRebuild) await this.#file?.write(() => this.ledger.all)
+  }
+}
+
+function newRecord(task: Assigned): ContainerRecord {
+  const { id, service, slot, genericIds } = task
+  return { name: containerName(task), service, slot: Number(slot), task: id, ...(genericIds && { genericIds }) }
+}
+
+function networksOf(attachments: readonly Attachment[]): NonNullable<ContainerRecord['networks']> {
+  return Object.fromEntries(
+    attachments.flatMap(({ name, bridge }) =>
+      bridge && !bridge.isShared ? [[bridge.network, { name, subnet: formatSubnet(bridge.subnet) }]] : [],
+    ),
+  )
+}

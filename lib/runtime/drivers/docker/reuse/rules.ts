@@ -1,0 +1,107 @@
+/** Decides which containers are kept, started again, set aside or removed. Pure. */
+
+import { isDeepStrictEqual } from 'node:util'
+import type { SetAsideContainer } from '../../../../model/nodes/set-aside.js'
+import type { KeyedTask, Retention } from '../../../../model/stacks/container-reuse.js'
+import { stackLabel } from '../../../../model/stacks/stack-label.js'
+import { parseTaskId, settledMs } from '../../../../model/tasks/task.js'
+import type { Assigned } from '../../driver.js'
+import type { ContainerRecord, RunHistory } from './records.js'
+
+export const recreateAdvice =
+  'its container was started again with its files; `skein compose up -d --force-recreate` replaces it, and erases all files outside volumes'
+
+/** What the leader has said about a container's service. */
+export interface Listing {
+  readonly retention: Retention | undefined
+  /** The leader has removed the service. */
+  readonly isDropped: boolean
+  /** This is a session's first list. A manager that was restored from an older state may never have known the container. */
+  readonly isFirst: boolean
+}
+
+/** A container is removed only on evidence that the leader has removed it. */
+export function verdictOn(record: ContainerRecord, listing: Listing, node: string): 'keep' | 'remove' | 'unknown' {
+  const { retention, isDropped, isFirst } = listing
+  if (isDropped) return 'remove'
+  if (record.setAside !== undefined || record.key === undefined) return 'keep'
+  if (retention === undefined) return 'unknown'
+  const slot = retention.slots.find((each) => each.slot === record.slot)
+  if (slot === undefined || !retention.keys.includes(record.key))
+    return !isFirst || retention.changedAtMs > (record.taskAtMs ?? Number.POSITIVE_INFINITY) ? 'remove' : 'unknown'
+  const { lastRun } = slot
+  const hasMoved = lastRun && lastRun.node !== node && lastRun.generation > (parseTaskId(record.task)?.generation ?? 0)
+  // A task that still runs here takes its slot back if the other one fails.
+  return hasMoved && !keyedTaskOf(retention, record.task)?.isMeantToRun ? 'remove' : 'keep'
+}
+
+export function keyedTaskOf(retention: Retention | undefined, task: string): (KeyedTask & { slot: number }) | undefined {
+  for (const { slot, tasks } of retention?.slots ?? []) {
+    const found = tasks.find(({ id }) => id === task)
+    if (found !== undefined) return { ...found, slot }
+  }
+  return undefined
+}
+
+/** Whether a task with this service, slot and key may have the container. */
+export function serves(
+  record: ContainerRecord,
+  { service, slot, key }: Pick<ContainerRecord, 'service' | 'slot' | 'key'>,
+): boolean {
+  if (record.isDiscarded || record.setAside !== undefined || key === undefined) return false
+  return record.service === service && record.slot === slot && record.key === key
+}
+
+/** Compose mode gives every container one of these health settings. Only the leader knows the mode for certain. */
+export function mayGetKey({ spec: { health, container, selfFenceAfterMs, attach } }: Assigned): boolean {
+  const hasSetting = health?.reportOnly !== undefined || health?.disabled === true
+  return hasSetting && container?.labels?.[stackLabel] !== undefined && selfFenceAfterMs === undefined && attach === undefined
+}
+
+/** `stopped`: by skein, or with its engine. `refused`: the start failed. `cancelled`: the start was not attempted. */
+export type Ending = 'exited' | 'stopped' | 'evicted' | 'refused' | 'cancelled'
+
+export interface Run {
+  readonly ending: Ending
+  readonly exitCode: number
+  readonly lastedMs: number
+}
+
+export const noRuns: RunHistory = { failures: 0, hasWorked: false, hasCrashed: false }
+
+/** SIGKILL and SIGTERM come from outside, and say nothing about the container's files. */
+const killedCodes = [137, 143]
+
+export function historyAfter(history: RunHistory, run: Run): RunHistory {
+  if (run.ending === 'cancelled') return history
+  if (isFailedRun(history, run)) return { ...history, failures: history.failures + 1 }
+  return { failures: 0, hasWorked: true, hasCrashed: run.exitCode !== 0 }
+}
+
+export function isFailedRun({ hasCrashed }: RunHistory, { ending, exitCode, lastedMs }: Run): boolean {
+  if (ending !== 'exited') return ending === 'refused'
+  // Apache exits with 0 when it finds its PID file.
+  return lastedMs < settledMs && !killedCodes.includes(exitCode) && (exitCode !== 0 || hasCrashed)
+}
+
+export interface StartFacts {
+  /** The names of the container's volumes. Undefined if the engine no longer has the container. */
+  readonly volumes: readonly string[] | undefined
+  readonly wantedVolumes: readonly string[]
+  readonly wantedIds: ContainerRecord['genericIds']
+  readonly failuresMax: number | undefined
+  /** The slot has set a failing container aside before. */
+  readonly hasSetAside: boolean
+}
+
+/** Anything but `reuse` gives the task a new container. A reason sets the old one aside. */
+export function startOf(record: ContainerRecord, facts: StartFacts): 'reuse' | 'discard' | SetAsideContainer['reason'] {
+  const { volumes, wantedVolumes, wantedIds, failuresMax = Number.POSITIVE_INFINITY, hasSetAside } = facts
+  const { history = noRuns, genericIds = wantedIds } = record
+  if (volumes === undefined) return 'missing'
+  if (!wantedVolumes.every((name) => volumes.includes(name)) || !isDeepStrictEqual({ ...genericIds }, { ...wantedIds }))
+    return 'changed'
+  if (history.failures < failuresMax) return 'reuse'
+  // An app that fails for another reason would fill the disk with containers that have never worked.
+  return hasSetAside && !history.hasWorked ? 'discard' : 'failing'
+}

@@ -1,0 +1,83 @@
+/** The engine calls for a container between two of its runs. */
+
+import type Dockerode from 'dockerode'
+import { type Attachment, type ContainerSetting, endpointOf } from '../create-body.js'
+import { emptyImage } from '../data/empty-image.js'
+import { type Engine, ignoring } from '../engine.js'
+import { answerWithinMs } from '../engine-watch.js'
+import { label } from '../labels.js'
+import { defaultBridgeName } from '../network/default-bridge.js'
+import { frames, stampedLines, terminalFrames } from '../output.js'
+import type { Ending, Run } from './rules.js'
+
+export type Inspected = Dockerode.ContainerInspectInfo
+
+/** Stops the container if it runs, with the signal and grace period that the engine has stored. Undefined if it is gone. */
+export async function ensureStopped(engine: Engine, name: string): Promise<Inspected | undefined> {
+  const inspect = () => engine.read<Inspected>(`/containers/${name}/json`).catch(ignoring(404))
+  const found = await inspect()
+  if (found === undefined || found.State.Status === 'removing' || found.State.Dead) return undefined
+  if (!found.State.Running) return found
+  await engine.call('POST', `/containers/${name}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(304, 404))
+  return await inspect()
+}
+
+export function runOf(ending: Ending, { State: { ExitCode, StartedAt, FinishedAt } }: Inspected): Run {
+  return { ending, exitCode: ExitCode, lastedMs: Date.parse(FinishedAt) - Date.parse(StartedAt) }
+}
+
+/** The engine may stamp a run's last lines after its `FinishedAt`. */
+export async function logEndOf(engine: Engine, { Id, State, Config }: Inspected): Promise<number> {
+  let endMs = Math.max(0, Date.parse(State.FinishedAt) || 0)
+  try {
+    const query = { tail: 1, stdout: true, stderr: true, timestamps: true }
+    const log = await engine.stream('GET', `/containers/${Id}/logs`, { query, signal: AbortSignal.timeout(answerWithinMs) })
+    for await (const { at, lines } of stampedLines(Config.Tty ? terminalFrames(log) : frames(log)))
+      if (lines.length > 0) endMs = Math.max(endMs, at.getTime())
+  } catch {
+    // Some logging drivers cannot be read.
+  }
+  return endMs
+}
+
+/** A prune removes the networks of stopped containers. The new network has another id, which the container does not know. */
+export async function reconnect(
+  engine: Engine,
+  { Id, NetworkSettings }: Inspected,
+  networks: readonly Attachment[],
+): Promise<void> {
+  for (const network of networks) {
+    const joined = NetworkSettings.Networks[network.name]
+    if (network.name === defaultBridgeName || joined?.NetworkID === network.id) continue
+    if (joined !== undefined)
+      await engine.call('POST', `/networks/${network.name}/disconnect`, { body: { Container: Id, Force: true } })
+    await engine.call('POST', `/networks/${network.name}/connect`, {
+      body: { Container: Id, EndpointConfig: endpointOf(network) },
+    })
+  }
+}
+
+/**
+ * Creates the folders that the leader allows to be created now, but that had to exist when the container was created. The peer may
+ * lack the permission, so the engine does it for a container whose start then fails.
+ */
+export async function createFolders(
+  engine: Engine,
+  { HostConfig }: Inspected,
+  { node, binds = [] }: ContainerSetting,
+  task: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const Binds = binds.filter((bind) => !HostConfig.Binds?.includes(bind))
+  if (Binds.length === 0) return
+  const name = `skein-folders-${task}`
+  const body = {
+    Image: await emptyImage(engine, signal),
+    Cmd: ['/never-started'],
+    Labels: { [label.node]: node, [label.task]: task, [label.container]: name },
+    HostConfig: { Binds, NetworkMode: 'none' },
+  }
+  await engine.call('POST', '/containers/create', { query: { name }, body }).catch(ignoring(409))
+  await engine.call('POST', `/containers/${name}/start`).catch(ignoring(400, 404, 500))
+  await engine.call('DELETE', `/containers/${name}`, { query: { force: true } }).catch(ignoring(404, 409))
+}
