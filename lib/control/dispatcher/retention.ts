@@ -3,7 +3,7 @@
 import type { ResolvedServiceSpec, Service } from '../../model/spec/service.js'
 import { containerKeyOf, type RetainedSlot, type Retention } from '../../model/stacks/container-reuse.js'
 import { hasEnded } from '../../model/tasks/rollout.js'
-import { isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
+import { hasFailed, isTerminal, rank, type Task, taskId } from '../../model/tasks/task.js'
 import { hasReason } from '../../model/tasks/task-status.js'
 import { chosenReplicas } from '../../model/traffic/handover.js'
 import { slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
@@ -60,7 +60,8 @@ function retainedSlot(view: View, service: Service, slot: number): RetainedSlot 
 }
 
 function hasRun(task: Task): boolean {
-  return rank(task.observed) >= rank('running') && task.observed !== 'rejected' && !hasReason(task, 'never-started')
+  const hasFailedToStart = hasFailed(task) && task.exitCode === undefined
+  return rank(task.observed) >= rank('running') && !hasFailedToStart && !hasReason(task, 'never-started')
 }
 
 /** The new container needs one of the restart attempts. */

@@ -55,8 +55,7 @@ const keys = new WeakMap<ResolvedServiceSpec, string | undefined>()
  */
 export function containerKeyOf(spec: ResolvedServiceSpec): string | undefined {
   if (modeOfService(spec) !== 'compose') return undefined
-  if (!keys.has(spec))
-    keys.set(spec, isReusable(spec) ? digestOf(JSON.stringify(fixedPartOf(spec), withSortedKeys), 16) : undefined)
+  if (!keys.has(spec)) keys.set(spec, isReusable(spec) ? digestOf(JSON.stringify(fixedPartOf(spec), canonical), 16) : undefined)
   return keys.get(spec)
 }
 
@@ -88,4 +87,9 @@ function fixedPartOf(spec: ResolvedServiceSpec): object {
     configs: task.configs.map(({ id: _, ...file }) => file),
     mounts: task.mounts?.map((mount) => (mount.type === 'files' && mount.copy ? { ...mount, digest: undefined } : mount)),
   }
+}
+
+/** An unset field is missing, undefined or null, depending on whether its spec came from this process or from the disk. */
+function canonical(key: string, value: unknown): unknown {
+  return withSortedKeys(key, value ?? undefined)
 }

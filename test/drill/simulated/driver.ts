@@ -13,6 +13,7 @@ import type { EngineStore, EngineStoreHost } from '../../../lib/runtime/drivers/
 import { type Container, isRunning } from './engine.js'
 import { engineStoreOf } from './engine-store.js'
 import type { Host } from './host.js'
+import { Layers } from './layers.js'
 import type { Site } from './site.js'
 import { chooseSlotVolume, dropSuperseded, slotCallsOf } from './slot-volumes.js'
 import { dataCallsOf, type TransferParts } from './transfers.js'
@@ -29,6 +30,7 @@ export class PretendedDriver implements RuntimeDriver {
   readonly #clock: Clock
   readonly #leader: EngineStoreHost
   readonly #isOld: boolean
+  readonly #layers: Layers
   /** The tasks whose containers are wanted. Any other container of this node is a leftover. */
   readonly #tasks = new Set<string>()
   /** The leader records the slots' volumes, so the node deletes none of them. */
@@ -41,6 +43,7 @@ export class PretendedDriver implements RuntimeDriver {
     this.#host = host
     this.#clock = clock
     this.#leader = leader
+    this.#layers = new Layers(host.engine, leader.node)
     this.#isOld = host.release === 'previous'
     const fetchImage: TransferParts['fetchImage'] = ({ spec, withVolumes }, signal) =>
       this.#pull(spec.image ?? '', signal).then(
@@ -68,6 +71,10 @@ export class PretendedDriver implements RuntimeDriver {
         known = this.status().trouble
       }),
     )
+  }
+
+  retain(...list: Parameters<Layers['retain']>): void {
+    this.#layers.retain(...list)
   }
 
   status(): DriverStatus {
@@ -122,6 +129,7 @@ export class PretendedDriver implements RuntimeDriver {
   async recover(tasks: readonly Assigned[]): Promise<ReadonlyMap<string, Unit>> {
     const found = this.#host.engine.isUp ? this.#own() : []
     const started = found.filter(({ task, state }) => state !== 'created' && tasks.some(({ id }) => id === task))
+    for (const container of started) this.#layers.claim(container)
     const units = new Map(started.map((container) => [container.task, this.#unit(container)]))
     this.#sweep()
     return units
@@ -167,9 +175,11 @@ export class PretendedDriver implements RuntimeDriver {
     return unitOf(engine, container, this.#clock, {
       awaitPredecessors: async (signal) => {
         while (container.source !== undefined && this.#own().some(isInTheWay)) await pauseOrThrow(this.#clock, 250, signal)
+        while (!this.#layers.claim(container)) await pauseOrThrow(this.#clock, 250, signal)
       },
       release: () => {
         this.#tasks.delete(container.task)
+        this.#layers.release(container)
         this.#sweep()
         if (engine.isUp && !this.#isRecorded) dropSuperseded(engine, container)
       },

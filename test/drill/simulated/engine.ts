@@ -1,5 +1,6 @@
 /** A pretended container engine with its images and data. It outlives the peer, and the judge looks at it. */
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
+import type { ContainerRecord } from '../../../lib/runtime/drivers/docker/reuse/records.js'
 import type { HostName } from '../steps.js'
 import type { Program } from './programs.js'
 import type { Site } from './site.js'
@@ -29,6 +30,8 @@ export interface Container {
   /** The volume's name, or the path. */
   readonly source: string | undefined
   state: 'created' | 'starting' | 'healthy' | 'stopping' | 'exited'
+  /** Names its writable layer, from its start on. A container that is started again has that of its first task. */
+  layer?: string
   /** The command `ready` fails in it. */
   isUnready?: boolean
   /** The container serves, but its engine starts no command in it. */
@@ -50,6 +53,8 @@ export class Engine {
   readonly data = new Map<string, Data>()
   readonly #world: Site
   readonly #observers = new Set<() => void>()
+  /** The node's records of the layers that outlast their tasks. */
+  retained: readonly ContainerRecord[] = []
   isUp = true
   /** The containers run on, but the engine answers no ping, starts no command in them and reports no exit. */
   isFrozen = false

@@ -11,6 +11,7 @@ export const composeMode = {
   'stack-move': { verbs: ['stacks.move'], shape: 'start-first', play: playMove },
   'compose-down': { verbs: ['stacks.down'], shape: 'start-first', play: playDown },
   'partial-deploy': { verbs: ['releases.begin'], shape: 'start-first', play: playPartial },
+  'container-reuse': { verbs: ['services.discardContainers'], shape: 'start-first', play: playReuse },
 } satisfies Record<string, Operation>
 
 async function filesOf(stack: string, port: number, edition: number, others = {}) {
@@ -105,6 +106,27 @@ async function playPartial(world: World, meanwhile: Meanwhile): Promise<void> {
   const { services } = await operator.insist(() => cluster.stacks.get(stack))
   const found = services.map(({ spec }) => /v\d/.exec(spec.task.image ?? '')?.[0]).join()
   if (found !== 'v1,v2') judge.finds({ promise: 'settings', text: `db and web of ${stack} have ${found}` })
+  await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
+}
+
+/** A container's own files outlast a restart and a stop, but not `--force-recreate`. */
+async function playReuse(world: World, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = world
+  const { stack, port, home } = await begin(world)
+  const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
+  const layers = () => world.host(home).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
+  const first = layers().join()
+  const give = async (words: string, command: () => Promise<unknown>, isKept: boolean): Promise<void> => {
+    world.tell(`$ compose ${words}, of ${stack}`)
+    await operator.insist(command, stack)
+    if (layers().length !== 1 || (layers().join() === first) !== isKept)
+      judge.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${words}` })
+  }
+  await Promise.all([give('restart', () => cluster.stacks.restart(stack), true), meanwhile()])
+  await give('stop', () => cluster.stacks.stop(stack), true)
+  await give('start', () => cluster.stacks.start(stack), true)
+  const files = await filesOf(stack, port, 1)
+  await give('up --force-recreate', () => cluster.stacks.deploy(files, { recreate: true }), false)
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 

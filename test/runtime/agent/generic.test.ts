@@ -2,6 +2,7 @@ import t from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { declaredIds } from '../../../lib/model/nodes/generic.js'
 import type { AssignedTask } from '../../../lib/protocol/contract/peers/session.js'
+import { GenericPool } from '../../../lib/runtime/agent/generic-pool.js'
 import { createBody } from '../../../lib/runtime/drivers/docker/create-body.js'
 import type { Assigned } from '../../../lib/runtime/drivers/driver.js'
 import { bench } from './bench.js'
@@ -55,4 +56,11 @@ t.test('a container gets its GPUs as device requests', async (t) => {
 t.test('a node declares counts or ids, and nothing else', async (t) => {
   t.same(declaredIds({ gpu: 2, constructor: ['a'] }, 'o'), { gpu: ['0', '1'], constructor: ['a'] })
   for (const gpu of [0, 1.5, 1_001, 'all', [], ['a', 'a'], ['a,b']]) t.throws(() => declaredIds({ gpu }, 'o'), /^o\.gpu/)
+})
+
+t.test('a reused container gets its ids again, unless another slot has them', async (t) => {
+  const pool = new GenericPool({ gpu: ['x', 'y'] }, () => ({ gpu: ['y'] }))
+  const claim = async (slot: number, generation: number) =>
+    await pool.claim({ ...needing(`web.${slot}.${generation}`, 1), service: 'web', slot }, new AbortController().signal)
+  t.strictSame([await claim(1, 1), await claim(1, 2), await claim(2, 1)], [{ gpu: ['y'] }, { gpu: ['y'] }, { gpu: ['x'] }])
 })

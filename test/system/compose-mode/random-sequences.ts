@@ -1,7 +1,7 @@
 /** Seeded sequences of commands, changes and outages, under `skein compose` and Docker Compose. */
 import t from 'tap'
 import { pick, seededRandom } from '../../../lib/base/random.js'
-import { editSecrets, prune, shopWithSite, timeout, twins } from './shop.js'
+import { editSecrets, prune, pruneNetworks, shopWithSite, timeout, twins } from './shop.js'
 
 const commands = [
   ...['', ' db', ' web', ' worker', ' --no-deps web', ' --build', ' --pull always', ' --force-recreate db'].map(
@@ -13,7 +13,7 @@ const commands = [
 
 const events = [
   ...Object.values(twins.outages),
-  ...['crash db', 'crash site', editSecrets, 'docker network prune -f'],
+  ...['crash db', 'crash site', editSecrets, pruneNetworks],
   // After a prune, only `up` brings a service back under Compose. skein's `start` and `restart` do so too.
   `${prune} && compose up -d`,
 ]

@@ -1,7 +1,7 @@
 /** The same commands under `skein compose` and Docker Compose give the same exit codes, containers, images and data. */
 import t from 'tap'
 import { importImage, postgresImage, withoutPostgres } from '../../support/databases.js'
-import { editSecrets, prune, shopOf, shopWithSite, timeout, twins } from './shop.js'
+import { editSecrets, prune, pruneNetworks, shopOf, shopWithSite, timeout, twins } from './shop.js'
 
 const { registry, publisher, push, outages } = twins
 
@@ -14,7 +14,7 @@ t.test('a container lasts until it is recreated or pruned', { timeout }, async (
     editSecrets,
     ...Object.values(outages),
     'compose stop',
-    'docker network prune -f',
+    pruneNetworks,
     'compose start',
     ['compose exec -T web wget -qO- site:8080/edition', 'base'],
     'compose stop db worker',

@@ -38,6 +38,8 @@ const site = {
 }
 
 export const prune = 'docker system prune -f'
+/** Compose cannot start a container whose network was pruned, so only skein's side is pruned. */
+export const pruneNetworks = 'if type skein >/dev/null; then docker network prune -f; fi'
 /** Compose sees these edits at once, and skein with the next `up`. */
 export const editSecrets = 'echo more | tee -a password settings; compose up -d site'
 

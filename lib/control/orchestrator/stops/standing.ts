@@ -2,10 +2,11 @@
 
 import { isFailing, isUnready } from '../../../model/spec/health.js'
 import type { ResolvedServiceSpec, Service } from '../../../model/spec/service.js'
+import { modeOfService } from '../../../model/stacks/stack-mode.js'
 import { openCanaryOf } from '../../../model/tasks/canary.js'
 import { awaitsReport, type Reports } from '../../../model/tasks/reports.js'
 import { hasEnded, restoresGood, trialFromMs } from '../../../model/tasks/rollout.js'
-import { type Task, taskId } from '../../../model/tasks/task.js'
+import { parseTaskId, type Task, taskId } from '../../../model/tasks/task.js'
 import type { View } from '../../../protocol/store/index.js'
 import { cutOffNodesOf } from '../../../protocol/store/nouns/routed/tunnels.js'
 import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
@@ -155,9 +156,19 @@ export class Standings {
   }
 }
 
-function oldestJobsOf({ leases, queues }: View, service: string): ReadonlyMap<string, number> {
+function oldestJobsOf(view: View, service: string): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>()
-  for (const { id, task = '' } of leases.ofService(service))
-    for (const { atMs } of queues.heldBy(id)) oldest.set(task, Math.min(atMs, oldest.get(task) ?? atMs))
+  for (const lease of view.leases.ofService(service)) {
+    const task = presentTaskOf(view, lease.task ?? '')
+    for (const { atMs } of view.queues.heldBy(lease.id)) oldest.set(task, Math.min(atMs, oldest.get(task) ?? atMs))
+  }
   return oldest
+}
+
+/** A container that Compose mode starts again keeps the id of its first task in SKEIN_TASK. */
+function presentTaskOf(view: View, named: string): string {
+  const { service = '', slot = 0 } = parseTaskId(named) ?? {}
+  if (modeOfService(view.service(service)?.spec ?? {}) !== 'compose' || view.taskById(named)?.observed === 'running') return named
+  const running = [...view.tasksOfSlot(service, slot)].find(({ observed }) => observed === 'running')
+  return running === undefined ? named : taskId(running)
 }

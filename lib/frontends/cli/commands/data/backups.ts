@@ -4,6 +4,7 @@ import { s3From, scheduleDefaults } from '../../../../model/data/off-site.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { invalidOption } from '../../../../model/options.js'
+import { modeLabels } from '../../../../model/stacks/stack-mode.js'
 import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import type { BackupPlan, BackupRun, BackupTarget, LeftOut, StoredRun } from '../../../../protocol/contract/data/off-site.js'
 import { type Act, addSharedOptions, formatOption } from '../../command.js'
@@ -75,6 +76,7 @@ export async function backUpTo(session: Session, url: string, flags: { readonly 
     },
   })
   for (const line of lackLines(run)) if (!named.includes(line)) output.say(line)
+  await sayOfContainerFiles(session)
   output.value(run, `✔ ${runText(run)}. Store the passphrase separately: you cannot restore the backup without it`, run.name)
   if (!output.options.quiet) for (const line of retentionLines(run, session.world.clock.wallMs())) output.say(line)
   return exitCodes.done
@@ -190,6 +192,13 @@ async function verify(session: Session, url: string, flags: { readonly run?: str
 
 export function targetAt({ env }: Session['world'], url: string): BackupTarget {
   return { url, s3: s3From(env) }
+}
+
+/** The backup is stored by now, so a failed look-up must not fail the command. */
+async function sayOfContainerFiles(session: Session): Promise<void> {
+  const { services } = await session.cluster()
+  const found = await services.list({ labels: { [modeLabels.mode]: 'compose' } }, session.call).catch(() => undefined)
+  if (found?.items.length) session.output.say("a backup omits the containers' files outside volumes and mounted folders")
 }
 
 function planLines({ pauses, leftOut, skipped = [] }: BackupPlan): readonly string[] {

@@ -20,6 +20,7 @@ export async function moveStack(session: Session, name: string, { to, force = fa
     return await stacks.move(name, to, { ...session.call, force, wait: !detach, onProgress, onWarning })
   }
   const move = await run()
+  if (move.from !== move.to) session.output.say(`${name} gets new containers on ${move.to}; files outside volumes do not move`)
   const moved = [...(move.transfer?.volumes ?? []), ...move.files]
   const way = `from ${move.from} to ${move.to}${moved.length > 0 ? `, with ${moved.join(', ')}` : ''}`
   const text =

@@ -1,0 +1,75 @@
+import t from 'tap'
+import { retentionOf } from '../../../lib/control/dispatcher/retention.js'
+import { newContainerNotes } from '../../../lib/features/stacks/mode/new-containers.js'
+import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
+import type { Service, ServiceSpec } from '../../../lib/model/spec/service.js'
+import type { View } from '../../../lib/protocol/store/view.js'
+
+const specOf = (version: number, task = {}, more = {}): ServiceSpec => ({
+  name: 'db',
+  labels: { 'skein.stack.mode': 'compose' },
+  task: { image: `redis:${version}`, ...task },
+  ...more,
+})
+
+/** The service is at version 2, and each version has its own image. */
+function retentionWith(service: object, given: readonly object[]) {
+  const running = { service: 'db', slot: 1, specVersion: 2, node: 'a', desired: 'running', observed: 'running', message: '' }
+  const tasks = given.map((task, at) => ({ ...running, generation: at + 1, ...task }))
+  const view = {
+    spec: (_id: string, version: number) => resolveServiceSpec(specOf(version)).resolved,
+    routedNetwork: () => undefined,
+    tasksOfService: () => tasks,
+    tasksOfSlot: (_id: string, slot: number) => tasks.filter((task) => task.slot === slot),
+  }
+  const record = { id: 'db', spec: specOf(2), specVersion: 2, kept: [{ specVersion: 1 }], rollout: { phase: 'completed' } }
+  return retentionOf(view as unknown as View, { ...record, ...service } as unknown as Service)
+}
+
+const stopped = { desired: 'shutdown', observed: 'shutdown', exitCode: 0 }
+
+t.test('keys and slots are retained without any task history', async (t) => {
+  for (const [name, service, tasks, keyCount, slots] of [
+    ['all earlier tasks are reaped', {}, [{ observed: 'pending', node: undefined }], 1, [1]],
+    ['no task at all', {}, [], 1, [1]],
+    ['an update may still fail', { rollout: { phase: 'updating' } }, [{}], 2, [1]],
+    ['an update is paused', { rollout: { phase: 'paused' } }, [{}], 2, [1]],
+    ['an update has succeeded', {}, [{ ...stopped, specVersion: 1 }, {}], 1, [1]],
+    ['an update has not run yet', {}, [{ ...stopped, specVersion: 1 }], 2, [1]],
+    ['scaled down', {}, [{ desired: 'remove' }, { slot: 2 }], 1, [2]],
+    ['scaled to zero', { spec: specOf(2, {}, { mode: { replicas: 0 } }) }, [], 1, []],
+    ['asleep', { autoscaled: { replicas: 0 } }, [], 1, [1]],
+  ] as const) {
+    const found = retentionWith(service, tasks)
+    t.strictSame([found?.keys.length, found?.slots.map(({ slot }) => slot)], [keyCount, slots], name)
+  }
+})
+
+t.test('a slot has moved once a task has run elsewhere', async (t) => {
+  for (const [observed, node] of [
+    ['ready', 'a'],
+    ['rejected', 'a'],
+    ['failed', 'a'],
+    ['running', 'b'],
+  ])
+    t.equal(retentionWith({}, [stopped, { node: 'b', observed }])?.slots[0]?.lastRun?.node, node, observed)
+})
+
+t.test('a discard changes the key, and only an older service replaces a failing container', async (t) => {
+  t.notSame(retentionWith({ discards: 1 }, [{}])?.keys, retentionWith({}, [{}])?.keys)
+  t.equal(retentionWith({}, [])?.failuresMax, 3)
+  t.equal(retentionWith({ keepsFailingContainers: true }, [])?.failuresMax, undefined)
+})
+
+t.test('a deploy says when it replaces a container that Compose would keep', async (t) => {
+  const noteOn = (was: ServiceSpec, spec: ServiceSpec, o = {}) =>
+    newContainerNotes([{ current: { spec: was, running: 1 }, spec }], o)[0]?.text
+  const withSecret = (secret: string, order: string) => specOf(1, { secrets: [{ secret, target: 'pw' }] }, { update: { order } })
+  const withUpload = (digit: string) =>
+    specOf(1, { mounts: [{ type: 'files', source: './a', target: '/a', readOnly: true, digest: `sha256:${digit.repeat(64)}` }] })
+  t.equal(noteOn(specOf(1), specOf(2)), undefined)
+  t.equal(noteOn(withSecret('a', 'stop-first'), withSecret('b', 'stop-first')), undefined)
+  t.match(noteOn(withSecret('a', 'start-first'), withSecret('b', 'start-first')), /order: stop-first/)
+  t.match(noteOn(withUpload('1'), withUpload('2')), /read-only files/)
+  t.match(noteOn(specOf(2), specOf(1), { isRollback: true }), /rolled back/)
+})

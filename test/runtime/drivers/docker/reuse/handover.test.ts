@@ -1,0 +1,179 @@
+/** The handover of a container between tasks, with real records and an engine in memory. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { deferred } from '../../../../../lib/base/async/deferred.js'
+import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
+import type { Retention } from '../../../../../lib/model/stacks/container-reuse.js'
+import { stackLabel } from '../../../../../lib/model/stacks/stack-label.js'
+import { type ContainerSetting, containerName, createBody } from '../../../../../lib/runtime/drivers/docker/create-body.js'
+import type { Engine } from '../../../../../lib/runtime/drivers/docker/engine.js'
+import { RetainedContainers } from '../../../../../lib/runtime/drivers/docker/reuse/retained-containers.js'
+import type { Assigned } from '../../../../../lib/runtime/drivers/driver.js'
+
+const service = 'aaaaaaaaaaaa'
+const template = { image: 'redis', health: { reportOnly: true }, container: { labels: { [stackLabel]: 'shop' } } }
+const { task: spec } = resolveServiceSpec({ name: 'db', task: template }).resolved
+const taskOf = (n: number): Assigned => ({
+  id: `${service}.1.${n}`,
+  service,
+  slot: '1',
+  spec,
+  secrets: new Map(),
+  configs: new Map(),
+})
+const nameOf = (n: number): string => containerName(taskOf(n))
+const setting = { node: 'n', mounts: [], log: {} } as unknown as ContainerSetting
+
+/** @param wanted The tasks that are meant to run. */
+function listOf(wanted: readonly number[], more: Partial<Retention> = {}) {
+  const tasks = wanted.map((n) => ({ id: taskOf(n).id, key: more.keys?.[0] ?? 'k', createdAtMs: n, isMeantToRun: true }))
+  return { set: [{ service, keys: ['k'], slots: [{ slot: 1, tasks }], changedAtMs: 0, ...more }], drop: [] }
+}
+
+function hostOf(t: Test) {
+  const dir = t.testdir()
+  const containers = new Map<string, { Labels: object; runs: number[]; Running: boolean; ExitCode: number }>()
+  const answer = (method: string, path: string): unknown => {
+    if (path === '/volumes') return { Volumes: [] }
+    if (path === '/containers/json') return Array.from(containers, ([name, { Labels }]) => ({ Names: [`/${name}`], Labels }))
+    const [, , Id = '', action] = path.split('/')
+    const found = containers.get(Id)
+    if (found === undefined) throw Object.assign(new Error('no such container'), { statusCode: 404 })
+    if (method === 'DELETE') containers.delete(Id)
+    if (action === 'stop') found.Running = false
+    const at = new Date(found.runs.length).toISOString()
+    return { Id, Config: found, Mounts: [], State: { ...found, StartedAt: at, FinishedAt: at } }
+  }
+  /** @param step Comes before and after each request. A peer is killed by a step that never resolves. */
+  const startPeer = async (recovered: readonly number[] = [], step = async (): Promise<void> => {}) => {
+    const request = <T>(work: () => T): Promise<T> => step().then(work).finally(step)
+    const call = (method: string, path: string) => request(() => answer(method, path))
+    const engine = { call, read: (path: string) => call('GET', path), stream: async () => [] } as unknown as Engine
+    const retained = new RetainedContainers({ engine, node: 'n', dir, statusChanged() {}, copyLog: step })
+    await retained.open(recovered.map(taskOf))
+    const start = async (n: number, signal = new AbortController().signal): Promise<void> => {
+      const task = taskOf(n)
+      const name = (await retained.claim(task, setting, signal))?.Id ?? nameOf(n)
+      const { Labels } = createBody(task, { ...setting, retained: retained.ledger.keyOf(task) })
+      const container = containers.get(name) ?? { Labels, runs: [], Running: false, ExitCode: 0 }
+      containers.set(name, container)
+      await retained.beforeStart(task, [])
+      if (container.Running) t.fail('two tasks have one container')
+      await request(() => Object.assign(container, { Running: true, runs: [...container.runs, n] }))
+    }
+    const exit = async (n: number, ExitCode = 0): Promise<void> => {
+      for (const each of containers.values()) if (each.runs.at(-1) === n) Object.assign(each, { Running: false, ExitCode })
+      await retained.release(taskOf(n).id, 'exited')
+    }
+    const run = (n: number, more?: Partial<Retention>): Promise<void> => {
+      retained.retain(listOf([n], more), 'incremental')
+      return start(n)
+    }
+    return { retained, start, exit, run }
+  }
+  return { dir, containers, startPeer, runs: () => Array.from(containers.values(), ({ runs }) => runs) }
+}
+
+t.test('a peer that is killed at any step of a handover keeps the container, and gives it to one task', async (t) => {
+  let isWhole = false
+  for (let steps = 0; !isWhole; steps++)
+    await t.test(`after ${steps} steps`, async (t) => {
+      const [host, killed] = [hostOf(t), deferred<boolean>()]
+      let left = Number.POSITIVE_INFINITY
+      const first = await host.startPeer([], async () => {
+        if (left-- <= 0) await new Promise(() => killed.resolve(false))
+      })
+      await first.run(1)
+      left = steps
+      isWhole = await Promise.race([killed.promise, first.exit(1).then(() => first.run(2).then(() => true))])
+      const [before = []] = host.runs()
+      const { retained, run } = await host.startPeer([1, 2])
+      const [old, next] = await Promise.all([1, 2].map((n) => retained.findStarted(taskOf(n))))
+      t.equal(next !== undefined, before.includes(2), 'the new task is recovered only if it has started')
+      t.notOk(old && next)
+      t.strictSame(await retained.listOthers(), [])
+      await run(3)
+      await retained.sweep()
+      t.strictSame([host.runs(), retained.ledger.setAside()], [[[...before, 3]], []])
+    })
+})
+
+t.test('a task waits for its predecessor, and neither a cancelled nor a reaped task touches the container', async (t) => {
+  const [host, cancel] = [hostOf(t), new AbortController()]
+  const { retained, run, start, exit } = await host.startPeer()
+  await run(1)
+  retained.retain(listOf([2, 3]), 'incremental')
+  const [cancelled, waiting] = [start(2, cancel.signal), start(3)]
+  cancel.abort()
+  await t.rejects(cancelled)
+  await retained.release(taskOf(2).id, 'cancelled')
+  t.match(host.containers.get(nameOf(1)), { Running: true, runs: { length: 1 } })
+  await Promise.all([exit(1), waiting])
+  await retained.release(taskOf(1).id, 'stopped')
+  t.match([...host.containers.values()], [{ Running: true, runs: [1, 3] }])
+})
+
+for (const [ends, stays] of [
+  [1, 2],
+  [2, 1],
+] as const)
+  t.test(`after a start-first restart in which task ${ends} ends, the other container stays`, async (t) => {
+    const host = hostOf(t)
+    const { retained, run, start, exit } = await host.startPeer()
+    await run(1)
+    retained.retain(listOf([1, 2]), 'incremental')
+    await start(2)
+    await exit(ends)
+    await exit(stays)
+    await run(3)
+    t.strictSame(host.runs(), [[stays, 3]])
+  })
+
+t.test('labels rebuild damaged records', async (t) => {
+  const host = hostOf(t)
+  const { run, exit } = await host.startPeer()
+  await run(1)
+  await exit(1)
+  await run(2)
+  writeFileSync(join(host.dir, 'containers.json'), '[{')
+  await (await host.startPeer([2])).run(3)
+  t.strictSame(host.runs(), [[1, 2, 3]])
+})
+
+for (const hasKey of [true, false])
+  t.test(`a container without a record stays until the first list, which ${hasKey ? 'has' : 'lacks'} its key`, async (t) => {
+    const host = hostOf(t)
+    await (await host.startPeer()).start(1)
+    const { retained } = await host.startPeer([1])
+    t.strictSame(await retained.listOthers(), [])
+    await retained.sweep()
+    t.equal(host.containers.size, 1)
+    retained.retain(listOf(hasKey ? [1] : []), 'complete')
+    await retained.sweep()
+    await (await host.startPeer()).run(2)
+    t.strictSame(host.runs(), [hasKey ? [1, 2] : [2]])
+  })
+
+t.test('a container that a restored manager does not know is stopped and reported', async (t) => {
+  const host = hostOf(t)
+  await (await host.startPeer()).run(1)
+  const { retained } = await host.startPeer()
+  retained.retain(listOf([], { keys: ['older'] }), 'complete')
+  retained.retain(listOf([], { keys: ['newer'], changedAtMs: 99 }), 'incremental')
+  await retained.sweep()
+  t.match([host.containers.get(nameOf(1)), retained.ledger.setAside()], [{ Running: false }, [{ reason: 'unknown' }]])
+  host.containers.clear()
+  await retained.sweep()
+  t.strictSame(retained.ledger.all, [])
+})
+
+t.test('an older service that always fails sets only its first container aside', async (t) => {
+  const host = hostOf(t)
+  const { retained, run, exit } = await host.startPeer()
+  for (let n = 1; n <= 10; n++) await run(n, { failuresMax: 3 }).then(() => exit(n, 1))
+  t.strictSame(host.runs(), [[1, 2, 3], [10]])
+  retained.retain({ set: [], drop: [service] }, 'incremental')
+  await retained.sweep()
+  t.strictSame([host.runs(), retained.ledger.all], [[], []])
+})

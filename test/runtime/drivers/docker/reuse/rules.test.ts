@@ -1,0 +1,100 @@
+import t from 'tap'
+import { resolveServiceSpec } from '../../../../../lib/model/spec/resolve-service.js'
+import { resolvedTaskFields } from '../../../../../lib/model/spec/resolved-fields.js'
+import type { ServiceSpec } from '../../../../../lib/model/spec/service.js'
+import type { Facts } from '../../../../../lib/model/spec/spec-field.js'
+import { containerKeyOf, type Retention, reuseLabel } from '../../../../../lib/model/stacks/container-reuse.js'
+import type { ContainerRecord } from '../../../../../lib/runtime/drivers/docker/reuse/records.js'
+import { historyAfter, noRuns, type Run, startOf, verdictOn } from '../../../../../lib/runtime/drivers/docker/reuse/rules.js'
+
+const service = 'aaaaaaaaaaaa'
+const record: ContainerRecord = { name: 'db', service, slot: 1, key: 'k', task: `${service}.1.5`, taskAtMs: 100 }
+
+t.test('the key changes only with what a container cannot change', async (t) => {
+  const labels = { 'skein.stack.mode': 'compose' }
+  const upload = (digit: string, more: object) => ({
+    mounts: [{ type: 'files', source: './a', target: '/a', digest: `sha256:${digit.repeat(64)}`, ...more }],
+  })
+  const base = { image: 'redis', env: { A: '1', B: '2' }, secrets: [{ secret: 'pw', target: 'pw' }] }
+  const keyOf = (task: object, more = {}) =>
+    containerKeyOf(resolveServiceSpec({ name: 'db', labels, task: { ...base, ...task }, ...more } as ServiceSpec).resolved)
+  const key = keyOf({})
+  t.equal(key, '1a8bc7fb4e537b60', 'every release computes this key; another one would erase all containers')
+  t.equal(keyOf({ env: { B: '2', A: '1' }, secrets: [{ secret: 'pw-2', target: 'pw' }] }), key)
+  t.equal(keyOf({}, { mode: { replicas: 3 }, restart: { when: 'none' }, labels: { ...labels, a: 'b' } }), key)
+  t.equal(keyOf({}, { mode: { job: { completions: 1 } } }), key)
+  t.equal(keyOf(upload('1', { copy: 'shop/a' })), keyOf(upload('2', { copy: 'shop/a' })))
+  t.not(keyOf(upload('1', { readOnly: true })), keyOf(upload('2', { readOnly: true })))
+  for (const task of [{ image: 'valkey' }, { env: {} }, { secrets: ['other'] }]) t.not(keyOf(task), key)
+  for (const task of [{ env: { ID: '{{.Task.ID}}' } }, { selfFenceAfterMs: 30_000 }]) t.equal(keyOf(task), undefined)
+  for (const more of [
+    { labels: {} },
+    { labels: { ...labels, [reuseLabel]: 'false' } },
+    { labels: { ...labels, 'skein.one-off': '' } },
+    { mode: { job: { completions: 1 }, schedule: { cron: '* * * * *' } } },
+  ])
+    t.equal(keyOf({}, more), undefined)
+})
+
+t.test('every field of the key replaces tasks, so the key of a running container never changes', async (t) => {
+  const changesOf = (rows: Readonly<Record<string, Facts>>): readonly string[] =>
+    Object.values(rows).flatMap(({ change, fields = {} }) => [change, ...changesOf(fields)])
+  t.strictSame([...new Set(changesOf(resolvedTaskFields))], ['replace'])
+})
+
+t.test('a container is removed only on evidence', async (t) => {
+  const listed: Retention = { service, keys: ['k'], slots: [{ slot: 1, tasks: [] }], changedAtMs: 50 }
+  const ran = (node: string, generation: number) => ({ slots: [{ slot: 1, tasks: [], lastRun: { node, generation } }] })
+  for (const [name, change, isFirst, verdict] of [
+    ['listed', {}, true, 'keep'],
+    ['updated', { keys: ['new'] }, false, 'remove'],
+    ['scaled down', { slots: [] }, false, 'remove'],
+    ['updated while the node was away', { keys: ['new'], changedAtMs: 200 }, true, 'remove'],
+    ['a restored manager has an older key', { keys: ['old'] }, true, 'unknown'],
+    ['a restored manager has fewer slots', { slots: [] }, true, 'unknown'],
+    ['a restored manager lacks the service', undefined, true, 'unknown'],
+    ['moved away', ran('other', 6), true, 'remove'],
+    ['moved here', ran('other', 4), false, 'keep'],
+    ['a later start has failed here', ran('here', 6), false, 'keep'],
+  ] as const)
+    t.equal(
+      verdictOn(record, { retention: change && { ...listed, ...change }, isDropped: false, isFirst }, 'here'),
+      verdict,
+      name,
+    )
+  const aside = { ...record, setAside: { reason: 'failing', atMs: 0 } } as const
+  t.equal(verdictOn(aside, { retention: { ...listed, keys: [] }, isDropped: false, isFirst: false }, 'here'), 'keep')
+  t.equal(verdictOn(aside, { retention: undefined, isDropped: true, isFirst: true }, 'here'), 'remove')
+})
+
+t.test('only short runs that end by themselves count as failures', async (t) => {
+  const exit = (exitCode: number, lastedMs = 100): Run => ({ ending: 'exited', exitCode, lastedMs })
+  const table: readonly [string, Run[], number][] = [
+    ['a stale PID file', [exit(137), exit(1), exit(1)], 2],
+    ['the same, with exit code 0', [exit(137), exit(0), exit(0)], 2],
+    ['killed again and again', [exit(137), exit(137), exit(143)], 0],
+    ['a job', [exit(0), exit(0)], 0],
+    ['a crash after an hour', [exit(1), exit(1, 3_600_000)], 0],
+    ['a stop', [exit(1), { ...exit(1), ending: 'stopped' }], 0],
+    ['a cancelled task', [exit(1), { ...exit(1), ending: 'cancelled' }], 1],
+    ['a failed start', [{ ...exit(0), ending: 'refused' }], 1],
+  ]
+  for (const [name, runs, failures] of table) t.equal(runs.reduce(historyAfter, noRuns).failures, failures, name)
+})
+
+t.test('a container that may hold data is never discarded at a start', async (t) => {
+  const facts = { volumes: ['a'], wantedVolumes: ['a'], wantedIds: undefined, failuresMax: undefined, hasSetAside: false }
+  const failed = (failures: number, hasWorked: boolean) => ({ history: { ...noRuns, failures, hasWorked } })
+  for (const [own, given, start] of [
+    [{}, {}, 'reuse'],
+    [{}, { volumes: undefined }, 'missing'],
+    [{}, { wantedVolumes: ['b'] }, 'changed'],
+    [{ genericIds: { gpu: ['0'] } }, { wantedIds: { gpu: ['1'] } }, 'changed'],
+    [failed(99, true), {}, 'reuse'],
+    [failed(2, true), { failuresMax: 3 }, 'reuse'],
+    [failed(3, false), { failuresMax: 3 }, 'failing'],
+    [failed(3, true), { failuresMax: 3, hasSetAside: true }, 'failing'],
+    [failed(3, false), { failuresMax: 3, hasSetAside: true }, 'discard'],
+  ] as const)
+    t.equal(startOf({ ...record, ...own }, { ...facts, ...given }), start, JSON.stringify([own, given]))
+})

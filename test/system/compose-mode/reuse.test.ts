@@ -1,0 +1,69 @@
+/** Container reuse on a real engine, in the cases that have no counterpart under Docker Compose. */
+import t from 'tap'
+import { eventually } from '../../support/engine.js'
+import { LabHost } from './lab-host.js'
+import { engine, projectOf, timeout, withPidFile } from './one-host.js'
+
+const host = await LabHost.start(engine)
+t.teardown(() => host.peer.end('SIGTERM'))
+
+t.test('a container outlasts its tasks, a failed update and `skein down`', { timeout }, async (t) => {
+  const app = { ...withPidFile, secrets: ['password'], volumes: ['data:/data', '/cache'] }
+  const fresh = { ...withPidFile, 'x-skein-reuse-container': false }
+  const more = { secrets: { password: { file: './password' } }, volumes: { data: {} } }
+  const { run, attempt, write, running, containers, inside } = projectOf('keep', { app, fresh }, more)
+  await run('echo old >password; skein compose up -d')
+  const [id, other] = [await running('app'), await running('fresh')]
+  t.notMatch((await run('skein compose restart')).text, /edit/)
+  t.not(await running('fresh'), other, 'a service can opt out')
+  t.strictSame((await run('skein compose logs app')).stdout.match(/\d+$/gm), ['1', '2'], 'each line belongs to one task')
+
+  await run('skein compose stop; echo new >password')
+  t.strictSame([host.secretDirs(), await containers('fresh')], [[], []])
+  t.match((await run('skein compose start app')).text, /keep_password was edited.*up -d/)
+  await run('skein compose up -d app')
+  t.equal((await inside('app', 'cat /run/secrets/password')).stdout, 'new\n')
+
+  write({ app: { ...app, command: ['false'], deploy: {} } })
+  t.match(await attempt('skein compose up -d'), { code: 1 })
+  await eventually('the failed container is gone', async () => (await containers('app')).length === 1)
+  t.equal(await running('app'), id)
+
+  await host.restartPeer(() => run('skein down'))
+  t.equal(await running('app'), id)
+  await run('skein compose stop; skein compose down -v --remove-orphans')
+  t.strictSame([await containers('app'), host.secretDirs()], [[], []])
+})
+
+t.test('a container that cannot start again is kept, and a missing one is reported', { timeout }, async (t) => {
+  const { run, attempt, running, containers, inside, crash } = projectOf('stuck', { app: withPidFile })
+  const advice = /--force-recreate.*erases all files outside volumes/
+  const ids = async () => (await containers('app')).map(({ Id }) => Id)
+  await run('skein compose up -d')
+  const first = await running('app')
+  await crash('app')
+  await eventually('the error has advice', async () => advice.test((await run('skein service ps stuck_app --format json')).text))
+  t.strictSame(await ids(), [first])
+  await run('skein compose up -d --force-recreate')
+  const second = await running('app')
+  t.not(second, first)
+
+  await inside('app', 'rm /bin/sh')
+  t.match(await attempt('skein compose restart'), { code: 1, text: advice })
+  t.strictSame(await ids(), [second])
+  await run('skein compose stop; docker container prune -f; skein compose start')
+  await eventually('the loss is listed', async () => /stuck_app has a new container/.test((await attempt('skein status')).text))
+  await run('skein compose down')
+})
+
+t.test('a start-first restart says that it replaces the container', { timeout }, async (t) => {
+  const app = { ...withPidFile, deploy: { update_config: { monitor: '100ms', order: 'start-first' } } }
+  const { run, running, containers } = projectOf('overlap', { app })
+  await run('skein compose up -d')
+  t.match((await run('skein compose restart')).text, /gets a new container.*order: stop-first/)
+  await eventually('the old container is gone', async () => (await containers('app')).length === 1)
+  const id = await running('app')
+  t.notMatch((await run('skein compose stop; skein compose restart')).text, /new container/)
+  t.equal(await running('app'), id)
+  await run('skein compose down')
+})
