@@ -60,7 +60,7 @@ These tables say what each operation does to each kind of storage. skein decides
 | retired | It is kept for [a limited time](limits.md#history-and-tools), and can be [restored](../guides/task-data.md#restore-a-retired-volume). |
 | erased | It is deleted. |
 
-A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A container's own file system is always erased.`
+A task that cannot leave its node, because of other bound data or a constraint, waits at a drain or failover. A container's own file system is erased, unless Compose mode [reuses the container](container-reuse.md).`
 
 export function fatesPage(complain) {
   const described = Object.values(sections).flatMap(Object.keys)

@@ -64,8 +64,9 @@ function hasRun(task: Task): boolean {
   return rank(task.observed) >= rank('running') && !hasFailedToStart && !hasReason(task, 'never-started')
 }
 
-/** The new container needs one of the restart attempts. */
-function failuresMaxOf({ restart: { attemptsMax, when } }: ResolvedServiceSpec): number {
-  if (when === 'none' || attemptsMax === 0) return usualFailuresMax
+/** The new container needs one of the restart attempts. Without any, the operator's next start gets it. */
+function failuresMaxOf({ mode, restart: { attemptsMax, when } }: ResolvedServiceSpec): number {
+  if (when === 'none' && mode.job === undefined) return 1
+  if (attemptsMax === 0) return usualFailuresMax
   return Math.min(usualFailuresMax, Math.max(1, attemptsMax - 1))
 }

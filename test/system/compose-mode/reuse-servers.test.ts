@@ -18,7 +18,7 @@ const skip =
   lacksRelease('0.8.0')
 
 const servers = {
-  redis: { ...quick, image: 'redis', command: '--appendonly yes --appendfsync always' },
+  redis: { ...quick, image: 'redis', working_dir: '/data', command: '--appendonly yes --appendfsync always' },
   mq: { ...quick, image: 'rabbitmq', volumes: ['queues:/var/lib/rabbitmq'], init: true },
 }
 const volumes = { volumes: { queues: {} } }

@@ -25,7 +25,7 @@ t.test('a container outlasts its tasks, a failed update and `skein down`', { tim
   t.equal((await inside('app', 'cat /run/secrets/password')).stdout, 'new\n')
 
   write({ app: { ...app, command: ['false'], deploy: {} } })
-  t.match(await attempt('skein compose up -d'), { code: 1 })
+  t.match(await attempt('skein compose up -d'), { code: 3 }, 'the update is rolled back')
   await eventually('the failed container is gone', async () => (await containers('app')).length === 1)
   t.equal(await running('app'), id)
 
@@ -49,8 +49,10 @@ t.test('a container that cannot start again is kept, and a missing one is report
   t.not(second, first)
 
   await inside('app', 'rm /bin/sh')
-  t.match(await attempt('skein compose restart'), { code: 1, text: advice })
+  t.match(await attempt('skein compose restart'), { code: 4, text: advice })
   t.strictSame(await ids(), [second])
+  await run('skein compose up -d --force-recreate')
+  t.not(await running('app'), second, 'the advice works while the rollback is paused')
   await run('skein compose stop; docker container prune -f; skein compose start')
   await eventually('the loss is listed', async () => /stuck_app has a new container/.test((await attempt('skein status')).text))
   await run('skein compose down')
