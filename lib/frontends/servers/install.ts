@@ -193,7 +193,7 @@ export async function stop({ shell, facts: { unit, dir, identity } }: Server): P
   await shell.run(`systemctl disable -q "$1"; ${down} || true; systemctl stop "$1"; ${down}`, { args: [unit.name] })
 }
 
-/** For a node whose directory is lost, so that `skein down` cannot find its containers. */
+/** `skein down` keeps the containers of Compose mode, and finds none at all if the node's directory is lost. */
 export async function removeContainers({ shell }: Server, node: string): Promise<void> {
   const script = 'docker ps -aq --filter "label=skein.node.id=$1" | xargs -r docker stop | xargs -r docker rm'
   await shell.run(script, { args: [node] })

@@ -215,5 +215,7 @@ async function cleanUp({ facts, node }: Leaver, server: Server | undefined, stay
   if (server === undefined) return
   await stop(server)
   await deleteRules(server.shell, server.facts.ufw ?? [])
+  const { docker, identity } = server.facts
+  if (purge && docker === 'running' && identity !== undefined) await removeContainers(server, identity.node)
   await uninstall(server, { purge })
 }

@@ -3,7 +3,6 @@ import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { SkeinError } from '../../base/errors.js'
-import { driverDirOf } from '../../runtime/drivers/driver-dir.js'
 import { keptProxiesOf } from '../../runtime/ingress/index.js'
 import { removeRoutesOf } from '../../runtime/routed/index.js'
 import { readIdentity, type StateDir, stateDirAt } from '../directory/state-dir.js'
@@ -44,7 +43,7 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
   const proxies = await keptProxiesOf(dir)
   try {
     const { removeKept } = await import('../../runtime/drivers/docker/host/remove-kept.js')
-    const removed = engine === undefined ? [] : await removeKept(identity.node, engine, driverDirOf(dir, 'docker'))
+    const removed = engine === undefined ? [] : await removeKept(identity.node, engine, dir)
     await removeRoutesOf(identity.node, stateDirAt(dir).tasks)
     return {
       hasStoppedPeer: byPeer !== undefined,
@@ -77,7 +76,7 @@ async function stopPeer(
   const dir = stateDirAt(path)
   const { listKept } = await import('../../runtime/drivers/docker/host/remove-kept.js')
   // The removal of what is left reports an engine that is away.
-  const containers = engine === undefined ? [] : await listKept(node, engine, driverDirOf(path, 'docker')).catch(() => [])
+  const containers = engine === undefined ? [] : await listKept(node, engine, path).catch(() => [])
   const proxies = await keptProxiesOf(path)
   proxies.leave()
   await withDownNote(dir, pid, async () => {

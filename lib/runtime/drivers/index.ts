@@ -1,7 +1,7 @@
 /**
  * drivers: what runs a task. A driver only runs; the agent decides.
  *
- * May import: base, model, files. Must never know: the cluster, sessions, why a task exists.
+ * May import: base, storage, wire, model, files. Must never know: the cluster, sessions, why a task exists.
  * @module
  */
 

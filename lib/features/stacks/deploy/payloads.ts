@@ -132,8 +132,8 @@ export async function removeOutdated(
   return removed
 }
 
-export async function holds(
-  { cluster, call }: Pick<Workflow, 'cluster' | 'call'>,
+async function holds(
+  { cluster, call }: Workflow,
   { kind, id }: { readonly kind: PayloadKind; readonly id: string },
   data: Uint8Array,
 ): Promise<boolean> {

@@ -1,16 +1,13 @@
 /** `skein compose stop`, `start` and `restart`. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { messageOf, SkeinError } from '../../../../base/errors.js'
-import { namesUsed } from '../../../../features/stacks/compose/generations.js'
-import { isOneOff } from '../../../../model/spec/one-off.js'
+import { SkeinError } from '../../../../base/errors.js'
 import { membersNamed } from '../../../../model/stacks/members.js'
 import { stackLabel } from '../../../../model/stacks/stack-label.js'
-import type { Service } from '../../../../protocol/contract/service-state.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
 import { changeServices, type StopVerb, stopVerbs } from '../stacks/stack-stop.js'
-import { loadQuietly, projectName, readProject } from './project.js'
+import { projectName, readProject } from './project.js'
 import { confirmRemote, yesOption } from './remote.js'
 
 export function addComposeStopCommands(compose: Command, act: Act): void {
@@ -58,35 +55,13 @@ async function change(
   const isEmpty = !stale && (refs.length > 0 ? names : deployed).length === 0
   if (isEmpty || (verb === 'start' && missing.length > 0)) return nothingDeployed(session, verb, stack, missing)
   if (verb === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)
-  // A start includes the dependencies of the named services.
-  else
-    await warnOfEdits(
-      session,
-      stack,
-      verb === 'start' || names.length === 0 ? items : items.filter(({ name }) => names.includes(name)),
-    )
-  return await changeServices(session, verb, stack, names)
-}
-
-/** Files that cannot be read must not prevent a restart. */
-async function warnOfEdits(session: Session, stack: string, services: readonly Service[]): Promise<void> {
-  const users = services.filter(
-    ({ spec }) => !isOneOff(spec) && [...namesUsed(spec, 'secret'), ...namesUsed(spec, 'config')].length > 0,
-  )
-  if (users.length === 0) return
-  const { editedFileWarnings } = await import('../../../../features/stacks/mode/edited-files.js')
-  const { output, call } = session
-  try {
-    const files = await loadQuietly(
-      session,
-      users.map(({ name }) => name.slice(stack.length + 1)),
-    )
-    for (const text of await editedFileWarnings({ cluster: await session.cluster(), call }, files, users)) output.warn(text)
-  } catch (error) {
-    output.warn(
-      `secrets and configs keep their content until skein compose up -d, and were not checked for edits: ${messageOf(error)}`,
-    )
+  else {
+    const { warnOfEdits } = await import('./edited-files.js')
+    // A start includes the dependencies of the named services.
+    const affected = verb === 'start' || names.length === 0 ? items : items.filter(({ name }) => names.includes(name))
+    await warnOfEdits(session, stack, affected)
   }
+  return await changeServices(session, verb, stack, names)
 }
 
 /** The files are read only for a name that the cluster does not know. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */

@@ -1,4 +1,5 @@
 import type Dockerode from 'dockerode'
+import { driverDirOf } from '../../driver-dir.js'
 import { ownContainers } from '../create-container.js'
 import { Engine, ignoring } from '../engine.js'
 import { label } from '../labels.js'
@@ -7,18 +8,20 @@ import { resolveDockerOptions } from '../options.js'
 import { PayloadFiles } from '../payload-files.js'
 import { RecordFile } from '../reuse/records.js'
 
+type Left = Dockerode.ContainerInfo & { readonly isRetained: boolean }
+
 /**
- * Stops and removes the containers that a node's peer has left, with their secrets and networks. Volumes stay, and so do the
- * containers of Compose mode. Each container gets the stop signal and grace period that the engine has stored.
- * Resolves with the names of the containers that it has stopped or removed.
- * @param dir The driver's directory.
+ * Stops and removes the containers that a node's peer has left, with their secrets and networks. Volumes stay, and the containers
+ * of Compose mode are only stopped. Each container gets the stop signal and grace period that the engine has stored.
+ * Resolves with the names of the containers that it has removed.
+ * @param dir The peer's directory.
  * @throws {SkeinError} ERR_SKEIN_UNREACHABLE
  */
 export async function removeKept(node: string, socket: string, dir: string): Promise<readonly string[]> {
   const settings = resolveDockerOptions({ socket })
   const engine = new Engine(settings.socket)
   try {
-    const own = await toEnd(engine, node, dir)
+    const own = await containersOf(engine, node, dir)
     await Promise.all(
       own.map(async ({ Id, isRetained }) => {
         await engine.call('POST', `/containers/${Id}/stop`, { timeoutMs: Number.POSITIVE_INFINITY }).catch(ignoring(304, 404))
@@ -27,25 +30,28 @@ export async function removeKept(node: string, socket: string, dir: string): Pro
     )
     await new PayloadFiles(settings.secretsDir, node).keepOnly(new Set())
     await new Networks(engine, node, settings.pools).prune()
-    return own.map(nameOf)
+    return removedNames(own)
   } finally {
     engine.close()
   }
 }
 
-/** The names of the containers that `removeKept` would end. @throws {SkeinError} ERR_SKEIN_UNREACHABLE */
+/** The names of the containers that `removeKept` would remove. @throws {SkeinError} ERR_SKEIN_UNREACHABLE */
 export async function listKept(node: string, socket: string, dir: string): Promise<readonly string[]> {
   const engine = new Engine(resolveDockerOptions({ socket }).socket)
-  return (await toEnd(engine, node, dir).finally(() => engine.close())).map(nameOf)
+  return removedNames(await containersOf(engine, node, dir).finally(() => engine.close()))
 }
 
-async function toEnd(engine: Engine, node: string, dir: string) {
-  const records = await new RecordFile(dir).read()
+async function containersOf(engine: Engine, node: string, dir: string): Promise<readonly Left[]> {
+  const records = await new RecordFile(driverDirOf(dir, 'docker')).read()
   const isRetained = (container: Dockerode.ContainerInfo): boolean =>
     records?.some(({ name, key, isDiscarded }) => name === nameOf(container) && key !== undefined && !isDiscarded) ??
     label.key in container.Labels
-  const own = (await ownContainers(engine, node)).map((container) => ({ ...container, isRetained: isRetained(container) }))
-  return own.filter((container) => !container.isRetained || container.State !== 'exited')
+  return (await ownContainers(engine, node)).map((container) => ({ ...container, isRetained: isRetained(container) }))
+}
+
+function removedNames(containers: readonly Left[]): readonly string[] {
+  return containers.filter(({ isRetained }) => !isRetained).map(nameOf)
 }
 
 function nameOf({ Labels }: Dockerode.ContainerInfo): string {

@@ -1,0 +1,46 @@
+/** Compose mounts the files of secrets and configs, so a restart applies an edit. In skein, only a deploy does. */
+
+import { messageOf } from '../../../../base/errors.js'
+import { generationsOf, namesUsed } from '../../../../features/stacks/compose/generations.js'
+import type { PayloadKind } from '../../../../model/data/payload.js'
+import { isOneOff } from '../../../../model/spec/one-off.js'
+import type { ServiceSpec } from '../../../../model/spec/service.js'
+import type { StackConfig } from '../../../../model/stacks/loaded-stack.js'
+import type { Service } from '../../../../protocol/contract/service-state.js'
+import type { Session } from '../../session.js'
+import { loadQuietly } from './project.js'
+
+const kinds = ['secret', 'config'] as const
+
+/** Never rejects, because files that cannot be read must not prevent a restart. */
+export async function warnOfEdits(session: Session, stack: string, services: readonly Service[]): Promise<void> {
+  const specs = services.flatMap(({ spec }) =>
+    !isOneOff(spec) && kinds.some((kind) => namesUsed(spec, kind).length > 0) ? spec : [],
+  )
+  if (specs.length === 0) return
+  try {
+    const keys = specs.map(({ name }) => name.slice(stack.length + 1))
+    const files = await loadQuietly(session, keys)
+    for (const kind of kinds) await compare(session, kind, files[`${kind}s`], specs)
+  } catch (error) {
+    const fact = 'secrets and configs keep their content until skein compose up -d'
+    session.output.warn(`${fact}, and were not checked for edits: ${messageOf(error)}`)
+  }
+}
+
+async function compare(session: Session, kind: PayloadKind, given: readonly StackConfig[], specs: readonly ServiceSpec[]) {
+  if (given.length === 0) return
+  const [cluster, { call, output }] = [await session.cluster(), session]
+  const holds = async (id: string, data: Uint8Array): Promise<boolean> =>
+    kind === 'secret'
+      ? await cluster.secrets.matches(id, data, call)
+      : Buffer.compare((await cluster.configs.get(id, call)).data, data) === 0
+  const { items } = await cluster[`${kind}s`].list({}, call)
+  for (const payload of given)
+    for (const { id, name } of generationsOf(payload, items)) {
+      const users = specs.flatMap((spec) => (namesUsed(spec, kind).includes(name) ? spec.name : []))
+      if (users.length === 0 || (await holds(id, payload.data))) continue
+      const fact = `${kind} ${payload.name} was edited, but the old content stays in ${users.join(', ')}`
+      output.warn(`${fact}; to apply the edit, run skein compose up -d`)
+    }
+}
