@@ -32,7 +32,7 @@ import { checkDeployOptions, planOptions } from './options.js'
 import { removeOutdated } from './payloads.js'
 import { diffOf, versionOf } from './plan.js'
 import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepare.js'
-import { discardContainers } from './recreate.js'
+import { discardContainers, restartQuietly } from './recreate.js'
 import { loadSource } from './source.js'
 import { sendFiles } from './stack-files.js'
 import { runOnLeader } from './submit.js'
@@ -116,7 +116,8 @@ export async function deployLoaded(
   flow.throwIfOver()
   await prepareImages(flow, given.name, { forget: [...first.unprepared] })
   if (o.allowEmpty) await acceptEmptyData(flow, prepared.idle, flow.call)
-  await discardContainers(flow, prepared.discarded)
+  if (await discardContainers(flow, prepared.discarded, prepared.starts))
+    prepared = { ...(await prepareAgain()), recreated: prepared.recreated }
   // A release that only starts services would become the target of the next rollback.
   if (prepared.starts.length > 0 && !diffOf(prepared).hasChanges && target?.isNewest !== false) {
     // A deploy retries a cancelled migration. It does so first, or the services that await it would fail at their start.
@@ -265,8 +266,7 @@ async function carryOut(
   const conflict = hasChanges && o.wait ? await release.conflict() : undefined
   if (conflict !== undefined) throw conflict
   for (const name of prepared.recreated) {
-    // A restart warns if it replaces a container, which is the purpose here.
-    record.outcomes.add(await flow.cluster.services.restart(name, { ...release.aside, onWarning: () => undefined }))
+    record.outcomes.add(await restartQuietly(flow, name, release.aside))
     record.recreated.push(name)
     if (o.wait) await record.outcomes.wait((service) => (service.name === name ? goalAfter('restart', service) : undefined))
   }

@@ -71,7 +71,7 @@ export interface PreparedDeploy extends AppliedMode {
   /** The services whose tasks are replaced although their spec does not ask for that. */
   readonly recreated: readonly string[]
   /** The services that get new containers although their spec does not ask for that. */
-  readonly discarded: readonly string[]
+  readonly discarded: readonly Service[]
   /** The services whose pulled or built image is outdated by this deploy. */
   readonly unprepared: readonly string[]
   /** The specs of the services that are stopped, or that the stack remembers as removed. */

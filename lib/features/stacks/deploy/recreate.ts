@@ -9,6 +9,7 @@ import { haveSameProgram } from '../../../model/spec/spec-change.js'
 import { carriedTemplateOf, withCarriedTemplate } from '../../../model/stacks/carried-volumes.js'
 import { containerReuseLevel, shareContainers } from '../../../model/stacks/container-reuse.js'
 import { modeOfService } from '../../../model/stacks/stack-mode.js'
+import type { Call } from '../../../protocol/contract/call.js'
 import type { StackMemory } from '../../../protocol/contract/data/stack-memory.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { PlanOptions } from '../../../protocol/contract/stacks.js'
@@ -46,17 +47,34 @@ export function toDiscard(
   specs: readonly ServiceSpec[],
   named: readonly string[],
   current: readonly Service[],
-): readonly string[] {
-  return specs.flatMap((spec) => {
-    const was = named.includes(spec.name) ? current.find(({ name }) => name === spec.name) : undefined
-    return was !== undefined && keepsContainers(was.spec, spec) ? spec.name : []
-  })
+): readonly Service[] {
+  return current.filter(
+    (was) => named.includes(was.name) && specs.some((spec) => spec.name === was.name && keepsContainers(was.spec, spec)),
+  )
 }
 
-/** Comes before the deploy waits for any service, because a service may be failing for its container's files. */
-export async function discardContainers(flow: Workflow, services: readonly string[]): Promise<void> {
-  if (services.length === 0 || levelOf(await flow.cluster.clusterStatus(flow.call)) < containerReuseLevel) return
-  for (const ref of services) await flow.calls.call('services.discardContainers', { ref }, flow.call, { name: flow.name })
+/**
+ * Comes before the deploy waits for any service, because a service may be failing for its container's files. Resolves with true if
+ * a service has got a new version.
+ */
+export async function discardContainers(
+  flow: Workflow,
+  services: readonly Service[],
+  starts: readonly Service[],
+): Promise<boolean> {
+  if (services.length === 0 || levelOf(await flow.cluster.clusterStatus(flow.call)) < containerReuseLevel) return false
+  for (const { id } of services) await flow.calls.call('services.discardContainers', { ref: id }, flow.call, { name: flow.name })
+  // The old container's failures would count against such a rollout.
+  const failing = services
+    .filter(({ id, stopped }) => !stopped || starts.some((each) => each.id === id))
+    .filter(({ rollout }) => rollout?.phase === 'paused' || rollout?.phase === 'rolling-back')
+  for (const { id } of failing) await restartQuietly(flow, id, flow.call)
+  return failing.length > 0
+}
+
+/** A restart warns if it replaces a container, which is the purpose of `recreate`. */
+export function restartQuietly({ cluster }: Workflow, service: string, call: Call): Promise<Service> {
+  return cluster.services.restart(service, { ...call, onWarning: () => undefined })
 }
 
 function keepsContainers(was: ServiceSpec, now: ServiceSpec): boolean {
