@@ -51,7 +51,7 @@ t.test('a slot has moved once a task has run elsewhere', async (t) => {
     ['rejected', 'a'],
     ['failed', 'a'],
     ['running', 'b'],
-  ])
+  ] as const)
     t.equal(retentionWith({}, [stopped, { node: 'b', observed }])?.slots[0]?.lastRun?.node, node, observed)
 })
 
