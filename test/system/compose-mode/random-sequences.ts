@@ -11,12 +11,7 @@ const commands = [
   ...['down', 'down -v', 'rm -f', 'rm -sf web', 'exec -T web true', "run --rm web sh -c 'cat /edition >>/data/run.log'"],
 ]
 
-const events = [
-  ...Object.values(twins.outages),
-  ...['crash db', 'crash site', editSecrets, pruneNetworks],
-  // After a prune, only `up` brings a service back under Compose. skein's `start` and `restart` do so too.
-  `${prune} && compose up -d`,
-]
+const events = [...Object.values(twins.outages), 'crash db', 'crash site', editSecrets, pruneNetworks, prune]
 
 /** SKEIN_TEST_SEQUENCES=101-120 plays those seeds instead. */
 export function playRandomSequences(...usual: readonly [number, number]): void {

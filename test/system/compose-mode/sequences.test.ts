@@ -20,7 +20,6 @@ t.test('a container lasts until it is recreated or pruned', { timeout }, async (
     'compose stop db worker',
     'compose up -d --force-recreate db',
     prune,
-    'compose up -d',
   ])
 })
 

@@ -37,7 +37,12 @@ const site = {
   deploy: { update_config: { monitor: '100ms', order: 'stop-first' } },
 }
 
-export const prune = 'docker system prune -f'
+/**
+ * Two differences are left out. Under Compose, only `up` brings a pruned container back, and without its anonymous volumes. skein
+ * keeps those, so both sides empty them.
+ */
+export const prune = `docker system prune -f && compose up -d && for key in db web worker; do
+  compose exec -T $key sh -c 'until [ -s /own-starts ]; do :; done; : >/cache/starts'; done`
 /** Compose cannot start a container whose network was pruned, so only skein's side is pruned. */
 export const pruneNetworks = 'if type skein >/dev/null; then docker network prune -f; fi'
 /** Compose sees these edits at once, and skein with the next `up`. */
