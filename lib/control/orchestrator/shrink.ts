@@ -47,8 +47,12 @@ export function* keptOf(context: RolloutContext, taken: readonly Place[]): Gener
   const { ranked, placedCount } = yield* inOrderOfKeeping(context, taken)
   const kept = ranked.slice(0, replicas)
   // Without its slot, a stop-first trial would begin again in the place of a good task, and on that task's data.
-  const trial = replicas > Math.max(1, context.policy.minRunning) ? ranked.find((place) => holdsTrial(context, place)) : undefined
-  if (trial !== undefined && !kept.includes(trial)) kept[replicas - 1] = trial
+  const trial = ranked.find((place) => holdsTrial(context, place))
+  if (trial !== undefined && !kept.includes(trial)) {
+    if (replicas > Math.max(1, context.policy.minRunning)) kept[replicas - 1] = trial
+    // No good task can be spared, so the service keeps one extra slot until the new version has passed or failed.
+    else if (context.trial !== undefined) kept.push(trial)
+  }
   // A slot that would go could take the place of a kept slot that turns out to fail.
   if (placedCount > replicas) {
     const provenAtMs = kept.reduce((latest, place) => Math.max(latest, provenAt(place, nowMs)), nowMs)
@@ -149,8 +153,10 @@ function worthOfSlot(worthOf: (task: Task) => number, place: Place, { view, nowM
 }
 
 function holdsTrial({ service: { rollout }, policy, standings }: RolloutContext, { occupancy, slot }: Place): boolean {
-  if (rollout?.phase !== 'updating' || policy.order !== 'stop-first' || occupancy.state !== 'filled') return false
-  const { task } = occupancy
+  if (rollout?.phase !== 'updating' || policy.order !== 'stop-first') return false
+  // A failed task keeps its slot until the rollout has counted the failure.
+  const task = occupancy.state === 'filled' ? occupancy.task : slot.tasks.at(-1)
+  if (task === undefined || (occupancy.state !== 'filled' && !hasFailed(task))) return false
   const hasReplaced = task.specVersion >= rollout.specVersion && task.node !== undefined && slot.tasks.length > 1
   return hasReplaced && standings.of(task) < standing.good
 }

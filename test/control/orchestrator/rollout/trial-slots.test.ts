@@ -12,6 +12,14 @@ t.test('the slots of a trial are stored from level 9, also for a rollout that be
   t.strictSame([world.run().rollout.phase, world.leastServing], ['completed', 1])
 })
 
+t.test('a scale-down to one replica keeps a good task until the new version has passed', async (t) => {
+  for (const command of ['hangs', 'crashes', 'v2']) {
+    const world = new World({ ...shape, replicas: 3 }, { level: 9 }).deploy(command).run(600)
+    world.deploy(command, { replicas: 1 }).run()
+    t.strictSame([world.serving, world.leastServing], [[command === 'v2' ? 'v2' : 'v1'], 1], command)
+  }
+})
+
 t.test('a version is good by what it runs, with its environment', async (t) => {
   const world = new World(shape, { level: 9 })
   world
