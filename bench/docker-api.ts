@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { silentLogger } from '../lib/base/logger.js'
 import { connect, createPeer, inlineDriver } from '../lib/index.js'
-import { apiAt } from '../test/frontends/docker-api/support.js'
+import { requestsTo } from '../test/frontends/docker-api/support.js'
 import { enterLab, eventually } from '../test/support/engine.js'
 import { cliMain } from '../test/support/engine-cli.js'
 import { atMost, machine, median, print, type Row, readArguments, rowsOrFault, skipped, toTell } from './report.js'
@@ -65,11 +65,12 @@ await eventually('all tasks run', async () =>
   (await cluster.services.list()).items.every((each) => each.running === each.desired),
 )
 const ours = [manager, await skein('docker-socket', `${dir}/docker.sock`)]
-const api = apiAt(`${dir}/docker.sock`)
+const socket = `${dir}/docker.sock`
+const request = requestsTo(socket)
 
 async function timeOf(path: string): Promise<{ readonly ms: number; readonly processor: number }> {
   const [beganMs, usedMs] = [performance.now(), processorMs(ours)]
-  const answer = await text(await api.open(`GET ${path}`))
+  const answer = await text(await request(`GET ${path}`))
   const ms = Math.round(performance.now() - beganMs)
   const addresses = new Set(answer.match(/"2[45]\d(?:\.\d+){3}/g)).size
   if (addresses !== Math.min(tasks, 4_096)) throw new Error(`${path} has ${addresses} addresses for ${tasks} tasks`)
@@ -104,7 +105,9 @@ async function waitRows(): Promise<readonly Row[]> {
   const commands = []
   for (let at = 0; at < waiters; at++) {
     await cluster.services.create({ name: `w${at}`, task, placement: { constraints: ['node.labels.no == where'] } })
-    commands.push(spawn(docker, ['-H', api.host, 'service', 'scale', `w${at}=3`], { stdio: ['ignore', 'pipe', 'inherit'] }))
+    commands.push(
+      spawn(docker, ['-H', `unix://${socket}`, 'service', 'scale', `w${at}=3`], { stdio: ['ignore', 'pipe', 'inherit'] }),
+    )
   }
   await Promise.all(commands.map(({ stdout }) => once(stdout.resume(), 'data')))
   const percent = await percentOfCore()

@@ -5,13 +5,13 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { connect, type KeyRole } from '../../../lib/index.js'
-import { departuresFrom } from '../../frontends/docker-api/schema.js'
+import { departuresFrom, needsDefinition } from '../../frontends/docker-api/schema.js'
 import { apiAt, filtered, startApi, type TestApi } from '../../frontends/docker-api/support.js'
 import { cliMain } from '../../support/engine-cli.js'
-import { eventually, freshDir, startPeer, type Teardown } from '../support.js'
+import { eventually, freshDir, startPeer } from '../support.js'
 
 t.setTimeout(180_000)
 const peer = await startPeer(t, { dir: freshDir(t), name: 'm1' })
@@ -19,14 +19,14 @@ const api = await startApi(t, peer)
 const base64 = (words: string): string => Buffer.from(words).toString('base64')
 const refusal = (status: number, message: RegExp) => ({ status, body: { message } })
 
-async function apiOf(t: Teardown, url: string): Promise<TestApi> {
+async function apiOf(t: Test, url: string): Promise<TestApi> {
   const client = await connect(url, { logger: silentLogger })
   t.teardown(() => client.stop())
   return await startApi(t, client)
 }
 
 /** The stream ends with its test. Left open, it would break when the server stops, and readline would throw that error. */
-async function eventLines(t: Teardown, query: string) {
+async function eventLines(t: Test, query: string) {
   const input = await api.open(`GET /events?${query}`)
   t.teardown(() => void input.destroy())
   return createInterface({ input })
@@ -182,7 +182,7 @@ t.test('events go from the past into the present, each once', async (t) => {
   const lines = await eventLines(t, query)
   const next = async () => {
     const event = JSON.parse((await lines.next()).value)
-    t.strictSame(departuresFrom('EventMessage', event), [])
+    if (!needsDefinition.skip) t.strictSame(departuresFrom('EventMessage', event), [])
     return [event.Type, event.Action, event.Actor.ID, event.Actor.Attributes]
   }
   t.strictSame(await next(), ['service', 'create', id, { name: 'ev' }])
@@ -260,12 +260,12 @@ t.test('the command prints its context, outlives its peer, and removes its socke
   t.teardown(() => child.kill('SIGKILL'))
   const [line] = await once(createInterface({ input: child.stdout }), 'line')
   t.equal(line, `docker context create skein --docker host=unix://${path}`)
-  const events = createInterface({ input: await apiAt(path).open(`GET /events?${filtered({ type: ['network'] })}`) })
+  const events = createInterface({ input: await apiAt(t, path).open(`GET /events?${filtered({ type: ['network'] })}`) })
   const event = once(events, 'line')
   await first.stop()
   await startPeer(t, { dir, listen: '127.0.0.1:0' })
-  await eventually('an answer', async () => (await apiAt(path).ask('GET /nodes')).status === 200)
-  t.equal((await apiAt(path).ask('POST /networks/create', { Name: 'later' })).status, 201)
+  await eventually('an answer', async () => (await apiAt(t, path).ask('GET /nodes')).status === 200)
+  t.equal((await apiAt(t, path).ask('POST /networks/create', { Name: 'later' })).status, 201)
   t.match(String(await event), /"name":"later"/)
   events.on('error', () => undefined) // the stream breaks with the server
   child.kill('SIGTERM')

@@ -238,6 +238,7 @@ t.test('no door changes a promise of a public stack file in silence', { skip }, 
 })
 
 t.test("the bodies that Docker's client was seen to send for the public files keep every promise", { skip }, async (t) => {
+  t.not(readdirSync(join(publicDir, 'oracle')).length, 0, 'there are recordings')
   for (const { file, services } of await publicStacks()) {
     const recorded = join(publicDir, 'oracle', `${relative(publicDir, file)}.creates.jsonl`)
     for (const line of existsSync(recorded) ? readFileSync(recorded, 'utf8').trim().split('\n') : []) {

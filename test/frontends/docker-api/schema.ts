@@ -42,10 +42,10 @@ let definition: Definition | undefined
 
 /**
  * Lists where an answer departs from the definition: wrong types, values outside an enum, missing and unknown fields, and a
- * status of success that the operation does not have. Empty without the definition.
+ * status of success that the operation does not have.
+ * @throws without the definition
  */
 export function departures(method: string, url: string, status: number, body: unknown): readonly string[] {
-  if (needsDefinition.skip) return []
   definition ??= parse(readFileSync(file, 'utf8'), { uniqueKeys: false }) as Definition
   if (status >= 400) return check({ $ref: '#/definitions/ErrorResponse' }, body, 'error')
   const path = url.replace(/^\/v[\d.]+/, '').replace(/\?.*/, '')
@@ -60,7 +60,6 @@ export function departures(method: string, url: string, status: number, body: un
 
 /** The same for one value, such as an `EventMessage` of a stream. */
 export function departuresFrom(name: string, value: unknown): readonly string[] {
-  if (needsDefinition.skip) return []
   definition ??= parse(readFileSync(file, 'utf8'), { uniqueKeys: false }) as Definition
   return check({ $ref: `#/definitions/${name}` }, value, name)
 }

@@ -8,7 +8,7 @@ import { connect } from 'node:net'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { deferred } from '../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { bodyBytesMax } from '../../../lib/frontends/docker-api/http/body.js'
@@ -19,7 +19,7 @@ import { SharedReads } from '../../../lib/frontends/docker-api/shared-reads.js'
 import { ManualClock } from '../../../lib/lab/testing/index.js'
 import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
 import { findEngineSocket } from '../../../lib/runtime/drivers/docker/socket.js'
-import { freshDir, type Teardown } from '../../cluster/support.js'
+import { freshDir } from '../../cluster/support.js'
 import { selfSigned } from '../../support/self-signed.js'
 import { apiAt } from './support.js'
 
@@ -30,11 +30,11 @@ const serving =
   (server: Server) =>
     answerRequests(server, world, [echo, ...routes])
 
-async function start(t: Teardown, ...routes: Route[]) {
+async function start(t: Test, ...routes: Route[]) {
   const path = join(freshDir(t), 'docker.sock')
   const listener = await listenOnSocket(path, serving(...routes))
   t.teardown(() => listener.stop())
-  return { ...apiAt(path), stop: () => listener.stop() }
+  return { ...apiAt(t, path), stop: () => listener.stop() }
 }
 
 t.test('the socket has the mode 0660, replaces only a dead socket, and leaves nothing behind', async (t) => {
@@ -48,7 +48,7 @@ t.test('the socket has the mode 0660, replaces only a dead socket, and leaves no
   spawnSync(process.execPath, ['-e', killed, path])
   t.ok(existsSync(path))
   const second = await listenOnSocket(path, serving())
-  t.equal(await text(await apiAt(path).open('POST /echo', [1])), '[1]\n')
+  t.equal(await text(await apiAt(t, path).open('POST /echo', [1])), '[1]\n')
   await second.stop()
 
   writeFileSync(path, 'mine')

@@ -3,11 +3,12 @@ import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import type { Test } from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { serveDockerApi } from '../../../lib/frontends/docker-api/index.js'
 import type { Cluster } from '../../../lib/index.js'
-import { freshDir, type Teardown } from '../../cluster/support.js'
-import { departures } from './schema.js'
+import { freshDir } from '../../cluster/support.js'
+import { departures, needsDefinition } from './schema.js'
 
 export interface Reply {
   readonly status: number
@@ -28,15 +29,15 @@ export interface TestApi {
 }
 
 /** The server stops after the test. It gives tasks no addresses, because those change the firewall of the host. */
-export async function startApi(t: Teardown, cluster: Cluster): Promise<TestApi> {
+export async function startApi(t: Test, cluster: Cluster): Promise<TestApi> {
   const path = join(freshDir(t), 'docker.sock')
   const api = await serveDockerApi(cluster, { path, node: null, logger: silentLogger })
   t.teardown(() => api.stop())
-  return apiAt(path)
+  return apiAt(t, path)
 }
 
-export function apiAt(socketPath: string): TestApi {
-  const open: TestApi['open'] = async (line, body, headers) => {
+export function requestsTo(socketPath: string): TestApi['open'] {
+  return async (line, body, headers) => {
     const [method, path] = line.split(' ')
     const sent = request({ socketPath, method, path, agent: false, headers: { 'content-type': 'application/json', ...headers } })
     sent.end(typeof body === 'string' ? body : JSON.stringify(body))
@@ -44,6 +45,11 @@ export function apiAt(socketPath: string): TestApi {
     sent.on('error', () => undefined) // the server may end a stream, or refuse a body that is still being sent
     return response
   }
+}
+
+export function apiAt(t: Test, socketPath: string): TestApi {
+  if (needsDefinition.skip) t.pass("the responses follow Docker's definition", needsDefinition)
+  const open = requestsTo(socketPath)
   const ask: TestApi['ask'] = async (line, sent, given) => {
     const response = await open(line, sent, given)
     const { statusCode: status = 0, headers } = response
@@ -51,7 +57,7 @@ export function apiAt(socketPath: string): TestApi {
     const isJson = headers['content-type'] === 'application/json' && answer !== ''
     const body: unknown = isJson ? JSON.parse(answer) : answer
     const [method = '', url = ''] = line.split(' ')
-    const found = departures(method, url, status, isJson ? body : undefined)
+    const found = needsDefinition.skip ? [] : departures(method, url, status, isJson ? body : undefined)
     if (found.length > 0) throw new Error(`${line} departs from Docker's definition: ${[...new Set(found)].join('; ')}`)
     return { status, headers, body }
   }

@@ -77,7 +77,7 @@ await Promise.all([
 ])
 const everybody = ['box1 1', ...[1, 2, 3, 4, 5, 6].map((slot) => `proc${slot} 1`)]
 const socket = await skein(edge, 'docker-socket', host, '--dir', `${dir}/edge`)
-const api = apiAt(`${dir}/docker.sock`)
+const api = apiAt(t, `${dir}/docker.sock`)
 
 async function reported(): Promise<readonly string[]> {
   const tasks: readonly { NetworksAttachments: { Addresses: string[] }[] }[] = (await api.ask('GET /tasks')).body
