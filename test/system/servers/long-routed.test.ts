@@ -6,7 +6,8 @@ import t, { type Test } from 'tap'
 import { type Servers, serversObstacle } from '../../support/servers.js'
 import { open } from './support.js'
 
-const [skip, timeout] = [serversObstacle() ?? false, 1_700_000]
+// On an emulated CPU, a boot and the peer's start take about eight minutes.
+const [skip, timeout] = [serversObstacle() ?? false, 3_500_000]
 const lacksQemu = spawnSync('qemu-system-x86_64', ['--version']).error !== undefined && 'needs qemu-system-x86 and qemu-utils'
 t.setTimeout(timeout)
 
@@ -36,7 +37,7 @@ function deploy({ home, skein }: Servers, flags: readonly string[], { s1, ...mor
   })
   const file = { name: 'pair', services: { s1: { ...serviceOn(1), ...s1 }, s2: serviceOn(2) }, ...more }
   writeFileSync(join(home, 'compose.yaml'), JSON.stringify(file))
-  return skein(['deploy', '--yes', '--timeout', '8m', ...flags])
+  return skein(['deploy', '--yes', '--timeout', '15m', ...flags])
 }
 
 async function convertWithData(t: Test, servers: Servers): Promise<void> {
@@ -59,7 +60,7 @@ async function convertWithData(t: Test, servers: Servers): Promise<void> {
 async function expectTraffic(t: Test, { on }: Servers, when: string): Promise<void> {
   for (const n of [1, 2]) {
     const call = `docker exec "$(docker ps -qf name=pair.s${n})" sh -c 'timeout 20 wget -qO- http://tasks.s${3 - n}/cgi-bin/caller && hostname -i'`
-    const script = `until ${call}; do [ $SECONDS -lt 400 ] || { wg; journalctl -u skein -n 30; exit 1; }; sleep 2; done`
+    const script = `until ${call}; do [ $SECONDS -lt 900 ] || { wg; journalctl -u skein -n 30; exit 1; }; sleep 10; done`
     t.match(await on(n, script), /^(10\.\d+\.\d+\.\d+)\n\1$/, `${when}, the other server sees the address of s${n}`)
   }
 }
