@@ -1,15 +1,45 @@
-// Compiles lib, test, bench and examples into dist/ with tsc, and bundles what is published into dist/npm/.
-// --if-stale: does nothing when every source is older than the last build (keeps `npm start` immediate).
+// Compiles lib/ into dist/lib/ and bundles what is published into dist/npm/. Then compiles the tests, benchmarks and examples.
+// --package: builds only what is published.
+// --if-stale: skips a step whose sources are all older than its last run, which keeps `npm start` immediate.
+// --test-deps: first installs the packages of test-deps/.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const stamp = join(root, 'dist', '.built')
-const projects = ['tsconfig.json', 'tsconfig.pages.json']
-const bundlers = ['bundle', 'commonjs', 'es-modules', 'few-chunks', 'pages', 'test-programs'].map((name) => `scripts/${name}.mjs`)
-const sources = ['lib', 'test', 'bench', 'examples', ...bundlers, ...projects, 'package.json']
+const root = dirname(import.meta.dirname)
+const flag = { type: 'boolean' }
+const { values: flags } = parseArgs({ options: { package: flag, 'if-stale': flag, 'test-deps': flag } })
+
+const bundlers = ['bundle', 'commonjs', 'es-modules', 'few-chunks', 'pages'].map((name) => `scripts/${name}.mjs`)
+const packageSources = ['lib', ...bundlers, 'package.json', 'tsconfig.json', 'tsconfig.lib.json', 'tsconfig.pages.json']
+const testSources = [...packageSources, 'test', 'bench', 'examples', 'scripts/test-programs.mjs', 'tsconfig.tests.json']
+
+if (flags['test-deps']) run(join(root, 'scripts', 'test-deps.mjs'))
+await step('package', packageSources, buildPackage)
+if (!flags.package) await step('tests', testSources, buildTests)
+
+async function buildPackage() {
+  compile('tsconfig.lib.json')
+  compile('tsconfig.pages.json')
+  const { bundle } = await import('./bundle.mjs')
+  await bundle(root)
+}
+
+async function buildTests() {
+  compile('tsconfig.tests.json')
+  const { bundleTestPrograms } = await import('./test-programs.mjs')
+  await bundleTestPrograms(root)
+}
+
+async function step(name, sources, build) {
+  const stamp = join(root, 'dist', `.built-${name}`)
+  if (flags['if-stale'] && sources.every((path) => newest(join(root, path)) <= newest(stamp))) return
+  const startedAt = new Date()
+  await build()
+  writeFileSync(stamp, '')
+  utimesSync(stamp, startedAt, startedAt)
+}
 
 function newest(path) {
   const stat = statSync(path, { throwIfNoEntry: false })
@@ -19,22 +49,17 @@ function newest(path) {
   return readdirSync(path).reduce((latest, name) => Math.max(latest, newest(join(path, name))), stat.mtimeMs)
 }
 
-const builtAt = statSync(stamp, { throwIfNoEntry: false })?.mtimeMs ?? 0
-const fresh = builtAt >= sources.reduce((latest, name) => Math.max(latest, newest(join(root, name))), 0)
-if (!(process.argv.includes('--if-stale') && fresh)) {
+function compile(project) {
   const tsc = join(root, 'node_modules', 'typescript-native', 'bin', 'tsc')
   if (!existsSync(tsc)) {
     console.error('build: typescript is not installed; run `npm ci` first')
     process.exit(1)
   }
-  const startedAt = new Date()
-  for (const project of projects) {
-    const { status } = spawnSync(process.execPath, [tsc, '-p', join(root, project)], { stdio: ['ignore', 2, 2] }) // stdout stays free for a benchmark's JSON
-    if (status !== 0) process.exit(status ?? 1)
-  }
-  const { bundle } = await import('./bundle.mjs')
-  const { bundleTestPrograms } = await import('./test-programs.mjs')
-  await Promise.all([bundle(root), bundleTestPrograms(root)])
-  writeFileSync(stamp, '')
-  utimesSync(stamp, startedAt, startedAt)
+  run(tsc, '-p', join(root, project))
+}
+
+/** The output goes to stderr, so that stdout stays free for a benchmark's JSON. */
+function run(...args) {
+  const { status } = spawnSync(process.execPath, args, { stdio: ['ignore', 2, 2] })
+  if (status !== 0) process.exit(status ?? 1)
 }

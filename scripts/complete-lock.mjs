@@ -1,10 +1,9 @@
 // Puts back into package-lock.json the optional packages of other platforms that npm left out because the registry at hand
-// did not have them when the lock was written. Without their entries `npm ci` refuses the whole lock. Run after `npm install`.
+// did not have them when the lock was written. Without their entries `npm ci` refuses the whole lock.
+// Run it after `npm install`, in the same directory.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 
-const file = join(dirname(dirname(fileURLToPath(import.meta.url))), 'package-lock.json')
+const file = 'package-lock.json'
 const lock = JSON.parse(readFileSync(file, 'utf8'))
 const systems = ['darwin', 'linux', 'win32', 'android', 'freebsd', 'openharmony', 'netbsd', 'openbsd', 'sunos', 'aix']
 const processors = ['arm64', 'x64', 'ia32', 'riscv64', 's390x', 'ppc64', 'loong64', 'mips64el', 'arm', 'wasm32']

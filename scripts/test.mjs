@@ -17,20 +17,19 @@ import { runTapFiles } from './test/tap-file.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 process.chdir(root)
-const bin = (name) => join(root, 'node_modules', '.bin', name)
+const tool = (name) => [process.execPath, 'scripts/test-deps.mjs', name]
 
-const lints = [
-  ['formatting and lint (biome)', bin('biome'), 'check', '.'],
-  ['lint with types (oxlint)', bin('oxlint'), '--type-aware'],
-]
-const packageChecks = [
-  ['package is well formed (publint)', bin('publint'), '--strict'],
-  ['types resolve for consumers (attw)', bin('attw'), '--pack', '.', '--no-emoji'],
+const formatting = ['formatting and lint (biome)', join(root, 'node_modules', '.bin', 'biome'), 'check', '.']
+const slowChecks = [
+  ['types of tests and benchmarks (tsc)', process.execPath, 'node_modules/typescript-native/bin/tsc', '--noEmit'],
+  ['lint with types (oxlint)', ...tool('oxlint'), '--type-aware'],
+  ['package is well formed (publint)', ...tool('publint'), '--strict'],
+  ['types resolve for consumers (attw)', ...tool('attw'), '--pack', '.', '--no-emoji'],
   ['docs/reference says what the types say', process.execPath, 'scripts/reference.mjs', '--check'],
-  ['no unused files, exports or dependencies (knip)', bin('knip')],
+  ['no unused files, exports or dependencies (knip)', ...tool('knip')],
 ]
-const spelling = ['spelling (cspell)', bin('cspell'), '--no-progress']
-const checksOf = { main: lints, quick: lints, process: packageChecks, prose: [spelling] }
+const spelling = ['spelling (cspell)', ...tool('cspell'), '--no-progress']
+const checksOf = { main: [formatting], quick: [formatting], process: slowChecks, prose: [spelling] }
 
 /** Every run updates the local record. The committed record serves a fresh clone. */
 const records = { committed: join('scripts', 'test', 'record.tsv'), local: join('.tap', 'record.tsv') }
@@ -62,7 +61,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     await endAllContained()
   })
 }
-if (await check('types check and the build is made', process.execPath, 'scripts/build.mjs', '--if-stale')) await runTests()
+const buildFlags = ['--if-stale', ...(plan.names.every((name) => isInSuite('main', name)) ? [] : ['--test-deps'])]
+if (await check('build', process.execPath, 'scripts/build.mjs', ...buildFlags)) await runTests()
 else progress.say('tests not run: the build failed')
 progress.end()
 for (const reason of new Set(skips)) progress.say(`skipped ${skips.filter((each) => each === reason).length}: ${reason}`)
@@ -97,12 +97,12 @@ async function runTests() {
     ]),
   ]
   const last = testJobs(names.filter(isSolitary), { engine: otherEngine })
-  progress.total = progress.seconds.size + jobs.length + last.length
+  progress.files.total = names.length + again.length + plan.node.length * portable.length
   await runTogether(jobs, processors, ending.signal)
   for (const job of last) if (!ending.signal.aborted) await job.run()
   record.write(records.local, allNames)
   if (plan.record) record.write(records.committed, allNames)
-  progress.say(`${names.length} test files in ${progress.elapsed}; the dearest, in seconds:\n${record.dearest()}`)
+  progress.say(`${names.length} test files in ${progress.elapsed}; the slowest, in seconds:\n${record.dearest()}`)
 }
 
 async function check(name, command, ...args) {
@@ -152,12 +152,14 @@ function testJobs(names, options = {}) {
 async function runBatch(batch, members, { node = process.execPath, version, engine, label = '' }) {
   const title = `${label}${batch}`
   const paths = members.map((name) => join('dist', 'test', `${name}.test.js`))
+  const onFileEnd = (path) => progress.files.done.add(`${label}${path}`)
   const options = {
     limitMs: Math.max(...members.map(limitMsOf)),
     // Simulations make much garbage that dies young.
     flags: computes(members[0]) ? ['--min-semi-space-size=16'] : [],
     variables: engine && { SKEIN_TEST_DOCKERD: join(engine, 'dockerd') },
     maySkip: plan.maySkip,
+    onFileEnd,
   }
   const {
     failed,
@@ -169,6 +171,7 @@ async function runBatch(batch, members, { node = process.execPath, version, engi
     const program = await node
     return program === undefined || ending.signal.aborted ? {} : runUnlessPassed(title, paths, { ...options, node: program })
   })
+  for (const path of paths) onFileEnd(path)
   skips.push(...reasons)
   for (const [path, cost] of costs) {
     const file = `${label}${members[paths.indexOf(path)]}`
@@ -203,7 +206,7 @@ function report(words) {
 
 /** A file that takes longer hangs. Each limit is several times what the longest such file takes on a busy machine. */
 function limitMsOf(name) {
-  if (isInSuite('release', name)) return 1_800_000
+  if (isInSuite('release', name)) return solitary.includes(name) ? 3_600_000 : 1_800_000
   return isInSuite('main', name) ? 240_000 : 900_000
 }
 

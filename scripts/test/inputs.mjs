@@ -6,7 +6,7 @@ import { join } from 'node:path'
 
 /** Git pathspecs. The documents count, because tests run their recipes and build the site. The times only order the files. */
 const sources = [
-  ...['lib', 'test', 'scripts', 'bench', 'examples', 'monitoring', 'docs', 'site', 'screenshots'],
+  ...['lib', 'test', 'test-deps', 'scripts', 'bench', 'examples', 'monitoring', 'docs', 'site', 'screenshots'],
   ...['package*.json', 'tsconfig*.json', '*.md', ':!scripts/test/record.tsv'],
 ]
 const variableName = /^(SKEIN_.*|TAP_.*|NODE_OPTIONS|NODE_ENV|DOCKER_HOST|SERVERS|CHROMIUM|NAMES_CUTS)$/

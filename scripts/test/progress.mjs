@@ -2,8 +2,8 @@
 
 export class Progress {
   counts = { passed: 0, failed: 0, skipped: 0 }
-  /** The number of jobs, once it is known. */
-  total = undefined
+  /** The test files that have finished, and how many there are once that is known. */
+  files = { done: new Set(), total: undefined }
   /** How long each finished job took, by name. */
   seconds = new Map()
   #running = new Set()
@@ -45,9 +45,10 @@ export class Progress {
 
   #show() {
     const { passed, failed } = this.counts
+    const { done, total } = this.files
     // Only the last line of a run may read as its total.
-    const done = this.total === undefined ? '' : `${this.seconds.size}/${this.total} done (ok ${passed}, not ok ${failed}); `
-    const line = `[${this.elapsed}] ${done}running ${[...this.#running].join(', ')}`
+    const share = total === undefined ? '' : `${done.size}/${total} files (ok ${passed}, not ok ${failed}); `
+    const line = `[${this.elapsed}] ${share}running ${[...this.#running].join(', ')}`
     if (this.#isLive) this.#out.write(`\r\x1b[K${line.slice(0, (this.#out.columns || 80) - 1)}`)
     else this.say(line)
   }

@@ -181,6 +181,8 @@ const simulations = [
   'app-deploys/',
   'features/stacks/compose/source/budget',
   'features/cache/simulation',
+  'features/backup/off-site/runs',
+  'frontends/docker-api/promises',
   'features/coordination/chaos',
   'deploys/',
   'control/dispatcher/leader-change',
@@ -212,8 +214,31 @@ const simulations = [
   'lab/sim/',
 ]
 
-/** The impure files that `npm test` runs: real peers with real tasks and routes, and the layers. */
-const smoke = ['architecture', 'message-matching', 'cluster/security/audit', 'cluster/traffic/http', 'cluster/services/waiting']
+/** The tests of whole clusters that `npm test` runs: real peers that lose their leader or serve routes, and a sample in virtual time. */
+const smoke = [
+  'cluster/leader-change',
+  'cluster/traffic/http',
+  'virtual/access-keys',
+  'virtual/app-warnings',
+  'virtual/blobs',
+  'virtual/cluster',
+  'virtual/failing-keeper',
+  'virtual/fencing',
+  'virtual/job-schedules',
+  'virtual/kv-list',
+  'virtual/managers',
+  'virtual/namespace-policy',
+  'virtual/purge',
+  'virtual/queues',
+  'virtual/read-then-watch',
+  'virtual/reasons',
+  'virtual/rebuild',
+  'virtual/release-verdicts',
+  'virtual/routed-stacks',
+  'virtual/server-removal',
+  'virtual/stack-runs',
+  'virtual/task-why',
+]
 
 /** The files of each of these folders share a process. */
 const batched = [
@@ -286,8 +311,8 @@ export function isInSuite(suite, name) {
   if (suite === 'system' && isAmong(named.release, name)) return false
   if (suite in named) return isAmong(named[suite], name)
   if (isAmong(Object.values(named).flat(), name)) return false
-  const isSlow = isAmong([...impure, ...simulations], name)
-  if (suite === 'quick') return !isSlow && !name.startsWith('virtual/')
+  const isSlow = isAmong([...impure, ...simulations, 'virtual/'], name)
+  if (suite === 'quick') return !isSlow
   return suite === (isSlow && !smoke.includes(name) ? 'process' : 'main')
 }
 

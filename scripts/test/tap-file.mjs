@@ -22,8 +22,10 @@ const OUTPUT_MAX = 4_000
  * @param options.flags Flags for Node.
  * @param options.variables Further environment variables.
  * @param options.maySkip A skip whose reason does not match this pattern is a failure.
+ * @param options.onFileEnd Called with a file's path when the process moves on to the next file.
  */
-export async function runTapFiles(name, paths, { limitMs, node = process.execPath, flags = [], variables, maySkip = /(?:)/ }) {
+export async function runTapFiles(name, paths, options) {
+  const { limitMs, node = process.execPath, flags = [], variables, maySkip = /(?:)/, onFileEnd } = options
   // A test that starts `node` by name gets the same version.
   const env = {
     ...process.env,
@@ -47,7 +49,10 @@ export async function runTapFiles(name, paths, { limitMs, node = process.execPat
     isLate = true
     killGroup()
   }, limitMs)
-  const seen = follow(child, parser, () => timer.refresh())
+  const seen = follow(child, parser, (previous) => {
+    timer.refresh()
+    if (previous !== undefined) onFileEnd?.(previous)
+  })
   const [{ end, left }, results] = await Promise.all([
     ended,
     new Promise((resolve) => parser.on('complete', resolve).on('error', () => undefined) && child.stdout.pipe(parser)),
@@ -116,8 +121,8 @@ function follow({ stdout, stderr }, parser, onFile) {
   }
   const handlers = {
     file({ path }) {
+      onFile(seen.path)
       seen.path = path
-      onFile()
     },
     begin: ({ names }) => seen.underWay.add(names.join(' > ')),
     end: ({ names }) => seen.underWay.delete(names.join(' > ')),

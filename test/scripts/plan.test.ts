@@ -41,9 +41,21 @@ t.test('suites, parts and paths select their files', async (t) => {
     t.throws(() => planOf(['blobs', part], names), /No test matches/, part)
 })
 
+const paths = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+const all = paths.flatMap((path) => /^(.*)\.test\.ts$/.exec(path)?.[1] ?? []).sort()
+
+t.test('`npm test` covers every feature, and a real cluster that loses its leader', async (t) => {
+  const main: string[] = planOf([], all).names
+  const sources = main.map((name) => readFileSync(join(root, 'test', `${name}.test.ts`), 'utf8')).join()
+  const features = readdirSync(join(root, 'lib', 'features')).filter((name) => !name.endsWith('.ts'))
+  t.strictSame(
+    features.filter((name) => !sources.includes(`lib/features/${name}/`)),
+    [],
+  )
+  t.ok(main.includes('cluster/leader-change'))
+})
+
 t.test('every file belongs to exactly one of the suites', async (t) => {
-  const paths = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
-  const all = paths.flatMap((path) => /^(.*)\.test\.ts$/.exec(path)?.[1] ?? []).sort()
   const suites = ['main', 'process', 'system', 'prose', 'bench', 'release']
   t.strictSame(suites.flatMap((suite) => planOf(['--suite', suite], all).names).sort(), all)
 })

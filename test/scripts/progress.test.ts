@@ -7,7 +7,7 @@ const { Progress } = await import(new URL('../../../scripts/test/progress.mjs', 
 async function shown(out: object): Promise<string> {
   const written = deferred<string>()
   const progress = new Progress({ ...out, write: written.resolve }, 1)
-  progress.total = 2
+  progress.files = { done: new Set(['a', 'b']), total: 5 }
   await progress.during('first', async () => ({ passed: 3, failed: 1 }))
   await progress.during('second', () => written.promise)
   progress.end()
@@ -15,10 +15,10 @@ async function shown(out: object): Promise<string> {
 }
 
 t.test('a log gets whole plain lines while a file runs', async (t) => {
-  t.match(await shown({}), /^\[\d+:\d\d\] 1\/2 done \(ok 3, not ok 1\); running second\n$/)
+  t.match(await shown({}), /^\[\d+:\d\d\] 2\/5 files \(ok 3, not ok 1\); running second\n$/)
 })
 
 t.test('a terminal gets one line that fits, and that the next one replaces', async (t) => {
   process.env.TERM = 'xterm'
-  t.equal((await shown({ isTTY: true, columns: 16 })).replace(/:\d\d/, ':00'), '\r\x1b[K[0:00] 1/2 done')
+  t.equal((await shown({ isTTY: true, columns: 17 })).replace(/:\d\d/, ':00'), '\r\x1b[K[0:00] 2/5 files')
 })

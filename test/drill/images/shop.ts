@@ -50,14 +50,15 @@ export function publicNames(): Record<'postgres' | 'redis' | 'nginx' | 'node', s
   return { postgres: db.image, redis: cache.image, nginx: web.image, node: from }
 }
 
-/** The files that all releases share. The packages come from the repository's node_modules. */
+/** The files that all releases share. The packages come from test-deps/. */
 export function appFiles(): Files {
   const sources = readdirSync(example).filter((name) => name.endsWith('.mjs') || name === 'package.json')
+  const modules = join(projectDir, 'test-deps', 'node_modules')
   const packages = new Set(dependenciesOf(example))
-  for (const name of packages) for (const next of dependenciesOf(join(projectDir, 'node_modules', name))) packages.add(next)
+  for (const name of packages) for (const next of dependenciesOf(join(modules, name))) packages.add(next)
   return Object.fromEntries([
     ...sources.map((name) => [`/app/${name}`, { copy: join(example, name) }]),
-    ...[...packages].map((name) => [`/app/node_modules/${name}`, { copy: join(projectDir, 'node_modules', name) }]),
+    ...[...packages].map((name) => [`/app/node_modules/${name}`, { copy: join(modules, name) }]),
   ])
 }
 
