@@ -1,7 +1,7 @@
 // Installs the packages that only the slower suites and the benchmarks use, unless they are current.
 // With arguments, it then runs one of their tools: `node scripts/test-deps.mjs knip`.
 import { spawnSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 
 const root = dirname(import.meta.dirname)
@@ -15,7 +15,6 @@ const installedLock = join(modules, '.installed-lock.json')
 const shell = process.platform === 'win32'
 
 if (!isCurrent()) install()
-for (const name of libraries) link(name)
 
 const [tool, ...args] = process.argv.slice(2)
 if (tool !== undefined) {
@@ -25,8 +24,9 @@ if (tool !== undefined) {
   process.exit(status ?? 1)
 }
 
+/** An install in the root removes the links, and may prune the packages behind them. */
 function isCurrent() {
-  const files = [installedLock, ...libraries.map((name) => join(modules, name))]
+  const files = [installedLock, ...libraries.map((name) => join(root, 'node_modules', name))]
   return files.every(existsSync) && readFileSync(installedLock, 'utf8') === lock
 }
 
@@ -39,13 +39,13 @@ function install() {
     console.error(`The packages of test-deps/ could not be installed: ${reason}. Only \`npm test\` runs without them.`)
     process.exit(1)
   }
+  for (const name of libraries) link(name)
   writeFileSync(installedLock, lock)
 }
 
 /** Tests, examples and the manual's recipes import these packages by name, so each gets a link in the root's node_modules. */
 function link(name) {
   const path = join(root, 'node_modules', name)
-  if (existsSync(path) && lstatSync(path).isSymbolicLink()) return
   rmSync(path, { recursive: true, force: true })
   mkdirSync(dirname(path), { recursive: true })
   symlinkSync(join(modules, name), path, 'junction')

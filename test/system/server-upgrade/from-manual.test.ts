@@ -26,7 +26,9 @@ async function installByManual(servers: Servers): Promise<void> {
   const [old, archive] = [join(servers.home, 'old'), join(servers.home, 'old.tgz')]
   mkdirSync(old)
   unpack(releaseArchive('0.5.0'), join(old, 'skein'))
-  const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--offline'], { cwd: root })
+  const listed = execFileSync('npm', ['ls', '--omit=dev', '--omit=peer', '--all', '--parseable', '--package-lock-only'], {
+    cwd: root,
+  })
   // Release 0.5.0 also loads two packages that are bundled now.
   const modules = [...(String(listed).match(/node_modules\/.*/g) ?? []), 'node_modules/croner', 'node_modules/msgpackr']
   const inSkein = ['--transform', 's,^node_modules,skein/node_modules,S']
