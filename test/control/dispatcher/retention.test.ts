@@ -1,6 +1,6 @@
 import t from 'tap'
 import { retentionOf } from '../../../lib/control/dispatcher/retention.js'
-import { newContainerNotes } from '../../../lib/features/stacks/mode/new-containers.js'
+import { newContainerNotes, routedContainerWarnings } from '../../../lib/features/stacks/mode/new-containers.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import type { Service, ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { View } from '../../../lib/protocol/store/view.js'
@@ -59,6 +59,14 @@ t.test('a discard changes the key, and only an older service replaces a failing 
   t.notSame(retentionWith({ discards: 1 }, [{}])?.keys, retentionWith({}, [{}])?.keys)
   t.equal(retentionWith({}, [])?.failuresMax, 3)
   t.equal(retentionWith({ keepsFailingContainers: true }, [])?.failuresMax, undefined)
+})
+
+t.test('a deploy warns that a routed network prevents reuse, unless the service expects none', async (t) => {
+  const spec = specOf(1, { networks: ['mesh'] })
+  t.match(routedContainerWarnings([spec], ['mesh']), [{ type: 'warning', text: /mesh, so every restart erases/ }])
+  t.strictSame(routedContainerWarnings([spec], ['other']), [])
+  for (const labels of [{}, { ...spec.labels, 'skein.stack.reuse-container': 'false' }])
+    t.strictSame(routedContainerWarnings([{ ...spec, labels }], ['mesh']), [])
 })
 
 t.test('a deploy says when it replaces a container that Compose would keep', async (t) => {

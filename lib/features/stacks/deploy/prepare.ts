@@ -28,7 +28,7 @@ import { movedTagWarnings } from '../images/moved-tags.js'
 import { withoutRejectedImages } from '../images/rejected.js'
 import { possibleBuilds, withImagesPinned } from '../images/resolve.js'
 import { readMemory, refuseWithoutMemory } from '../memory.js'
-import { newContainerNotes } from '../mode/new-containers.js'
+import { newContainerNotes, routedContainerWarnings } from '../mode/new-containers.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
@@ -163,6 +163,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...applied.remarks,
       ...stack.services.flatMap(downtimeNotes),
       ...newContainerNotes(services.update, o),
+      ...routedContainerWarnings(written.services, routed),
       ...stopped.remarks,
       ...orphanNotes(orphans),
       ...accessWarnings(services, o),

@@ -30,6 +30,16 @@ export function newContainerNotes(updates: readonly Update[], o: { readonly isRo
   })
 }
 
+/** Pure. @param routed The names of the networks that are routed after the deploy. */
+export function routedContainerWarnings(specs: readonly ServiceSpec[], routed: readonly string[]): readonly Remark[] {
+  return specs.flatMap((spec) => {
+    const network = spec.task.networks?.find((name) => routed.includes(name))
+    if (network === undefined || containerKeyOf(resolveServiceSpec(spec).resolved) === undefined) return []
+    const text = `${spec.name} is on the routed network ${network}, so every restart erases its files outside volumes; keep its data in volumes, and set \`x-skein-reuse-container: false\` to silence this warning`
+    return { type: 'warning', about: 'mode', text }
+  })
+}
+
 export async function warnOfOlderNode(flow: Workflow, specs: readonly ServiceSpec[]): Promise<void> {
   const home = specs.find((spec) => modeOfService(spec) === 'compose')?.labels?.[modeLabels.node]
   if (home === undefined) return

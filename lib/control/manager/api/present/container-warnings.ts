@@ -13,6 +13,8 @@ export function containerWarnings(view: View, was: Service): readonly string[] {
   const service = view.service(was.id)
   const [before, spec] = [view.spec(was.id, was.specVersion), service && view.spec(was.id, service.specVersion)]
   if (!service || !before || !spec || containerKeyOf(before) === undefined || !hasRollouts(service.spec)) return []
+  if (spec.task.networks.some(({ id }) => view.routedNetwork(id)))
+    return [newContainerText(spec.name, 'it is on a routed network')]
   if (!shareContainers(before, spec)) return hasEnded(was.rollout) ? [newContainerText(spec.name, 'it is rolled back')] : []
   const overlaps = policyOf(view, service, spec).order === 'start-first' && [...view.tasksOfService(was.id)].some(isServing)
   return overlaps ? [startFirstText(spec.name)] : []
