@@ -19,6 +19,7 @@ import type {
   ManagerAddress,
   ServiceBudget,
 } from '../../protocol/contract/peers/session.js'
+import { ownVolumesOfTask } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { PayloadFeed } from './payload-feed.js'
 import { routedPlanOf, withRoutedAddresses } from './routed-plans.js'
@@ -161,6 +162,7 @@ export class AssignmentFeed {
       createdAtMs: task.createdAtMs,
       desired: task.desired,
       ...(isTerminal(task.observed) && { ended: task.observed }),
+      ...(ownVolumesOfTask(view, task).length > 0 && { hasSlotVolumes: true }),
       ...told,
       spec: withRoutedAddresses(view, task, told.spec),
     }

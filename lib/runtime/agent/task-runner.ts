@@ -638,5 +638,6 @@ export function assignedOf(
     configs,
     ...(task.genericIds && { genericIds: task.genericIds }),
     ...(task.desired === 'ready' && { isHeld: true }),
+    ...(task.hasSlotVolumes && { hasSlotVolumes: true }),
   }
 }

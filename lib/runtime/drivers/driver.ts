@@ -99,6 +99,8 @@ export interface Assigned {
   readonly slot: string
   /** The task is prepared early, and starts only after its predecessor has stopped. */
   readonly isHeld?: boolean
+  /** An earlier image may have had a VOLUME that the task's image lacks. @internal */
+  readonly hasSlotVolumes?: boolean
   /** The ids of the generic resources that the task has reserved, by kind. `spec.env` has them too. */
   readonly genericIds?: Readonly<Record<string, readonly string[]>>
   /** What to run, with the defaults filled in. */

@@ -103,7 +103,8 @@ export class PretendedDriver implements RuntimeDriver {
     const program = this.#world.programOf(task)
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
-    const mayAsk = (source ?? paths[0]) !== undefined || (isAnonymous && this.#host.release === 'present')
+    const mayAsk =
+      (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
     const { existing = [], volumes = {} } = mayAsk && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
     await pauseOrThrow(this.#clock, this.#world.takesMs(20, 300), signal)
     this.#refuseInTrouble()

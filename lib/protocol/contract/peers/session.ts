@@ -105,6 +105,8 @@ export interface AssignedTask {
   /** The task's recorded terminal state. An ended task never runs again, but its logs stay readable until it is removed. */
   readonly ended?: TaskState
   readonly spec: ResolvedServiceSpec['task']
+  /** The slot has volumes of its own on some node, so the task needs an admission even if it mounts nothing. */
+  readonly hasSlotVolumes?: boolean
   /** See `labelledParts`. Absent if there are none. */
   readonly labelled?: readonly string[]
   /** The numbers on which the task listens, one for each of `spec.ports`. The worker adds them when it prepares the task. */

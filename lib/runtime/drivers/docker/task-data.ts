@@ -70,9 +70,7 @@ export class TaskData {
       existing = [],
       isGlobal = false,
       volumes = {},
-    } = paths.length > 0 || mounts.some(mayHoldData) || (await this.#hasSlotVolumes(task, signal))
-      ? await this.#admitted(task, paths, signal)
-      : {}
+    } = paths.length > 0 || mounts.some(mayHoldData) || task.hasSlotVolumes ? await this.#admitted(task, paths, signal) : {}
     const owner = this.#ownerOf(task, { isGlobal })
     const named = Object.entries(volumes).map(([path, name]) => namedVolume(name, owner, path))
     const chosen = await this.#choose(
@@ -162,11 +160,6 @@ export class TaskData {
     const [ofSlot, running] = await Promise.all([volumesOfSlot(this.#parts.engine, owner, signal), this.#running(signal)])
     const wanted = running.filter((container) => !this.#isLeftover(container))
     return chooseVolumes(task, owner, paths, ofSlot, wanted)
-  }
-
-  /** An earlier image may have had a VOLUME that the task's image lacks. */
-  async #hasSlotVolumes(task: Assigned, signal: AbortSignal): Promise<boolean> {
-    return (await volumesOfSlot(this.#parts.engine, this.#ownerOf(task, { isGlobal: false }), signal)).length > 0
   }
 
   async #admitted(task: Assigned, paths: readonly string[], signal: AbortSignal): Promise<Extract<Admission, { type: 'go' }>> {
