@@ -6,6 +6,7 @@ import type { Spare, Transfer } from '../../../model/data/transfer.js'
 import { ownerOfData, sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
+import { hasEnded } from '../../../model/tasks/rollout.js'
 import { isTerminal, type Task, taskId } from '../../../model/tasks/task.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { activeTransferOf, isInUse, nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -14,6 +15,7 @@ import { homeOf, namespaceOfData } from '../../../protocol/store/nouns/volume/qu
 import { isInner, ownVolumesOfTask, pathOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { evictionsOf } from './bounds.js'
+import { anonymousTemplateOf, anonymousUseOf } from './choice.js'
 import { evictedEvent, retiredEvent } from './events.js'
 import {
   hasLostItsSlot,
@@ -91,7 +93,7 @@ function retirementOf(view: View, subject: Subject): { expires: boolean; isMisse
   if (automatic.hold === 'transfer') return undefined
   if (automatic.kind === 'anonymous') return { expires: true }
   const successor = successorOf(view, subject)
-  if (successor === undefined) return undefined
+  if (successor === undefined || mayRollBackTo(view, service, automatic, successor)) return undefined
   const isReplacedHere = rivalsOf(view, service, binding).some(
     (rival) => homeOf(view, rival.name)?.node === node && rival.automatic?.tasks.includes(taskId(successor)),
   )
@@ -99,6 +101,14 @@ function retirementOf(view: View, subject: Subject): { expires: boolean; isMisse
   const spec = view.spec(service.id, successor.specVersion)
   const isCarried = (spec !== undefined && isInner(spec, path)) || wasCopied(view, subject, successor)
   return { expires: false, isMissed: isSingleReplica(view, service) && !isCarried && successor.createdAtMs >= automatic.usedAtMs }
+}
+
+/** In Compose mode, a failed update returns to the earlier container, which needs its anonymous volumes. */
+function mayRollBackTo(view: View, service: Service, { template }: AutomaticBinding, successor: Task): boolean {
+  const { id, rollout, kept = [] } = service
+  if (template === undefined || hasEnded(rollout) || anonymousUseOf(view, successor).template === template) return false
+  const specs = [service, ...kept].flatMap(({ specVersion }) => view.spec(id, specVersion) ?? [])
+  return rollout !== undefined && specs.some((spec) => anonymousTemplateOf(spec) === template)
 }
 
 /**

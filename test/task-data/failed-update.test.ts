@@ -1,0 +1,31 @@
+/** The data of a service whose update fails or is refused. */
+import t from 'tap'
+import { specOf } from './kinds.js'
+import { play } from './play.js'
+
+t.test('in Compose mode, an automatic rollback returns to the anonymous volume', async (t) => {
+  await play({ kind: 'compose-anonymous', operation: 'stop', variant: 'plain' }, async ({ site, cluster, host }) => {
+    const spec = specOf('compose-anonymous', {})
+    const update = { order: 'stop-first', monitorMs: 30_000, onFailure: 'rollback' } as const
+    await cluster.services.update('db', () => ({ ...spec, update, task: { ...spec.task, env: { NEXT: '1' } } }))
+    await site.sleep(15_000)
+    t.strictSame([site.running().length, site.seenOn()?.name], [1, undefined], 'the update has a new volume')
+    for (const each of site.running()) each.host.engine.crash(each.container)
+    await site.sleep(60_000)
+    t.equal(site.seenOn()?.name, host.name)
+  })
+})
+
+t.test("an image without any VOLUME does not start on a node that lacks the replica's database", async (t) => {
+  await play({ kind: 'database', operation: 'scale-down', variant: 'plain' }, async ({ site, cluster, host }) => {
+    await cluster.services.update('db', (spec) => ({
+      ...spec,
+      placement: { constraints: [`node.hostname!=${host.name}`] },
+      update: { parallelism: 2 },
+      task: { ...spec.task, image: 'registry.test/app:v1' },
+    }))
+    await site.sleep(30_000)
+    const moved = site.running().flatMap((each) => (each.host === host ? [] : each.container.slot))
+    t.strictSame(moved, [1], 'only the replica without a database starts')
+  })
+})
