@@ -161,7 +161,13 @@ export class RetainedContainers {
     // With any other user, the volume stays anyway.
     for (const name of names.every(isIdle) ? names : []) {
       while (this.#cleanups.has(name)) await this.#cleanups.get(name)
-      if (isIdle(name)) await this.#exclusively(name, () => this.#removeFromEngine(name))
+      if (!isIdle(name)) continue
+      await this.#exclusively(name, async () => {
+        await this.#removeFromEngine(name)
+        // No task looks for a container that is set aside.
+        if (this.ledger.get(name)?.setAside) this.ledger.change(name, { setAside: { reason: 'missing', atMs: Date.now() } })
+      })
+      await this.#save()
     }
   }
 
