@@ -53,6 +53,14 @@ t.test('a first up prints the output of a crash, and waits for the app to recove
   t.notMatch(stderr, /no suitable node/, 'a restart does not call its own port taken')
 })
 
+t.test('--force-recreate repairs an app that leaves its PID file at every stop', { timeout }, async (t) => {
+  const { compose, up } = project('stale')
+  const deploy = { update_config: { monitor: '3s' }, restart_policy: { condition: 'any', delay: '100ms' } }
+  await up({ app: { ...idle, deploy, command: ['sh', '-c', 'mkdir /pid && sleep 9999'] } })
+  t.match(await compose('restart'), { stderr: /--force-recreate/ })
+  t.match(await compose('up -d --force-recreate'), { code: 0 })
+})
+
 t.test('such an image is refused before the update if the node has pulled it', { timeout }, async (t) => {
   const [{ compose, up }, { address }] = [project('pulled'), await lab.startRegistry()]
   const image = `${address}/postgres:19`

@@ -62,8 +62,7 @@ export async function discardContainers(
   services: readonly Service[],
   starts: readonly Service[],
 ): Promise<boolean> {
-  if (services.length === 0 || levelOf(await flow.cluster.clusterStatus(flow.call)) < containerReuseLevel) return false
-  for (const { id } of services) await flow.calls.call('services.discardContainers', { ref: id }, flow.call, { name: flow.name })
+  if (!(await discard(flow, services))) return false
   // The old container's failures would count against such a rollout.
   const failing = services
     .filter(({ id, stopped }) => !stopped || starts.some((each) => each.id === id))
@@ -72,8 +71,22 @@ export async function discardContainers(
   return failing.length > 0
 }
 
+/** A failing service has got a new container since `discardContainers`, and a restart alone would start that one again. */
+export async function recreate(flow: Workflow, service: string, discarded: readonly Service[], call: Call): Promise<Service> {
+  const own = discarded.filter(({ name }) => name === service)
+  await discard(flow, own)
+  return await restartQuietly(flow, service, call)
+}
+
+/** Resolves with false if there is nothing to discard. */
+async function discard(flow: Workflow, services: readonly Service[]): Promise<boolean> {
+  if (services.length === 0 || levelOf(await flow.cluster.clusterStatus(flow.call)) < containerReuseLevel) return false
+  for (const { id } of services) await flow.calls.call('services.discardContainers', { ref: id }, flow.call, { name: flow.name })
+  return true
+}
+
 /** A restart warns if it replaces a container, which is the purpose of `recreate`. */
-export function restartQuietly({ cluster }: Workflow, service: string, call: Call): Promise<Service> {
+function restartQuietly({ cluster }: Workflow, service: string, call: Call): Promise<Service> {
   return cluster.services.restart(service, { ...call, onWarning: () => undefined })
 }
 
