@@ -101,6 +101,12 @@ export function choosePin(
   return { image, localImage: { name: image, ids } }
 }
 
+/** For holdings of nodes that cannot run the service. Their copies must not replace the local image of a node that is away. */
+export function withoutStandIns(image: string, holdings: Holdings, { localImage }: Pin = {}): Holdings {
+  if (localImage?.name !== image) return holdings
+  return new Map([...holdings].filter(([node]) => Object.hasOwn(localImage.ids, node)))
+}
+
 /** Nodes that joined or left since the last deploy do not count as a change. After a move to other nodes, their ids decide. */
 function isUnchanged({ ids }: LocalImage, holdings: Holdings): boolean {
   const known = [...holdings].filter(([node]) => Object.hasOwn(ids, node))

@@ -27,6 +27,7 @@ import {
   sharedDigest,
   unprovenDigests,
   withoutDigests,
+  withoutStandIns,
 } from './choose-pin.js'
 import { storedPin } from './stored-pin.js'
 
@@ -88,7 +89,8 @@ export async function findImagePin(
   )
   const was = store.view().serviceByName(spec.name, namespace)?.spec.task
   const rebuilt = known === undefined ? [] : rebuiltDigests(holdings, known)
-  const pin = choosePin(image, answer, withoutDigests(holdings, rebuilt), was, known?.digest)
+  const usable = suitable.length > 0 ? holdings : withoutStandIns(image, holdings, was)
+  const pin = choosePin(image, answer, withoutDigests(usable, rebuilt), was, known?.digest)
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
   const why =

@@ -6,6 +6,7 @@ import {
   rebuiltDigests,
   unprovenDigests,
   withoutDigests,
+  withoutStandIns,
 } from '../../../lib/features/images/choose-pin.js'
 import { canonicalImage, parseImage, parseRegistry, readImage } from '../../../lib/model/data/image.js'
 import {
@@ -51,6 +52,14 @@ t.test('a pin comes from the registry, else from the engines, and changes only w
   t.same(choosePin('x', undefined, new Map([['a', { id: 'j' }]]), local)?.localImage?.ids, { a: 'j' })
   t.same(choosePin('x', undefined, new Map([['c', { id: 'i' }]]), local), local, 'the stack has moved, with the same image')
   t.same(choosePin('x', undefined, new Map([['c', { id: 'j' }]]), local)?.localImage?.ids, { c: 'j' })
+})
+
+t.test("while a service's node is away, another node's copy does not replace its local image", async (t) => {
+  const was = { image: 'x', localImage: { name: 'x', ids: { a: 'i' } } }
+  const [other, own] = [new Map([['b', { id: 'j' }]]), new Map([['a', { id: 'j' }]])]
+  t.equal(choosePin('x', undefined, withoutStandIns('x', other, was), was), undefined)
+  t.strictSame(withoutStandIns('x', own, was), own)
+  t.strictSame(withoutStandIns('y', other, was), other)
 })
 
 t.test('an image that a user or another cluster named loses only its mark', async (t) => {
