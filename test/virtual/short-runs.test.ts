@@ -23,9 +23,13 @@ async function setUp(t: Teardown, policy: object, others = {}) {
     ]),
   )
   const peer = await startPeer(t, { drivers: [{ ...inlineDriver({ functions }), name: 'process' }] })
+  const notes: string[] = []
   const deploy = (command: string, deploy = policy) =>
-    peer.stacks.deploy({ name: 'app', text: JSON.stringify({ services: { a: { command, deploy }, ...others } }) })
-  return { peer, runs, deploy }
+    peer.stacks.deploy(
+      { name: 'app', text: JSON.stringify({ services: { a: { command, deploy }, ...others } }) },
+      { onProgress: (event) => void (event.type === 'note' && notes.push(event.text)) },
+    )
+  return { peer, runs, notes, deploy }
 }
 
 for (const mode of ['replicated', 'global'])
@@ -36,6 +40,15 @@ for (const mode of ['replicated', 'global'])
     t.same(runs, ['work', 'serve', 'other', 'serve'])
     await t.rejects(deploy('fail'), { code: 'ERR_SKEIN_ROLLED_BACK' })
   })
+
+t.test('a deploy says once that it treats a service as periodic', async (t) => {
+  const { notes, deploy } = await setUp(t, monthly, { b: { command: 'serve' } })
+  for (const command of ['work', 'other']) await deploy(command)
+  t.same(
+    notes.flatMap((text) => text.match(/^.*as periodic/) ?? []),
+    ['app_a: treated as periodic'],
+  )
+})
 
 t.test('a periodic task runs again after its delay', async (t) => {
   const { runs, deploy } = await setUp(t, { restart_policy: { delay: '1m' } })

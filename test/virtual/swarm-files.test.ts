@@ -12,7 +12,13 @@ import { eventually, freshDir, pass, startPeer, type Teardown } from './support.
 const app = { image: `registry.test/app@sha256:${'0'.repeat(64)}`, command: 'serve', deploy: {} }
 const two = { deploy: { replicas: 2 } }
 const top = {
-  volumes: { data: {}, uploads: {}, slot: { name: 'slot-{{.Task.Slot}}' }, nfs: { driver_opts: { type: 'nfs' } } },
+  volumes: {
+    data: {},
+    uploads: {},
+    slot: { name: 'slot-{{.Task.Slot}}' },
+    nfs: { driver_opts: { type: 'nfs' } },
+    zoned: { driver_opts: { type: 'nfs', device: ':/{{.Node.Zone}}' } },
+  },
   networks: { open: { attachable: true } },
   configs: { rules: { content: 'container_label_com_docker_swarm_task_name' } },
 }
@@ -82,11 +88,29 @@ t.test("Swarm's labels are found in a mounted directory", async (t) => {
   writeFileSync(`${cwd}/compose.yaml`, textOf({ a: { ...app, volumes: ['./conf:/conf', './missing:/missing'] } }))
   const stack = await loadStack('compose.yaml', { stack: 'shop', cwd, env: {} })
   t.match(swarmDifferencesOf(stack, await configTextsOf(stack, stack.services), []), [{ text: /with skein.node.id$/ }])
+  const given = await loadStackText(textOf({ a: { ...app, volumes: [`${cwd}/conf:/conf`] } }), { stack: 'shop' })
+  t.same((await configTextsOf(given, given.services)).get('shop_a'), [], 'a stack given as text reads no file of this machine')
 })
 
 t.test('an unsupported template is refused with its place and an alternative', async (t) => {
-  for (const service of [{ hostname: '{{.Node.Colour}}' }, { volumes: ['data:/{{.Task.Slot | print}}'] }])
-    await t.rejects(differences(service), /\.ya?ml:\d+ .*use one of .*entrypoint/)
+  const { deploy } = await setUp(t)
+  for (const service of [
+    { hostname: '{{.Node.Colour}}' },
+    { volumes: ['zoned:/a'] },
+    { volumes: ['data:/{{.Task.Slot | print}}'] },
+  ])
+    await t.rejects(deploy({ a: { ...app, ...service } }), /\.ya?ml:\d+ .*a\.(?:hostname|volumes).*use one of .*entrypoint/)
+})
+
+t.test('a deployed service keeps its unsupported template, and its task', async (t) => {
+  const { peer, deploy } = await setUp(t)
+  const a = { ...app, hostname: '{{.Node.Colour}}' }
+  await deploy({ a: app })
+  const { spec } = await peer.services.get('shop_a')
+  const task = { ...spec.task, container: { ...spec.task.container, hostname: a.hostname } }
+  await peer.services.update('shop_a', () => ({ ...spec, task }), { wait: true })
+  t.match(await deploy({ a }), { converged: true })
+  t.match(await peer.services.get('shop_a'), { specVersion: 2 })
 })
 
 t.test('a deploy names a difference when it is new, and a plan always', async (t) => {

@@ -10,6 +10,7 @@ import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import { refusePartialDuring, refuseTakenAddresses, sharedVolumeWarnings } from '../../../model/stacks/release-conflicts.js'
 import { ReleasePlanner } from '../../../model/stacks/release-planner.js'
 import { stackLabel } from '../../../model/stacks/stack-label.js'
+import { isPeriodic } from '../../../model/tasks/short-runs.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { isSetAside } from '../../../model/traffic/handover.js'
 import type { Route } from '../../../model/traffic/http-route.js'
@@ -31,6 +32,7 @@ import { readMemory, refuseWithoutMemory } from '../memory.js'
 import { newContainerNotes, routedContainerWarnings } from '../mode/new-containers.js'
 import { withEffectiveEndpointMode } from '../routing/choose.js'
 import { type RoutingHint, routingHints } from '../routing/hints.js'
+import { refuseNewTemplates } from '../swarm/templates.js'
 import { admitDeploy, namespaceOfDeploy } from './admit.js'
 import { type AppliedMode, applyMode, type ModeOptions } from './apply-mode.js'
 import { downtimeNotes } from './downtime.js'
@@ -106,6 +108,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
   const whole = withKnownImages(files, memory, { pull, build })
   const { stack: given, named, isPartial } = select(whole, o)
   if (isPartial && !o.isOneOff) refusePartialDuring(given.name, memory.unfinished)
+  if (!o.isRollback) refuseNewTemplates(given, [...current.map(({ spec }) => spec), ...memory.removed])
   const secrets = await planPayloads(flow, 'secret', given, current, o)
   const configs = await planPayloads(flow, 'config', given, current, o)
   const { networks, routed, remarks: ofNetworks } = await networksToMake(flow, given, current, o)
@@ -164,6 +167,7 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
       ...stack.services.flatMap(downtimeNotes),
       ...newContainerNotes(services.update, o),
       ...routedContainerWarnings(written.services, routed),
+      ...periodicNotes(services),
       ...stopped.remarks,
       ...orphanNotes(orphans),
       ...accessWarnings(services, o),
@@ -192,6 +196,14 @@ export async function prepareDeploy(flow: Workflow, files: Stack, o: PrepareOpti
     unprepared: outdatedImages(given, memory, pull),
     starts: stopped.starts,
   }
+}
+
+/** A server that exits with 0 by mistake looks the same, so the deploy says what it assumes. */
+function periodicNotes({ create, update }: DeployPlan<Service>): readonly Remark[] {
+  const specs = [...create, ...update.flatMap(({ current, spec }) => (isPeriodic(current.spec) ? [] : spec))]
+  const names = specs.filter(isPeriodic).map(({ name }) => name)
+  const text = `${names.join(', ')}: treated as periodic, so an exit with 0 counts as success; for a service that must keep running, set \`deploy.restart_policy.delay\` below 1m`
+  return names.length === 0 ? [] : [{ type: 'note', about: 'rollout', text }]
 }
 
 function orphanNotes(orphans: readonly Service[]): readonly Remark[] {

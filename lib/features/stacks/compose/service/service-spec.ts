@@ -206,16 +206,12 @@ function portsOf({ given, driver, field }: FileService, task: TaskTemplate, find
 }
 
 /** Reports templates that the nodes would not expand. */
-function checkTemplates(task: TaskTemplate, { field }: FileService, findings: Findings): void {
-  const { env = {}, command = [], container, mounts = [] } = task
-  const check = (text: string, ...keys: readonly string[]): void => {
-    const [unknown] = unknownTemplates(text)
-    if (unknown !== undefined)
-      refuse(fieldAt(field, ...keys), `${unknown} is not filled in by this version; ${templateAdvice}`, findings)
+function checkTemplates({ env = {}, command = [] }: TaskTemplate, { field }: FileService, findings: Findings): void {
+  for (const [name, value] of Object.entries(env)) {
+    const [unknown] = unknownTemplates(value)
+    if (unknown === undefined) continue
+    refuse(fieldAt(field, 'environment', name), `${unknown} is not filled in by this version; ${templateAdvice}`, findings)
   }
-  for (const [name, value] of Object.entries(env)) check(value, 'environment', name)
-  check(container?.hostname ?? '', 'hostname')
-  for (const mount of mounts) if (mount.type === 'volume') check(Object.values(mount.driverOptions ?? {}).join(), 'volumes')
   const why =
     'templates are filled in in `environment`, `hostname` and `volumes`, as by Docker; the command gets this text as it is'
   if (command.some(hasTemplate)) warn(fieldAt(field, 'command'), why, findings)

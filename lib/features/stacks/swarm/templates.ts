@@ -1,0 +1,30 @@
+/** Refuses unsupported templates in `hostname` and `driver_opts`. The loader cannot, because deployed services may have them. Pure. */
+
+import type { ServiceSpec } from '../../../model/spec/service.js'
+import type { Stack } from '../../../model/stacks/loaded-stack.js'
+import { templateAdvice, unknownTemplates } from '../../../model/tasks/task-templates.js'
+import { originOf, refusalOfStack } from '../compose/load-from.js'
+
+/** @param deployed A template that the service already has among these stays as text. */
+export function refuseNewTemplates(stack: Stack, deployed: readonly ServiceSpec[]): void {
+  const origin = originOf(stack)
+  if (origin === undefined) return
+  const problems = stack.services.flatMap((spec) => {
+    const kept = deployed.filter(({ name }) => name === spec.name).flatMap(unsupportedIn)
+    return unsupportedIn(spec)
+      .filter(({ template }) => !kept.some((each) => each.template === template))
+      .map(({ path, template }) => ({
+        ...origin.placeOf({ kind: 'service', name: spec.name, path }),
+        why: `${template} is not filled in by this version; ${templateAdvice}`,
+      }))
+  })
+  if (problems.length > 0) throw refusalOfStack(origin.files, problems)
+}
+
+function unsupportedIn({ task: { container, mounts = [] } }: ServiceSpec) {
+  const at = (path: string, text = '') => unknownTemplates(text).map((template) => ({ path, template }))
+  const inMounts = mounts.flatMap((mount, index) =>
+    mount.type === 'volume' ? at(`task.mounts[${index}]`, Object.values(mount.driverOptions ?? {}).join()) : [],
+  )
+  return [...at('task.container.hostname', container?.hostname), ...inMounts]
+}
