@@ -53,7 +53,7 @@ export const networkCases: Readonly<Record<string, Case>> = {
           2,
           `docker run --rm --init --network ${side.stack}_open ${flags} ${image} timeout 10 wget -O- attached/group`,
         )
-      return { plain: await run(), advised: await run(/`(--dns .*)`/.exec(side.output)?.[1]) }
+      return { plain: await run(), advised: await run(/`(--dns .*?)`/.exec(side.output)?.[1]) }
     },
     named: { plain: /attached: the attachable network .*--dns/ },
   },

@@ -56,7 +56,7 @@ t.test('each difference comes with its edit', async (t) => {
     [{ depends_on: ['b'], privileged: true }, /`depends_on`.*\n.*`privileged`/],
     [{ deploy: { mode: 'global-job' } }, /max_attempts: 0.*\n.*skein service restart shop_a/],
     [{ hostname: '{{ .Task.ID }}' }, /hostname may not work.* a-\{\{.Task.Slot\}\}/],
-    [{ networks: ['open'] }, /shop_open.*--dns/],
+    [{ networks: ['open'] }, /shop_open.*--dns.*routed.*skein service run/],
     [{ configs: ['rules'] }, /com_docker_swarm_task_name with skein_task_name$/],
     [
       { labels: ['traefik.http.routers.a.rule=Host(`a.test`)', 'traefik.http.services.a.loadbalancer.server.port=80'] },

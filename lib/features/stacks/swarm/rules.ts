@@ -187,7 +187,7 @@ function attachableNetworks({ spec, origin }: Member): readonly string[] {
     .filter(({ name, isAttachable }) => isAttachable && spec.task.networks?.includes(name))
     .map(({ name }) => {
       const dns = `--dns $(docker network inspect -f '{{index .Labels "${label.dns}"}}' ${name})`
-      return `the attachable network ${name} exists only on nodes with its tasks, and \`docker run\` finds services on it only with \`${dns}\``
+      return `the attachable network ${name} exists only on nodes with its tasks, and \`docker run\` finds services on it only with \`${dns}\`; if it is routed, use \`skein service run\` to reach tasks on other nodes`
     })
 }
 
