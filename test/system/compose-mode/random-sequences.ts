@@ -13,6 +13,11 @@ const commands = [
 
 const events = [...Object.values(twins.outages), 'crash db', 'crash site', editSecrets, pruneNetworks, prune]
 
+/** Compose reports success for the start of a service that has no container. skein rightly fails, so that case is left out. */
+function lineOf(command: string): string {
+  return command === 'start web' ? '[ -z "$(compose ps -aq web)" ] || compose start web' : `compose ${command}`
+}
+
 /** SKEIN_TEST_SEQUENCES=101-120 plays those seeds instead. */
 export function playRandomSequences(...usual: readonly [number, number]): void {
   const [firstSeed = 0, lastSeed = firstSeed] = process.env.SKEIN_TEST_SEQUENCES?.split('-').map(Number) ?? usual
@@ -23,7 +28,7 @@ export function playRandomSequences(...usual: readonly [number, number]): void {
       const next = () => {
         const draw = random()
         if (draw < 0.2) return pick(random, Object.values(changes))
-        return draw < 0.45 ? pick(random, events) : `compose ${pick(random, commands)}`
+        return draw < 0.45 ? pick(random, events) : lineOf(pick(random, commands))
       }
       await project.steps(['compose up -d', ...Array.from({ length: 12 }, next).flatMap((step) => step ?? [])])
     })
