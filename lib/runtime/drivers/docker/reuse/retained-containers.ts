@@ -157,17 +157,16 @@ export class RetainedContainers {
     const query = { all: true, filters: JSON.stringify({ volume: [volume] }) }
     const users = await this.#parts.engine.read<Dockerode.ContainerInfo[]>('/containers/json', { query })
     const names = users.flatMap(({ Names, Labels }) => (label.holds in Labels ? [] : (Names[0]?.slice(1) ?? '')))
-    const isIdle = (name: string): boolean => this.ledger.get(name) !== undefined && !this.ledger.released(name)
+    const isIdle = (name: string): boolean => {
+      const record = this.ledger.get(name)
+      // A container that is set aside waits for the operator, who has been told that its files are kept.
+      const isKept = record?.setAside !== undefined && !record.isDiscarded
+      return record !== undefined && !isKept && !this.ledger.released(name)
+    }
     // With any other user, the volume stays anyway.
     for (const name of names.every(isIdle) ? names : []) {
       while (this.#cleanups.has(name)) await this.#cleanups.get(name)
-      if (!isIdle(name)) continue
-      await this.#exclusively(name, async () => {
-        await this.#removeFromEngine(name)
-        // No task looks for a container that is set aside.
-        if (this.ledger.get(name)?.setAside) this.ledger.change(name, { setAside: { reason: 'missing', atMs: Date.now() } })
-      })
-      await this.#save()
+      if (isIdle(name)) await this.#exclusively(name, () => this.#removeFromEngine(name))
     }
   }
 

@@ -168,14 +168,14 @@ t.test('a container that a restored manager does not know is stopped and reporte
   t.strictSame(retained.ledger.all, [])
 })
 
-t.test('a container that is set aside is reported as lost once its volume is deleted', async (t) => {
+t.test('a container that is set aside stays when its volume is to be deleted', async (t) => {
   const host = hostOf(t)
   await (await host.startPeer()).run(1)
   const { retained } = await host.startPeer()
   retained.retain(listOf([], { keys: ['older'] }), 'complete')
   await retained.freeVolume('data')
   await retained.sweep()
-  t.match([host.containers.size, retained.ledger.setAside()], [0, [{ reason: 'missing' }]])
+  t.match([host.containers.size, retained.ledger.setAside()], [1, [{ reason: 'unknown' }]])
 })
 
 t.test('an older service that always fails sets only its first container aside', async (t) => {
