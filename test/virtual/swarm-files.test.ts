@@ -82,7 +82,7 @@ t.test('an unaffected file has no difference', async (t) => {
 })
 
 t.test("Swarm's labels are found in a mounted directory", async (t) => {
-  const cwd = await freshDir(t)
+  const cwd = freshDir(t)
   mkdirSync(`${cwd}/conf/rules`, { recursive: true })
   writeFileSync(`${cwd}/conf/rules/a.yml`, 'com.docker.swarm.node.id')
   writeFileSync(`${cwd}/compose.yaml`, textOf({ a: { ...app, volumes: ['./conf:/conf', './missing:/missing'] } }))

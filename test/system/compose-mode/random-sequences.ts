@@ -14,7 +14,7 @@ const commands = [
 const events = [...Object.values(twins.outages), 'crash db', 'crash site', editSecrets, pruneNetworks, prune]
 
 /** Compose reports success for the start of a service that has no container. skein rightly fails, so that case is left out. */
-function lineOf(command: string): string {
+function lineOf(command: string | undefined): string {
   return command === 'start web' ? '[ -z "$(compose ps -aq web)" ] || compose start web' : `compose ${command}`
 }
 
