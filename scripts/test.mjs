@@ -29,7 +29,7 @@ const slowChecks = [
   ['no unused files, exports or dependencies (knip)', ...tool('knip')],
 ]
 const spelling = ['spelling (cspell)', ...tool('cspell'), '--no-progress']
-const checksOf = { main: [formatting], quick: [formatting], process: slowChecks, prose: [spelling] }
+const checksOf = { quick: [formatting], process: [formatting, ...slowChecks], prose: [spelling] }
 
 /** Every run updates the local record. The committed record serves a fresh clone. */
 const records = { committed: join('scripts', 'test', 'record.tsv'), local: join('.tap', 'record.tsv') }

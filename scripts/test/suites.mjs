@@ -192,6 +192,8 @@ const simulations = [
   'lab/grader/',
   'model-check/',
   'control/orchestrator/converges',
+  'control/orchestrator/finds-node',
+  'control/orchestrator/shrink',
   'control/orchestrator/rollout/simulation',
   'overlay/gossip/attack',
   'overlay/gossip/comparison',
