@@ -28,7 +28,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
   [/^(volumes\.evacuate|blobs\.check|networks\.setPool|rebuild\.\w+)$/, 'the cluster’s admin'],
   [/^(status|watch|access\.self|(namespaces|queues)\.(get|list))$/, keyRoles],
   [
-    /^(logs|events\.list|routes\.(why|confirm)|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(addresses|stats|why))$/,
+    /^(logs|events\.list|routes\.(why|confirm)|rollouts\.versions|stacks\.history|(configs|images|certificates|problems)\.list|tasks\.(addresses|containers|stats|why))$/,
     [viewer, deployer, admin],
   ],
   [/^(services|tasks|networks|nodes)\.(get|list|endpoints|planRebalance)$/, [viewer, deployer, admin]],
