@@ -33,14 +33,14 @@ async function openTerminal(t: Test): Promise<{ terminals: Record<string, Termin
   return { terminals: { '': terminal }, dir }
 }
 
-t.test("the README's program moves its task to another peer", options, async (t) => {
+t.test("the README's program moves its task to another peer", { ...options }, async (t) => {
   const [, section = ''] = /## Installation\n(.*?)```text/s.exec(read('README.md')) ?? []
   const transcript = await follow(t, section, { ...(await openTerminal(t)), varying: [/\b[abc]\b/g] })
   const [first, second] = transcript.at(-1)?.[1].match(/\b[abc]\b/g) ?? []
   t.not(first, second)
 })
 
-t.test('queue.md: three instances share their jobs, and exit on SIGTERM', options, async (t) => {
+t.test('queue.md: three instances share their jobs, and exit on SIGTERM', { ...options }, async (t) => {
   const ports = [await freePort(), await freePort(), await freePort()]
   const text = page('start/queue').replace(/\b700([123])\b/g, (_, number) => String(ports[number - 1]))
   const { terminals, dir } = await openTerminal(t)
@@ -50,7 +50,7 @@ t.test('queue.md: three instances share their jobs, and exit on SIGTERM', option
   t.ok(new Set(mails).size >= 3)
 })
 
-t.test('app.md: three processes share their state, and outlive their leader', options, async (t) => {
+t.test('app.md: three processes share their state, and outlive their leader', { ...options }, async (t) => {
   const { terminals, dir } = await openTerminal(t)
   const ports = [await freePort(), await freePort(), await freePort()]
   const text = page('start/app')
@@ -88,13 +88,13 @@ t.test('app.md: three processes share their state, and outlive their leader', op
   )
 })
 
-t.test('raft.md prints what it shows', options, async (t) => {
+t.test('raft.md prints what it shows', { ...options }, async (t) => {
   const { terminals, dir } = await openTerminal(t)
   await follow(t, page('start/raft'), { terminals })
   t.match(readFileSync(join(dir, 'lab.html'), 'utf8'), 'Why terms', 'the lab has the lesson that the page names')
 })
 
-t.test('simulation.md prints what it shows', options, async (t) => {
+t.test('simulation.md prints what it shows', { ...options }, async (t) => {
   t.ok((await follow(t, page('guides/simulation'), await openTerminal(t))).length >= 8)
 })
 
@@ -106,7 +106,7 @@ t.test('output that differs from the page does not fit', async (t) => {
   t.ok(fits(['h1 leads', 'h2 follows'], 'h1 follows\nh3 leads\n', [/h\d/g]))
 })
 
-t.test('a warning fails a page that does not quote it, even where the page leaves output out', options, async (t) => {
+t.test('a warning fails a page that does not quote it, even where the page leaves output out', { ...options }, async (t) => {
   const desk = await openTerminal(t)
   const block = 'Run it:\n\n```console\n$ echo "warning: the disk is nearly full" >&2\n…\n```\n'
   await t.rejects(follow(t, block, desk), /does not explain.*\n {2}warning: the disk is nearly full/s)
