@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { Server } from 'socket.io'
-import { io as connect } from 'socket.io-client'
+import { io as connect, type Socket } from 'socket.io-client'
 import type { Test } from 'tap'
 import { type AdapterOptions, createAdapter } from '../../../../lib/frontends/adapters/socket-io/index.js'
 import type { Topics } from '../../../../lib/index.js'
@@ -19,6 +19,11 @@ export function ask(clients: Pick<Server, 'timeout'>): Promise<string[]> {
   }
 }
 
+interface Client {
+  readonly socket: Socket
+  readonly notes: unknown[]
+}
+
 /** A server with one client in `/` and one in `/admin`. The clients record `note` events and acknowledge `ask`. */
 export async function socketServer(t: Test, cluster: Topics, name: string, options: AdapterOptions = {}) {
   const { server, url } = await serve(t)
@@ -31,7 +36,7 @@ export async function socketServer(t: Test, cluster: Topics, name: string, optio
     void socket.join(name)
   })
   io.on('who', (answer: (name: string) => void) => answer(name))
-  const open = async (path: string) => {
+  const open = async (path: string): Promise<Client> => {
     const socket = connect(url + path, { transports: ['websocket'], reconnection: false, forceNew: true })
     const notes: unknown[] = []
     socket.on('note', (note) => notes.push(note)).on('ask', (answer: (name: string) => void) => answer(name))
@@ -41,7 +46,7 @@ export async function socketServer(t: Test, cluster: Topics, name: string, optio
   const [main, admin] = await Promise.all([open('/'), open('/admin')])
   const names = async () => (await io.timeout(patienceMs).fetchSockets()).map(({ data }) => data.name as string).sort()
   const counts = (count: number) => eventually(`${count} servers`, async () => (await io.sockets.adapter.serverCount()) === count)
-  return { io, errors, ...main, admin, names, counts }
+  return Object.assign(main, { io, errors, admin, names, counts })
 }
 
 export async function testSocketIo(t: Test, members: Members): Promise<void> {
