@@ -9,7 +9,7 @@ import { parseStack } from '../lib/features/stacks/compose/stack.js'
 import { splitWords } from '../lib/features/stacks/compose/values/words.js'
 import { buildProgram } from '../lib/frontends/cli/program.js'
 import { blocks, documents, handWrittenPages, page, read, root } from './documents.js'
-import { fakeWorld, run } from './frontends/cli/fake-world.js'
+import { fakeDeps, run } from './frontends/cli/fake-deps.js'
 
 /** Runs a block of a page inside the package, so that it resolves by its own name, as it does for a user. */
 function runBlock(t: { teardown(act: () => void): void }, name: string, code: string) {
@@ -92,7 +92,7 @@ t.test('every TypeScript block of the manual type-checks', { timeout: 120_000 },
 })
 
 t.test('every skein command in a shell block exists, and so do its long flags', async (t) => {
-  const program = await buildProgram(fakeWorld(), () => undefined)
+  const program = await buildProgram(fakeDeps(), () => undefined)
   const flagsOf = (command: Command) => command.options.map(({ long }) => long)
   let count = 0
   for (const path of documents) {
@@ -120,21 +120,21 @@ t.test('the commands of secrets-and-configs.md create what the page describes', 
   const lines = blocks(page('guides/secrets-and-configs'), 'console')
     .join('\n')
     .matchAll(/^\$ skein ((?:secret|config|service) .*?)(?:\s+#.*)?$/gm)
-  const world = fakeWorld({ cwd: t.testdir({ 'password.txt': 'hunter2', 'nginx.conf': 'events {}' }) })
+  const deps = fakeDeps({ cwd: t.testdir({ 'password.txt': 'hunter2', 'nginx.conf': 'events {}' }) })
   for (const [, line] of lines) {
     const split = splitWords(line as string)
-    t.equal(await run(world, '', ...(split.ok ? split.words : [])), 0, `${line}\n${world.err()}`)
+    t.equal(await run(deps, '', ...(split.ok ? split.words : [])), 0, `${line}\n${deps.err()}`)
   }
-  t.match(world.state.secrets, [{ name: 'db-password-1' }])
-  t.match(world.state.configs, [{ name: 'nginx-1', data: Buffer.from('events {}') }])
+  t.match(deps.state.secrets, [{ name: 'db-password-1' }])
+  t.match(deps.state.configs, [{ name: 'nginx-1', data: Buffer.from('events {}') }])
   t.match(
-    world.state.services.map(({ spec }) => spec.task),
+    deps.state.services.map(({ spec }) => spec.task),
     [
       { secrets: [{ secret: 'db-password-1', target: 'db-password' }] },
       { configs: [{ config: 'nginx-1', target: 'etc/nginx/nginx.conf' }] },
     ],
   )
-  t.match(world.out(), /"data": "events \{\}"/)
+  t.match(deps.out(), /"data": "events \{\}"/)
 })
 
 t.test('stack-files.md: the example is honoured to the last key', async (t) => {

@@ -16,7 +16,7 @@ import { commandBytesMax } from '../lib/protocol/store/command-codec.js'
 import { keyBytesMax, valueBytesMax } from '../lib/protocol/store/nouns/kv/ops.js'
 import type { RaftRunnerMetrics } from '../lib/raft/index.js'
 import { documents, handWrittenPages, page, read, root } from './documents.js'
-import { fakeWorld } from './frontends/cli/fake-world.js'
+import { fakeDeps } from './frontends/cli/fake-deps.js'
 
 t.test('metrics.md names every metric, and no other, in both ways to write it', { timeout: 60_000 }, async (t) => {
   const rows = [...page('reference/metrics').matchAll(/^\| `(\w+)` \| (?:`(\w+)` \| )?[a-z0-9 ]+ \|/gm)]
@@ -40,7 +40,7 @@ t.test('cli.md has every command that exists and no other, and the exit codes as
     const runs = own.length === 0 || before === 'skein lab'
     return [...(runs ? [before] : []), ...own.flatMap((each) => names(each, `${before} ${each.name()}`))]
   }
-  const there = names(await buildProgram(fakeWorld(), () => undefined), 'skein')
+  const there = names(await buildProgram(fakeDeps(), () => undefined), 'skein')
   const documented = [...page('reference/cli').matchAll(/^\| `(skein(?: [a-z][a-z-]*)+)/gm)].map(
     ([, command]) => command as string,
   )

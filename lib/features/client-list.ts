@@ -1,6 +1,6 @@
 /** The features' side of a client. This list loads with the package, so a `client.ts` keeps heavy code behind `import()`. */
 
-import type { ClientWorld } from '../control/client/calls.js'
+import type { ClientDeps } from '../control/client/calls.js'
 import type { CoreNeeds } from '../control/client/index.js'
 import { backupClient } from './backup/client.js'
 import { blobsClient } from './blobs/client.js'
@@ -9,7 +9,7 @@ import { type Coordinated, coordinationClient } from './coordination/client.js'
 import { imagesClient } from './images/client.js'
 import { kvClient } from './kv/client.js'
 import { machinesClient } from './machines/client.js'
-import type { HandleWorld } from './machines/handle.js'
+import type { MachineHandleDeps } from './machines/handle.js'
 import { problemsClient } from './problems/client.js'
 import { queuesClient } from './queues/client.js'
 import { rebuildClient } from './rebuild/client.js'
@@ -21,23 +21,23 @@ import { volumesClient } from './volumes/client.js'
 import { evacuate } from './volumes/transfers.js'
 
 /** The members of `Cluster` that features supply. */
-export function featureMembers(world: ClientWorld & Coordinated & HandleWorld) {
+export function featureMembers(deps: ClientDeps & Coordinated & MachineHandleDeps) {
   return {
-    ...coordinationClient(world),
-    ...kvClient(world),
-    ...topicsClient(world),
-    ...cacheClient(world),
-    ...queuesClient(world),
-    ...machinesClient(world),
-    ...blobsClient(world),
-    ...volumesClient(world),
-    ...imagesClient(world),
-    ...stacksClient(world),
-    ...routesClient(world),
-    ...usageClient(world),
-    ...backupClient(world),
-    ...rebuildClient(world),
-    ...problemsClient(world),
+    ...coordinationClient(deps),
+    ...kvClient(deps),
+    ...topicsClient(deps),
+    ...cacheClient(deps),
+    ...queuesClient(deps),
+    ...machinesClient(deps),
+    ...blobsClient(deps),
+    ...volumesClient(deps),
+    ...imagesClient(deps),
+    ...stacksClient(deps),
+    ...routesClient(deps),
+    ...usageClient(deps),
+    ...backupClient(deps),
+    ...rebuildClient(deps),
+    ...problemsClient(deps),
   }
 }
 

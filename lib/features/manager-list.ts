@@ -1,6 +1,6 @@
 /** The manager's side of every feature. It loads whole with the manager, because an upgrade may replace the files later. */
 
-import { type CompleteFeatures, type FeatureWorld, featureList } from '../control/manager/feature-list.js'
+import { type CompleteFeatures, type FeatureDeps, featureList } from '../control/manager/feature-list.js'
 import type { Manager } from '../control/manager/index.js'
 import type { AcmeOptions } from '../model/traffic/http-route.js'
 import type { AskPeerReport } from '../protocol/contract/insight/bug-report.js'
@@ -40,8 +40,8 @@ export interface ManagerSupplies {
 export type FullManager = Manager<ReturnType<typeof managerFeatures>['offers']>
 
 /** A feature may use what the features before it offer. */
-export function managerFeatures(world: FeatureWorld, supplies: ManagerSupplies) {
-  return featureList(world, supplies)
+export function managerFeatures(deps: FeatureDeps, supplies: ManagerSupplies) {
+  return featureList(deps, supplies)
     .add(coordinationManager)
     .add(kvManager)
     .add(topicsManager)

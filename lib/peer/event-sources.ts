@@ -7,7 +7,7 @@ import type { AppEvents } from './app-events.js'
 import type { PeerMembership } from './membership/peer-membership.js'
 import type { PeerEvents } from './types.js'
 
-interface SourceWorld {
+interface SourceDeps {
   readonly events: AppEvents
   readonly clock: Clock
   readonly members: Pick<PeerMembership, 'members' | 'view' | 'observe'>
@@ -26,7 +26,7 @@ const stallMs = 200
 const memberStates = { alive: 'alive', suspect: 'suspect', degraded: 'suspect', dead: 'gone', left: 'left' } as const
 
 export class EventSources {
-  readonly #world: SourceWorld
+  readonly #deps: SourceDeps
   /** The last state of each member that is alive or suspect. */
   readonly #present = new Map<string, MemberState>()
   #role: NodeRole
@@ -34,13 +34,13 @@ export class EventSources {
   #unobserve: (() => void) | undefined
   #stopSampling: (() => void) | undefined
 
-  constructor(world: SourceWorld) {
-    this.#world = world
-    this.#role = world.role()
+  constructor(deps: SourceDeps) {
+    this.#deps = deps
+    this.#role = deps.role()
   }
 
   start(): void {
-    const { members } = this.#world
+    const { members } = this.#deps
     for (const { id } of members.members()) this.#readMember(id)
     this.#unobserve = members.observe((node) => this.#readMember(node))
   }
@@ -53,8 +53,8 @@ export class EventSources {
 
   /** Samples the event loop only while the app listens for stalls. */
   listenersChanged(): void {
-    if (this.#unobserve !== undefined && this.#world.events.listenerCount('stall') > 0) {
-      this.#stopSampling ??= sampleStalls(this.#world.clock, this.#world.events)
+    if (this.#unobserve !== undefined && this.#deps.events.listenerCount('stall') > 0) {
+      this.#stopSampling ??= sampleStalls(this.#deps.clock, this.#deps.events)
       return
     }
     this.#stopSampling?.()
@@ -62,14 +62,14 @@ export class EventSources {
   }
 
   roleMayHaveChanged(): void {
-    const [role, was] = [this.#world.role(), this.#role]
+    const [role, was] = [this.#deps.role(), this.#role]
     this.#role = role
-    if (role !== was) this.#world.events.tell('role', { role, was })
+    if (role !== was) this.#deps.events.tell('role', { role, was })
   }
 
   /** A worker takes no part in Raft, but opens a new session with each leader. Never rejects. */
   async sessionChanged(): Promise<void> {
-    const { events, role, clusterStatus } = this.#world
+    const { events, role, clusterStatus } = this.#deps
     if (role() !== 'worker' || events.listenerCount('leader') === 0) return
     const status = await clusterStatus().catch(() => undefined) // a lost manager causes another session
     if (status?.leader === undefined || status.term <= this.#leaderTerm || this.#unobserve === undefined) return
@@ -83,11 +83,11 @@ export class EventSources {
   }
 
   #readMember(node: string): void {
-    const state = memberStates[this.#world.members.view(node)?.state ?? 'dead']
+    const state = memberStates[this.#deps.members.view(node)?.state ?? 'dead']
     if (state === this.#present.get(node)) return
     if (state === 'alive' || state === 'suspect') this.#present.set(node, state)
     else if (!this.#present.delete(node)) return
-    this.#world.events.tell('member', { node, state })
+    this.#deps.events.tell('member', { node, state })
   }
 }
 

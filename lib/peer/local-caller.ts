@@ -30,7 +30,7 @@ export interface OwnManager {
   readonly isCutOff: boolean
 }
 
-export interface OwnCallerWorld {
+export interface OwnCallerDeps {
   readonly clock: Clock
   /** The local manager, if this peer currently runs one. */
   manager(): OwnManager | undefined
@@ -53,20 +53,20 @@ export function inNameOf(node: () => string, caller: ControlCaller): ControlCall
  * leader. A worker's calls go over a link.
  */
 export class OwnCaller implements ControlCaller {
-  readonly #world: OwnCallerWorld
+  readonly #deps: OwnCallerDeps
   readonly #looks: Rounds
 
-  constructor(world: OwnCallerWorld) {
-    this.#world = world
-    this.#looks = new Rounds(world.clock, lookEveryMs)
+  constructor(deps: OwnCallerDeps) {
+    this.#deps = deps
+    this.#looks = new Rounds(deps.clock, lookEveryMs)
   }
 
   get stopping(): AbortSignal {
-    return this.#world.stopping
+    return this.#deps.stopping
   }
 
   async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const { manager, relay, clock, stopping } = this.#world
+    const { manager, relay, clock, stopping } = this.#deps
     const own = manager()
     const traits = traitsOf(verb)
     if (own === undefined || (own.isCutOff && traits.stale !== 'always')) return await relay.call(verb, params, head)
@@ -105,10 +105,10 @@ export class OwnCaller implements ControlCaller {
 
   /** With a cursor, resumes after the leader that serves the stream is lost. */
   async *#fromLeader(open: Open, cursor: AnyCursor | undefined, signal: AbortSignal | undefined): AsyncGenerator {
-    const { stopping, clock } = this.#world
+    const { stopping, clock } = this.#deps
     for (;;) {
       try {
-        const source = this.#world.manager()?.control ?? this.#world.relay
+        const source = this.#deps.manager()?.control ?? this.#deps.relay
         for await (const item of open(source, signal)) if (cursor?.isNew(item) ?? true) yield item
         return
       } catch (error) {
@@ -124,7 +124,7 @@ export class OwnCaller implements ControlCaller {
    * switching to the local manager, which may be the only manager left.
    */
   async *#fromBest(open: Open, cursor: AnyCursor, signal: AbortSignal | undefined): AsyncGenerator {
-    const { stopping, clock } = this.#world
+    const { stopping, clock } = this.#deps
     const over = anySignal(signal === undefined ? [stopping] : [stopping, signal])
     while (!over.aborted) {
       const source = this.#source()
@@ -146,7 +146,7 @@ export class OwnCaller implements ControlCaller {
   }
 
   #source(): ControlCaller {
-    const own = this.#world.manager()
-    return own === undefined || own.isCutOff ? this.#world.relay : own.control
+    const own = this.#deps.manager()
+    return own === undefined || own.isCutOff ? this.#deps.relay : own.control
   }
 }

@@ -35,7 +35,7 @@ import { engineSender, managerCalls, proxyAsker } from './rpc/manager-calls.js'
 /** A live host answers a connection attempt within this time. */
 const dialMs = 1_000
 
-export interface ManagerPartWorld {
+export interface ManagerPartDeps {
   readonly options: ResolvedPeerOptions
   readonly dir: StateDir | undefined
   readonly storage: Storage
@@ -71,15 +71,15 @@ export interface ManagerPartWorld {
 
 export class ManagerPart {
   readonly manager: FullManager
-  readonly #world: ManagerPartWorld
+  readonly #deps: ManagerPartDeps
   readonly #stopping = new AbortController()
   #unfollow: () => void = () => undefined
   #detachMachines: () => void = () => undefined
   #usable: Promise<void> = Promise.resolve()
   #isUsable = false
 
-  private constructor(world: ManagerPartWorld, manager: FullManager) {
-    this.#world = world
+  private constructor(deps: ManagerPartDeps, manager: FullManager) {
+    this.#deps = deps
     this.manager = manager
   }
 
@@ -87,8 +87,8 @@ export class ManagerPart {
    * Opens the log and tables for this peer's identity. Sends nothing before `start`.
    * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_OTHER_CLUSTER, ERR_SKEIN_DIR_UNUSABLE, ERR_SKEIN_STORAGE
    */
-  static async open(world: ManagerPartWorld): Promise<ManagerPart> {
-    const { options, dir, storage, pool, own, gossip, membership, clock, self, localLogs } = world
+  static async open(deps: ManagerPartDeps): Promise<ManagerPart> {
+    const { options, dir, storage, pool, own, gossip, membership, clock, self, localLogs } = deps
     const { node, cluster, raftId, managers } = self()
     const { dataKey, certificate } = own
     const { tickMs, electionTicks, votersWanted, expect, logger } = options
@@ -126,24 +126,24 @@ export class ManagerPart {
       endpoints: (service) => gossip.endpoints.listAmong({ service, seesAll: true }),
       watchEndpoints: (filter) => gossip.endpoints.watchAmong({ seesAll: true, withPorts: true }, filter?.signal),
       localLogs,
-      duplicates: world.duplicates,
-      askDial: world.askDial,
-      askTask: world.askTask,
+      duplicates: deps.duplicates,
+      askDial: deps.askDial,
+      askTask: deps.askTask,
       ...managerCalls(pool, clock),
-      dial: (address) => world.triage(address, dialMs),
-      askProxy: proxyAsker(pool, clock, node, world.ingress),
+      dial: (address) => deps.triage(address, dialMs),
+      askProxy: proxyAsker(pool, clock, node, deps.ingress),
       sendToEngine: engineSender(pool, clock, node, options.drivers),
     }
-    const { askBlobStore, askPeerReport, bulk, machines, usage: usageSources } = world
+    const { askBlobStore, askPeerReport, bulk, machines, usage: usageSources } = deps
     const supplies = { acme: options.acme, askBlobStore, askPeerReport, bulk, machines, usageSources }
-    return new ManagerPart(world, await Manager.open(core, (manager) => managerFeatures(manager, supplies)))
+    return new ManagerPart(deps, await Manager.open(core, (manager) => managerFeatures(manager, supplies)))
   }
 
   /** Starts taking part in Raft. `usable` resolves once a leader is known. */
   start(): void {
-    const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#world
+    const { gossip, startupWatch, own, learn, levelIs, leaderChanged } = this.#deps
     const { manager } = this
-    this.#detachMachines = this.#world.machines.attach({
+    this.#detachMachines = this.#deps.machines.attach({
       store: manager.store,
       confirm: (wait) => manager.raft.read(wait),
       refresh: (name) => manager.offers.machineHub.refresh(name),
@@ -160,9 +160,9 @@ export class ManagerPart {
       levelIs(levelOf(manager.store.view().cluster))
     })
     levelIs(levelOf(manager.store.view().cluster))
-    if (this.#world.self().standalone === true) {
+    if (this.#deps.self().standalone === true) {
       const look = (): void => {
-        if (manager.store.view().nodeCount() > 1) this.#world.hasCompany()
+        if (manager.store.view().nodeCount() > 1) this.#deps.hasCompany()
       }
       manager.store.onChange(look)
       look()
@@ -186,14 +186,14 @@ export class ManagerPart {
   async stop(next: 'comes back' | 'never' = 'comes back'): Promise<void> {
     this.#stopping.abort()
     this.#unfollow()
-    this.#world.own.credentials.isOnRecord = noRecords
-    this.#world.own.credentials.keyDesk = undefined
+    this.#deps.own.credentials.isOnRecord = noRecords
+    this.#deps.own.credentials.keyDesk = undefined
     await this.manager.stop(next).finally(this.#detachMachines)
     await this.#usable.catch(() => undefined) // already reported through `usable`
   }
 
   async #begin(): Promise<void> {
-    const { pool, startupWatch, clock, self, tookPart, unheard } = this.#world
+    const { pool, startupWatch, clock, self, tookPart, unheard } = this.#deps
     const { node } = self()
     const waiting = new AbortController()
     void ownRecordGone({
@@ -226,7 +226,7 @@ export class ManagerPart {
   /** Replaying the log reports no change, and a sole manager has no other manager that would send it the datagram keys. */
   #adoptStoredKeyring(): void {
     const { store, desk } = this.manager
-    if (store.view().cluster !== undefined) this.#world.own.keyring ??= desk.trust('member').keyring
+    if (store.view().cluster !== undefined) this.#deps.own.keyring ??= desk.trust('member').keyring
   }
 
   /** Resolves when this manager leads, or knows a leader and has its own node record, or is stopped. */

@@ -22,7 +22,7 @@ import type { ManagerAddress } from '../protocol/contract/peers/session.js'
 import type { Status } from '../protocol/contract/status.js'
 import { AppEvents, warnIfUnknown } from './app-events.js'
 import { AppSide, type Holders } from './client/app-side.js'
-import type { ApiWorld } from './client/namespace-apis.js'
+import type { ApiDeps } from './client/namespace-apis.js'
 import { ClusterMembers } from './cluster-members.js'
 import { OwnDirectory } from './directory/data-directory.js'
 import { warnOfNodemon } from './directory/nodemon.js'
@@ -99,7 +99,7 @@ export async function createPeer(options: PeerOptions = {}): Promise<Peer> {
 
 /** The app, as a peer in a thread sees it. @internal */
 export interface RemoteApp {
-  attach(world: ApiWorld, state: PeerState): Holders
+  attach(deps: ApiDeps, state: PeerState): Holders
   /** Undefined unless the app hangs. */
   whyHung(): string | undefined
 }
@@ -171,7 +171,7 @@ class RunningPeer extends ClusterMembers implements Peer {
     const own = new OwnCaller({ clock, manager: () => this.#state.usableManager, relay, stopping })
     this.#gate = new Gate({ server: () => this.#state.manager?.control, relay, own, admission: new Admission(clock) })
     this.#caller = this.#gate.callerAs(() => ({ node: this.id, role: this.#state.usableManager ? 'manager' : this.role }))
-    const world: ApiWorld = {
+    const deps: ApiDeps = {
       caller: withCopiedResults(this.#caller),
       machines: this.#state.machines,
       clock,
@@ -183,9 +183,9 @@ class RunningPeer extends ClusterMembers implements Peer {
       detour: () => (this.#state.usableManager === undefined ? undefined : relay),
       isRefused: () => isRefusedByManagers(this.id, this.#voterAddresses(), this.#state.triage),
     }
-    this.#app = new AppSide(world)
+    this.#app = new AppSide(deps)
     ClusterMembers.forward(this.#app)
-    this.#holders = remote?.attach(world, this.#state) ?? this.#app
+    this.#holders = remote?.attach(deps, this.#state) ?? this.#app
     const asSelf = inNameOf(() => this.id, this.#caller)
     this.#nodesAsSelf = nodesOver(callsOver(asSelf, clock, new OptionWarnings(options.logger)), evacuate)
     const isStopping = (): boolean => this.#stopped !== undefined

@@ -16,7 +16,7 @@ import type { StoredIdentity } from './directory/state-dir.js'
 import type { OwnKeys } from './keys/own-keys.js'
 import type { ManagerPart } from './manager-part.js'
 
-export interface RoleChangeWorld {
+export interface RoleChangeDeps {
   readonly own: OwnKeys
   readonly pool: Pick<LinkPool, 'renewLinks'>
   readonly logger: Logger
@@ -35,13 +35,13 @@ export interface RoleChangeWorld {
 }
 
 export class RoleChange {
-  readonly #world: RoleChangeWorld
+  readonly #deps: RoleChangeDeps
   /** Serializes `begin` and the role changes. */
   #work: Promise<void> = Promise.resolve()
   #part: ManagerPart | undefined
 
-  constructor(world: RoleChangeWorld) {
-    this.#world = world
+  constructor(deps: RoleChangeDeps) {
+    this.#deps = deps
   }
 
   /** Undefined on a worker. */
@@ -52,8 +52,8 @@ export class RoleChange {
   /** Starts in the stored role. @throws {SkeinError} as `ManagerPart.open`, and what `forget` throws */
   async begin(): Promise<void> {
     await this.#next(async () => {
-      if (this.#world.self().role === 'manager') await this.#open()
-      else await this.#world.forget() // a demotion may have been cut short
+      if (this.#deps.self().role === 'manager') await this.#open()
+      else await this.#deps.forget() // a demotion may have been cut short
     })
   }
 
@@ -72,7 +72,7 @@ export class RoleChange {
   }
 
   async #become(keys: KeyPair, answer: RenewAnswer): Promise<void> {
-    const { self, logger, fail } = this.#world
+    const { self, logger, fail } = this.#deps
     const { role, raftId } = self()
     if (answer.role === role && answer.raftId === raftId) return await this.#show(keys, answer)
     if (role === 'worker' && isReplaced()) throw replacedError('this peer') // the manager's code is gone
@@ -87,7 +87,7 @@ export class RoleChange {
   }
 
   async #show(keys: KeyPair, answer: RenewAnswer): Promise<void> {
-    const { own, pool } = this.#world
+    const { own, pool } = this.#deps
     const shown = own.credentials.role
     await own.certified(keys, answer, () => {
       // Existing links are still authenticated with the old role.
@@ -97,7 +97,7 @@ export class RoleChange {
 
   /** Takes on the new role. The peer is always a worker at this point. */
   async #standUp(keys: KeyPair, answer: RenewAnswer): Promise<void> {
-    const { self, keep, settle } = this.#world
+    const { self, keep, settle } = this.#deps
     const { role, raftId } = answer
     await this.#show(keys, answer)
     if (role === 'manager' && raftId !== undefined) {
@@ -108,7 +108,7 @@ export class RoleChange {
   }
 
   async #standDown(): Promise<void> {
-    const { self, keep, managers, forget } = this.#world
+    const { self, keep, managers, forget } = this.#deps
     const others = managers().filter(({ node }) => node !== self().node)
     const part = this.#part
     this.#part = undefined
@@ -120,7 +120,7 @@ export class RoleChange {
   }
 
   async #open(): Promise<void> {
-    this.#part = await this.#world.openManager()
+    this.#part = await this.#deps.openManager()
     this.#part.start()
   }
 

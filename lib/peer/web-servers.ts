@@ -14,7 +14,7 @@ import type { Part } from './parts.js'
 import { whyNotReady } from './status/readiness.js'
 import type { Dashboard, Peer } from './types.js'
 
-interface WebWorld {
+interface WebDeps {
   readonly peer: Peer & { readonly failure: unknown }
   readonly options: Pick<ResolvedPeerOptions, 'dashboard' | 'monitoring' | 'httpPorts'>
   readonly clock: Clock
@@ -28,7 +28,7 @@ interface WebWorld {
 }
 
 export class WebServers {
-  readonly #world: WebWorld
+  readonly #deps: WebDeps
   #monitoring: HttpServer | undefined
   #dashboard: DashboardServer | undefined
   #hasStarted = false
@@ -42,8 +42,8 @@ export class WebServers {
   /** May start early too: no link exists before `createPeer` resolves. */
   readonly dashboardPart: Part = { name: 'dashboard', start: () => this.#serveDashboard(), stop: () => this.#dashboard?.stop() }
 
-  constructor(world: WebWorld) {
-    this.#world = world
+  constructor(deps: WebDeps) {
+    this.#deps = deps
   }
 
   peerStarted(): void {
@@ -58,7 +58,7 @@ export class WebServers {
     const server = this.#dashboard
     if (server === undefined) return undefined
     const link: Dashboard['link'] = ({ operate } = {}) => {
-      const { role } = this.#world.peer
+      const { role } = this.#deps.peer
       if (operate !== true) return server.link('read')
       if (role === 'manager') return server.link('operate')
       const words = 'a worker’s key cannot operate the cluster; make this link on a manager'
@@ -68,7 +68,7 @@ export class WebServers {
   }
 
   async #serveDashboard(): Promise<void> {
-    const { options, peer, clock } = this.#world
+    const { options, peer, clock } = this.#deps
     if (options.dashboard === undefined) return
     const { serveDashboard } = await import('../features/web/dashboard/server.js')
     const { dashboard, httpPorts } = options
@@ -76,10 +76,10 @@ export class WebServers {
   }
 
   async #serveMonitoring(): Promise<void> {
-    const { options, peer, manager, isStopping, isInContact, duplicates } = this.#world
+    const { options, peer, manager, isStopping, isInContact, duplicates } = this.#deps
     if (options.monitoring === undefined) return
     const { serveMonitoring } = await import('../features/web/monitoring/server.js')
-    const hang = (): string[] => [this.#world.whyHung() ?? []].flat()
+    const hang = (): string[] => [this.#deps.whyHung() ?? []].flat()
     this.#monitoring = await serveMonitoring(options.monitoring.listen, {
       metrics: () => this.#metrics(),
       whyNotLive: () => (peer.live() ? hang() : [messageOf(peer.failure ?? 'the peer has stopped')]),
@@ -88,7 +88,7 @@ export class WebServers {
         whyNotReady({
           phase: isStopping() ? 'stopping' : this.#hasStarted ? 'running' : 'starting',
           isInContact: isInContact(),
-          isDiskStalled: this.#world.isDiskStalled(),
+          isDiskStalled: this.#deps.isDiskStalled(),
           status: this.#hasStarted ? peer.status() : manager()?.status(),
         }).concat(hang(), duplicates.failsReadiness ? describeDuplicates(duplicates.found).title : []),
     })
@@ -96,16 +96,16 @@ export class WebServers {
 
   /** A node serves with its last routes while the managers are away, so only a node without routes needs a session. */
   async #whyNotServing(): Promise<readonly string[]> {
-    const ingress = this.#world.ingress()
-    if (this.#world.isStopping()) return ['the peer is stopping']
+    const ingress = this.#deps.ingress()
+    if (this.#deps.isStopping()) return ['the peer is stopping']
     if (ingress === undefined) return ['the peer is starting']
-    if (ingress.catalog.services().length > 0 || (this.#hasStarted && this.#world.isInContact()))
+    if (ingress.catalog.services().length > 0 || (this.#hasStarted && this.#deps.isInContact()))
       return await ingress.whyNotServing()
     return [this.#hasStarted ? 'the node has no routes, and no session with a leader' : 'the peer is starting']
   }
 
   async #metrics(): Promise<MetricValues> {
-    const { peer, manager, clock } = this.#world
+    const { peer, manager, clock } = this.#deps
     const { leaderMetrics } = await import('./status/cluster-metrics.js')
     const own = peer.leading ? manager() : undefined
     // A leader that loses its quorum must still report its own metrics.

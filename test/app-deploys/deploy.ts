@@ -5,10 +5,10 @@ import { resignLevel } from '../../lib/control/manager/members/own-vote.js'
 import { Instance, type Options } from './instance.js'
 import { type Outcome, type Pattern, type Setup, variantOf } from './patterns.js'
 import { Cluster, type Replica } from './replica.js'
-import { World } from './world.js'
+import { PlatformSimulation } from './simulation.js'
 
 export class Deploy {
-  readonly world: World
+  readonly sim: PlatformSimulation
   readonly setup: Setup
   /** The app's instances that the platform has started and not told to stop. */
   wanted: readonly Instance[] = []
@@ -17,35 +17,34 @@ export class Deploy {
   readonly #graceMs: number
 
   constructor(pattern: Pattern, setup: Setup, seed: number) {
-    this.world = new World(seed)
+    this.sim = new PlatformSimulation(seed)
     this.setup = setup
     this.#pattern = pattern
     this.#variant = variantOf(seed)
-    this.#graceMs = this.world.oneOf(5_000, 5_000, 10_000, 30_000)
+    this.#graceMs = this.sim.oneOf(5_000, 5_000, 10_000, 30_000)
   }
 
   play(): Outcome {
-    const [{ world }, { hasFaults, keepsExpect }] = [this, this.#variant]
-    world.saveMs = world.oneOf(5, 5, 50, 500, 3_500)
-    const cluster = this.#install(hasFaults && world.oneOf(true, false) ? { level: resignLevel - 1 } : {})
-    world.saveMs = 5
+    const [{ sim }, { hasFaults, keepsExpect }] = [this, this.#variant]
+    sim.saveMs = sim.oneOf(5, 5, 50, 500, 3_500)
+    const cluster = this.#install(hasFaults && sim.oneOf(true, false) ? { level: resignLevel - 1 } : {})
+    sim.saveMs = 5
     const calmAtMs = hasFaults ? this.#planFaults() : 0
     this.#pattern.run(this)
     // A rollback is a second deploy.
     if (
       hasFaults &&
-      world.oneOf(true, false) &&
+      sim.oneOf(true, false) &&
       this.wanted.length === this.#pattern.count &&
       this.wanted.every(({ isReady }) => isReady)
     )
       this.#pattern.run(this)
-    world.until(
+    sim.until(
       60_000,
-      () =>
-        world.now >= calmAtMs && world.instances.every((each) => !each.isUp || !['draining', 'departing'].includes(each.phase)),
+      () => sim.now >= calmAtMs && sim.instances.every((each) => !each.isUp || !['draining', 'departing'].includes(each.phase)),
     )
-    for (const each of world.instances) each.network = 1
-    world.until(40_000, () => this.wanted.every(({ isUp, phase }) => !isUp || phase !== 'joining'))
+    for (const each of sim.instances) each.network = 1
+    sim.until(40_000, () => this.wanted.every(({ isUp, phase }) => !isUp || phase !== 'joining'))
     const strangers = this.wanted.filter(({ replica }) => replica !== undefined && replica.cluster !== cluster)
     assert(keepsExpect || strangers.length === 0, 'instances without expect bootstrapped a cluster')
     return strangers.length > 0 ? this.#removeDuplicate(strangers, cluster) : this.#operate(cluster)
@@ -61,7 +60,7 @@ export class Deploy {
 
   isReady(instances: readonly Instance[], withinMs = 45_000): boolean {
     return (
-      this.world.until(withinMs, () => instances.every(({ isReady, isUp }) => isReady || !isUp)) &&
+      this.sim.until(withinMs, () => instances.every(({ isReady, isUp }) => isReady || !isUp)) &&
       instances.every(({ isUp }) => isUp)
     )
   }
@@ -70,32 +69,32 @@ export class Deploy {
     this.wanted = this.wanted.filter((each) => !instances.includes(each))
     for (const each of instances) {
       if (this.#variant.isKill) each.kill()
-      else each.stop(this.world.oneOf(0, 300, 3_000, 600_000), this.#graceMs)
+      else each.stop(this.sim.oneOf(0, 300, 3_000, 600_000), this.#graceMs)
     }
   }
 
   stop(instances: readonly Instance[]): void {
     this.signal(instances)
-    this.world.until(this.#graceMs, () => instances.every(({ isUp }) => !isUp))
+    this.sim.until(this.#graceMs, () => instances.every(({ isUp }) => !isUp))
   }
 
   /** Whether a write that begins from now on is acknowledged. */
   writes(): boolean {
-    const { now } = this.world
-    return this.world.until(20_000, () => this.wanted.some(({ wroteAtMs }) => wroteAtMs > now))
+    const { now } = this.sim
+    return this.sim.until(20_000, () => this.wanted.some(({ wroteAtMs }) => wroteAtMs > now))
   }
 
-  #start(options: Options, disk = this.world.newDisk(this.setup === 'No disks')): Instance {
-    this.world.pass(below(this.world.random, 300))
-    const instance = new Instance(this.world, disk, { ...options, isClient: this.setup === 'Clients' })
+  #start(options: Options, disk = this.sim.newDisk(this.setup === 'No disks')): Instance {
+    this.sim.pass(below(this.sim.random, 300))
+    const instance = new Instance(this.sim, disk, { ...options, isClient: this.setup === 'Clients' })
     this.wanted = [...this.wanted, instance]
     return instance
   }
 
   #install(options: Options): Cluster {
-    const [{ world }, { count }] = [this, this.#pattern]
+    const [{ sim }, { count }] = [this, this.#pattern]
     const managers =
-      this.setup === 'Clients' ? [1, 2, 3].map(() => new Instance(world, world.newDisk(false), { expect: 3, network: 3 })) : []
+      this.setup === 'Clients' ? [1, 2, 3].map(() => new Instance(sim, sim.newDisk(false), { expect: 3, network: 3 })) : []
     this.isReady(managers, 120_000)
     const first = Array.from({ length: count }, () => this.#start({ ...options, expect: count }))
     assert(this.isReady(first, 120_000) && this.writes(), 'the bootstrap stalled')
@@ -104,18 +103,18 @@ export class Deploy {
 
   /** Pauses and partitions of single instances. Returns the time at which all have ended. */
   #planFaults(): number {
-    const { world } = this
+    const { sim } = this
     for (let count = 0; count < 3; count++) {
-      world.after(below(world.random, 10_000), () => {
-        const victim = world.oneOf<Instance | undefined>(...world.instances.filter(({ isUp, network }) => isUp && network < 4))
+      sim.after(below(sim.random, 10_000), () => {
+        const victim = sim.oneOf<Instance | undefined>(...sim.instances.filter(({ isUp, network }) => isUp && network < 4))
         if (victim === undefined) return
-        const [{ network }, durationMs] = [victim, below(world.random, 6_000)]
-        if (world.oneOf(true, false)) victim.pausedUntilMs = world.now + durationMs
+        const [{ network }, durationMs] = [victim, below(sim.random, 6_000)]
+        if (sim.oneOf(true, false)) victim.pausedUntilMs = sim.now + durationMs
         else victim.network = 4
-        world.after(durationMs, () => (victim.network = network))
+        sim.after(durationMs, () => (victim.network = network))
       })
     }
-    return world.now + 16_000
+    return sim.now + 16_000
   }
 
   #removeDuplicate(strangers: readonly Instance[], cluster: Cluster): Outcome {
@@ -123,10 +122,10 @@ export class Deploy {
     if (old.length === 0) return 'empty'
     const isReported = (): boolean =>
       old.some(({ duplicates }) => duplicates.found.length > 0) && strangers.every(({ isReady }) => !isReady)
-    assert(this.world.until(60_000, isReported), 'the second cluster was not reported')
+    assert(this.sim.until(60_000, isReported), 'the second cluster was not reported')
     this.stop(strangers)
     assert(
-      this.world.until(60_000, () => old.every(({ duplicates }) => !duplicates.failsReadiness)),
+      this.sim.until(60_000, () => old.every(({ duplicates }) => !duplicates.failsReadiness)),
       'readiness still fails',
     )
     this.#operate(cluster)
@@ -134,15 +133,15 @@ export class Deploy {
   }
 
   #operate(cluster: Cluster): Outcome {
-    const { world } = this
+    const { sim } = this
     const survivors = this.wanted.filter(({ isUp, phase }) => isUp && phase !== 'joining')
     if (survivors.length === 0) return this.#reset()
     if (this.writes()) return this.#intact(cluster, this.wanted.some(({ failure }) => failure !== undefined) ? 'refused' : 'ok')
-    world.until(30_000, () => survivors.every(({ loss }) => loss !== undefined))
+    sim.until(30_000, () => survivors.every(({ loss }) => loss !== undefined))
     const steps = survivors.flatMap(({ loss }) => loss?.steps ?? [])
     if (steps.includes('restart') && this.setup === 'Kept disks') {
       const missing = survivors.flatMap(({ loss }) => loss?.missing ?? [])
-      for (const { id, disk } of [...world.hosts.values()]) if (missing.includes(`${id}`)) this.#start({}, disk)
+      for (const { id, disk } of [...sim.hosts.values()]) if (missing.includes(`${id}`)) this.#start({}, disk)
       assert(this.writes(), 'restarting the missing voters did not help')
       return this.#intact(cluster, 'wait')
     }
@@ -161,7 +160,7 @@ export class Deploy {
   #recover({ disk }: Instance, { expect }: Cluster): Outcome {
     assert(!disk.isEphemeral, 'there is no directory to recover')
     this.#killAll()
-    disk.log = new Cluster([disk], expect, this.world.now).newLog()
+    disk.log = new Cluster([disk], expect, this.sim.now).newLog()
     const restarted = Array.from({ length: this.#pattern.count }, (_, at) => this.#start({}, at === 0 ? disk : undefined))
     assert(this.isReady(restarted) && this.writes(), 'the recovery did not help')
     return 'recover'
@@ -174,14 +173,14 @@ export class Deploy {
   }
 
   #killAll(): void {
-    for (const each of this.world.instances) each.kill()
+    for (const each of this.sim.instances) each.kill()
     this.wanted = []
   }
 
   #leader(): Replica {
     const find = (): Replica | undefined => this.wanted.find(({ isUp, leader }) => isUp && leader !== undefined)?.leader
     assert(
-      this.world.until(10_000, () => find() !== undefined),
+      this.sim.until(10_000, () => find() !== undefined),
       'there is no leader',
     )
     return find() as Replica

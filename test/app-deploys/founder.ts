@@ -16,47 +16,47 @@ export class Founder {
   constructor(host: Instance, expect: number) {
     this.#host = host
     this.#expect = expect
-    this.#core = new FoundingCore(attendeeOf(host), expect, host.world.random, host.disk.memory)
+    this.#core = new FoundingCore(attendeeOf(host), expect, host.sim.random, host.disk.memory)
   }
 
   tick(): void {
-    const { world, id } = this.#host
+    const { sim, id } = this.#host
     this.#probes.list(
-      world
+      sim
         .lookup()
         .filter((each) => each !== id)
         .map(String),
-      world.now,
+      sim.now,
     )
     for (const address of this.#probes.addresses) this.#ask(address, { type: 'hello' })
-    this.#carryOut(this.#core.tick(world.now, this.#probes.mayBootstrap(world.now)))
+    this.#carryOut(this.#core.tick(sim.now, this.#probes.mayBootstrap(sim.now)))
   }
 
   asked(question: Question<Cluster>, reply: (answer: Answer<Cluster>) => void): void {
-    const { answer, memory } = this.#core.asked(question, this.#probes.mayBootstrap(this.#host.world.now))
+    const { answer, memory } = this.#core.asked(question, this.#probes.mayBootstrap(this.#host.sim.now))
     if (question.type === 'hello') reply(answer)
     else this.#save(memory, () => reply(answer))
   }
 
   #ask(address: string, question: Question<Cluster>): void {
-    const [host, { world }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
+    const [host, { sim }, id, call] = [this.#host, this.#host, Number(address), `${question.type} ${address}`]
     if (id === host.id) {
       this.asked(question, (answer) => this.#heard(host, answer))
       return
     }
-    if (world.now < (this.#calls.get(call) ?? 0)) return
-    if (world.isRefused(host, id)) {
-      this.#probes.saw(address, 'closed', world.now)
+    if (sim.now < (this.#calls.get(call) ?? 0)) return
+    if (sim.isRefused(host, id)) {
+      this.#probes.saw(address, 'closed', sim.now)
       return
     }
-    const deadlineMs = world.now + this.#core.callMs
+    const deadlineMs = sim.now + this.#core.callMs
     this.#calls.set(call, deadlineMs)
-    if (world.reach(host, id) !== undefined) this.#probes.saw(address, 'unresponsive', world.now)
-    else host.after(unreachableMs, () => this.#probes.saw(address, 'unreachable', world.now))
-    world.send(host, id, (to) => {
+    if (sim.reach(host, id) !== undefined) this.#probes.saw(address, 'unresponsive', sim.now)
+    else host.after(unreachableMs, () => this.#probes.saw(address, 'unreachable', sim.now))
+    sim.send(host, id, (to) => {
       const reply = (answer: Answer<Cluster>): void =>
-        world.send(to, host.id, () => {
-          if (world.now > deadlineMs) return
+        sim.send(to, host.id, () => {
+          if (sim.now > deadlineMs) return
           this.#calls.delete(call)
           this.#heard(to, answer)
         })
@@ -66,26 +66,26 @@ export class Founder {
   }
 
   #heard(from: Instance, answer: Answer<Cluster>): void {
-    this.#probes.saw(`${from.id}`, answer.type === 'decided' ? 'member' : 'founder', from.world.now)
-    this.#carryOut(this.#core.heard(attendeeOf(from), answer, from.world.now))
+    this.#probes.saw(`${from.id}`, answer.type === 'decided' ? 'member' : 'founder', from.sim.now)
+    this.#carryOut(this.#core.heard(attendeeOf(from), answer, from.sim.now))
   }
 
   #carryOut({ memory, ask, make, outcome }: Effects<Cluster>): void {
-    const { world } = this.#host
+    const { sim } = this.#host
     this.#save(memory, () => {
       if (this.#host.founder !== this) return
       if (ask !== undefined) for (const { address } of ask.to) this.#ask(address, ask.question)
       if (outcome?.type === 'decided') this.#host.decided(outcome.value)
       if (make === undefined) return
-      const disks = make.members.flatMap(({ id }) => world.hosts.get(Number(id))?.disk ?? [])
-      this.#carryOut(this.#core.made(make.ballot, new Cluster(disks, this.#expect, world.now)))
+      const disks = make.members.flatMap(({ id }) => sim.hosts.get(Number(id))?.disk ?? [])
+      this.#carryOut(this.#core.made(make.ballot, new Cluster(disks, this.#expect, sim.now)))
     })
   }
 
   #save(memory: FoundingMemory<Cluster> | undefined, then: () => void): void {
-    const { world, disk } = this.#host
-    this.#savedAtMs = Math.max(this.#savedAtMs, world.now) + (memory === undefined ? 0 : world.saveMs)
-    this.#host.after(this.#savedAtMs - world.now, () => {
+    const { sim, disk } = this.#host
+    this.#savedAtMs = Math.max(this.#savedAtMs, sim.now) + (memory === undefined ? 0 : sim.saveMs)
+    this.#host.after(this.#savedAtMs - sim.now, () => {
       if (memory !== undefined) disk.memory = memory
       then()
     })

@@ -7,7 +7,7 @@ import { isVoteSettled } from '../../lib/control/manager/members/votes.js'
 import { Duplicates, probeEveryMs } from '../../lib/model/nodes/duplicates.js'
 import { Founder } from './founder.js'
 import { type Cluster, Replica, recordOf } from './replica.js'
-import { type Disk, tickMs, type World } from './world.js'
+import { type Disk, type PlatformSimulation, tickMs } from './simulation.js'
 
 export interface Options {
   readonly expect?: number | undefined
@@ -21,7 +21,7 @@ export interface Options {
 const [joinWithinMs, leaveWithinMs] = [30_000, 6_000]
 
 export class Instance {
-  readonly world: World
+  readonly sim: PlatformSimulation
   readonly disk: Disk
   readonly id: number
   readonly level: number
@@ -44,21 +44,21 @@ export class Instance {
   #writeAtMs = 0
   #promotedAt: number | undefined
 
-  constructor(world: World, disk: Disk, { expect, isClient = false, level = releaseLevel, network = 1 }: Options) {
-    this.world = world
+  constructor(sim: PlatformSimulation, disk: Disk, { expect, isClient = false, level = releaseLevel, network = 1 }: Options) {
+    this.sim = sim
     this.disk = disk
     this.id = disk.id
     this.level = level
     this.network = network
     this.#isClient = isClient
-    this.#phaseAtMs = this.#ledAtMs = world.now
-    world.instances.push(this)
-    if (world.hosts.get(disk.id)?.isUp) this.#fail('locked')
-    else if (!isClient) world.hosts.set(disk.id, this)
+    this.#phaseAtMs = this.#ledAtMs = sim.now
+    sim.instances.push(this)
+    if (sim.hosts.get(disk.id)?.isUp) this.#fail('locked')
+    else if (!isClient) sim.hosts.set(disk.id, this)
     if (!this.isUp) return
     if (disk.log !== undefined) this.#enter(disk.log.cluster)
     else if (expect !== undefined && !isClient) this.founder = new Founder(this, expect)
-    this.after(Math.floor(world.random() * tickMs), this.#tick)
+    this.after(Math.floor(sim.random() * tickMs), this.#tick)
   }
 
   get isUp(): boolean {
@@ -66,7 +66,7 @@ export class Instance {
   }
 
   get isPaused(): boolean {
-    return this.world.now < this.pausedUntilMs
+    return this.sim.now < this.pausedUntilMs
   }
 
   get isReady(): boolean {
@@ -75,7 +75,7 @@ export class Instance {
 
   get isStopping(): boolean {
     if (this.replica === undefined || (this.phase !== 'draining' && this.phase !== 'departing')) return false
-    const levels = [...this.replica.records.keys()].map((id) => this.world.hosts.get(id)?.level ?? releaseLevel)
+    const levels = [...this.replica.records.keys()].map((id) => this.sim.hosts.get(id)?.level ?? releaseLevel)
     return announcesStop(this.disk, this.replica.floor, Math.min(...levels))
   }
 
@@ -87,14 +87,14 @@ export class Instance {
 
   /** A timer of this process. It is late if the process is paused, and never fires after it has exited. */
   after(delayMs: number, act: () => void): void {
-    this.world.after(delayMs, () => {
-      if (this.isPaused) this.after(this.pausedUntilMs - this.world.now, act)
+    this.sim.after(delayMs, () => {
+      if (this.isPaused) this.after(this.pausedUntilMs - this.sim.now, act)
       else if (this.isUp) act()
     })
   }
 
   kill(): void {
-    if (this.isUp) this.exitedAtMs = this.world.now
+    if (this.isUp) this.exitedAtMs = this.sim.now
   }
 
   /** SIGTERM now, and SIGKILL after the grace period. */
@@ -105,7 +105,7 @@ export class Instance {
     }
     this.#begin('draining')
     this.after(jobMs, () => this.#begin('departing'))
-    this.world.after(graceMs, () => this.kill())
+    this.sim.after(graceMs, () => this.kill())
   }
 
   decided(cluster: Cluster): void {
@@ -116,7 +116,7 @@ export class Instance {
 
   #begin(phase: Instance['phase']): void {
     this.phase = phase
-    this.#phaseAtMs = this.world.now
+    this.#phaseAtMs = this.sim.now
   }
 
   #fail(failure: Instance['failure']): void {
@@ -132,11 +132,11 @@ export class Instance {
   }
 
   #responders(): readonly Instance[] {
-    return [...this.world.hosts.values()].filter(({ id, isPaused }) => !isPaused && this.world.reach(this, id) !== undefined)
+    return [...this.sim.hosts.values()].filter(({ id, isPaused }) => !isPaused && this.sim.reach(this, id) !== undefined)
   }
 
   readonly #tick = (): void => {
-    const { now } = this.world
+    const { now } = this.sim
     this.after(tickMs, this.#tick)
     if (this.founder !== undefined) this.founder.tick()
     else if (this.replica !== undefined) this.#manage(this.replica)
@@ -147,8 +147,8 @@ export class Instance {
   }
 
   #join(): void {
-    const { leader, world } = this
-    if (world.now - this.#phaseAtMs > joinWithinMs) {
+    const { leader, sim } = this
+    if (sim.now - this.#phaseAtMs > joinWithinMs) {
       this.#fail('not admitted')
       return
     }
@@ -157,7 +157,7 @@ export class Instance {
       this.#begin('running')
       return
     }
-    const record = recordOf(this.disk, world.now)
+    const record = recordOf(this.disk, sim.now)
     leader.submit((replica) => {
       if (!replica.records.has(this.id)) replica.records.set(this.id, record)
       if (replica === leader) this.after(1, () => this.#enter(leader.cluster))
@@ -166,7 +166,7 @@ export class Instance {
 
   #manage(replica: Replica): void {
     replica.tick()
-    const [{ leader }, { now }, { isStopping }] = [replica, this.world, this]
+    const [{ leader }, { now }, { isStopping }] = [replica, this.sim, this]
     if (leader !== undefined) this.#ledAtMs = now
     if (now - this.#ledAtMs >= reportLossEveryMs) this.#reportLoss(replica)
     if ((replica.records.get(this.id)?.isStopping === true) !== isStopping)
@@ -187,10 +187,10 @@ export class Instance {
     const voters = conf.voters.map((id) => ({
       name: `${id}`,
       ...records.get(id),
-      isReachable: this.world.reach(this, id) !== undefined,
+      isReachable: this.sim.reach(this, id) !== undefined,
     }))
     this.loss = describeQuorumLoss(voters, !this.disk.isEphemeral)
-    this.#ledAtMs = this.world.now
+    this.#ledAtMs = this.sim.now
   }
 
   #settle({ leader, conf, floor, applied, records }: Replica): void {
@@ -202,23 +202,23 @@ export class Instance {
     const dependable = [...leader.status().progress].flatMap(([id, { match }]) =>
       match >= (this.#promotedAt ?? 0) && !leader.records.get(id)?.isStopping ? [id] : [],
     )
-    if (isVoteSettled(this.id, conf.voters, floor, dependable) || this.world.now - this.#phaseAtMs >= settleWithinMs)
+    if (isVoteSettled(this.id, conf.voters, floor, dependable) || this.sim.now - this.#phaseAtMs >= settleWithinMs)
       this.#begin('running')
   }
 
   /** As `giveUpVote` and `leaveForGood`. */
   #depart(replica: Replica): void {
-    const [{ world, id: self }, { conf, floor, records, isLeading, leader }, status] = [this, replica, replica.status()]
+    const [{ sim, id: self }, { conf, floor, records, isLeading, leader }, status] = [this, replica, replica.status()]
     const staying = [...records.values()]
-      .filter(({ raftId }) => (world.reach(this, raftId)?.phase ?? 'departing') !== 'departing')
+      .filter(({ raftId }) => (sim.reach(this, raftId)?.phase ?? 'departing') !== 'departing')
       .map((record) => ({ ...record, node: record.id }))
     const view = { ...status, self, staying, answering: new Set(status.quorum.answering) }
-    const linked = conf.voters.filter((id) => world.reach(this, id) !== undefined).length
+    const linked = conf.voters.filter((id) => sim.reach(this, id) !== undefined).length
     const waits = this.disk.isEphemeral
       ? staying.length > 0 && (leader ?? replica).records.has(self)
       : awaitsDemotion({ ...view, linked, floor, isSingle: replica.cluster.expect === 1 }) ||
         (isLeading && successorOf(view) !== undefined)
-    if (!waits || world.now - this.#phaseAtMs >= leaveWithinMs) this.kill()
+    if (!waits || sim.now - this.#phaseAtMs >= leaveWithinMs) this.kill()
     else if (isLeading) replica.carryOut(planSuccession(view))
     else if (this.disk.isEphemeral) leader?.edit(self, (was) => ({ ...was, becoming: 'worker' }))
   }

@@ -15,7 +15,7 @@ export interface Pattern {
 }
 
 function rolling(deploy: Deploy): void {
-  const startsFirst = deploy.setup !== 'Kept disks' && deploy.world.oneOf(true, false)
+  const startsFirst = deploy.setup !== 'Kept disks' && deploy.sim.oneOf(true, false)
   for (const old of deploy.wanted) {
     if (!startsFirst) deploy.stop([old])
     if (!deploy.isReady(deploy.replace([old]))) return
@@ -27,8 +27,8 @@ function rolling(deploy: Deploy): void {
 function startFirst(deploy: Deploy, options?: Parameters<Deploy['replace']>[1]): void {
   const old = deploy.wanted
   // The old instances' event loops may be blocked just when the new ones look for them.
-  const busyMs = deploy.world.oneOf(0, 0, 8_000)
-  for (const each of old) each.pausedUntilMs = deploy.world.now + busyMs
+  const busyMs = deploy.sim.oneOf(0, 0, 8_000)
+  for (const each of old) each.pausedUntilMs = deploy.sim.now + busyMs
   if (deploy.isReady(deploy.replace(old, options)) && options?.network === undefined) deploy.stop(old)
 }
 

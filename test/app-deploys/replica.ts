@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { silentLogger } from '../../lib/base/logger.js'
 import { planMembers } from '../../lib/control/manager/members/role-keeper.js'
-import { type ManagerRecord, VoterKeeper, type VoterKeeperWorld } from '../../lib/control/manager/members/voter-keeper.js'
+import { type ManagerRecord, type VoterControllerDeps, VoterKeeper } from '../../lib/control/manager/members/voter-keeper.js'
 import { type VotesStep, voterFloor } from '../../lib/control/manager/members/votes.js'
 import { legacyNodeText } from '../../lib/model/legacy-text/nodes.js'
 import {
@@ -21,7 +21,7 @@ import {
 import { roleOf } from '../../lib/raft/runner/role-events.js'
 import { Contacts, type RaftRunnerStatus } from '../../lib/raft/runner/status.js'
 import type { Instance } from './instance.js'
-import { type Disk, electionTicks, tickMs } from './world.js'
+import { type Disk, electionTicks, tickMs } from './simulation.js'
 
 type Command = (replica: Replica) => void
 
@@ -92,7 +92,7 @@ export class Replica {
       storage,
       electionTick: electionTicks,
       heartbeatTick: 1,
-      random: host.world.random,
+      random: host.sim.random,
       ...settings,
     })
   }
@@ -103,7 +103,7 @@ export class Replica {
 
   /** The leader, if it is reachable. */
   get leader(): Replica | undefined {
-    const leader = this.#host.world.reach(this.#host, this.#node.raft.lead)
+    const leader = this.#host.sim.reach(this.#host, this.#node.raft.lead)
     return leader?.replica?.isLeading && !leader.isPaused ? leader.replica : undefined
   }
 
@@ -125,7 +125,7 @@ export class Replica {
   }
 
   receive(message: Message): void {
-    this.#contacts.heard(message.from, this.#host.world.now)
+    this.#contacts.heard(message.from, this.#host.sim.now)
     this.#drive(() => this.#node.step(message))
   }
 
@@ -141,7 +141,7 @@ export class Replica {
   }
 
   mark(id: number, reason: 'ready' | 'stopped' | 'died'): void {
-    const [state, stateAtMs] = [reason === 'ready' ? 'ready' : 'down', this.#host.world.now] as const
+    const [state, stateAtMs] = [reason === 'ready' ? 'ready' : 'down', this.#host.sim.now] as const
     if (this.records.get(id)?.state !== state)
       this.edit(id, (was) => ({ ...was, state, message: legacyNodeText[reason], stateAtMs }))
   }
@@ -176,15 +176,15 @@ export class Replica {
     const host = this.#host
     if (!this.isLeading || host.phase === 'departing') return
     this.#keeper ??= this.#newKeeper()
-    for (const id of this.records.keys()) if (host.world.isRefused(host, id)) this.mark(id, 'died')
+    for (const id of this.records.keys()) if (host.sim.isRefused(host, id)) this.mark(id, 'died')
     if (this.applied >= this.#stepIndex)
       this.carryOut(planMembers({ raft: this, votes: 'all', voters: this.#keeper }, [...this.records.values()]).step)
   }
 
   #newKeeper(): VoterKeeper {
-    const clock = { now: () => this.#host.world.now }
+    const clock = { now: () => this.#host.sim.now }
     // The keeper reads only the time and the cluster's `expect`.
-    const reads = { clock, store: { time: clock, view: () => this } } as unknown as Pick<VoterKeeperWorld, 'clock' | 'store'>
+    const reads = { clock, store: { time: clock, view: () => this } } as unknown as Pick<VoterControllerDeps, 'clock' | 'store'>
     const [floor, isStopping] = [() => this.floor, () => this.#host.isStopping]
     return new VoterKeeper({
       logger: silentLogger,
@@ -207,7 +207,7 @@ export class Replica {
       const ready = this.#node.ready()
       if (ready.softState !== undefined) this.#roleChanged()
       this.#isSyncing = ready.mustSync
-      if (ready.mustSync) this.#host.after(this.#host.world.syncMs, () => this.#drive(() => this.#finish(ready)))
+      if (ready.mustSync) this.#host.after(this.#host.sim.syncMs, () => this.#drive(() => this.#finish(ready)))
       else this.#finish(ready)
     }
   }
@@ -224,7 +224,7 @@ export class Replica {
   #finish({ hardState, softState, entries, messages, committedEntries, readStates }: Ready): void {
     this.#storage.append(entries)
     if (hardState !== undefined) this.#storage.setHardState(hardState)
-    for (const message of messages) this.#host.world.send(this.#host, message.to, ({ replica }) => replica?.receive(message))
+    for (const message of messages) this.#host.sim.send(this.#host, message.to, ({ replica }) => replica?.receive(message))
     for (const entry of committedEntries) this.#apply(entry)
     for (const { index, requestCtx } of readStates) assert(index >= decode(requestCtx), 'a read missed an acknowledged write')
     this.#node.advance()

@@ -3,7 +3,7 @@ import { below, type Random, shuffle } from '../../lib/base/random.js'
 import type { Machine, Machines } from './machines.js'
 
 /** What a fault needs of the run. */
-export interface FaultWorld {
+export interface FaultDeps {
   readonly machines: Machines
   /** The leader's machine, if any manager responds. */
   leader(): Promise<Machine | undefined>
@@ -30,7 +30,7 @@ export interface Drawn {
   /** Plain data: what is done, to whom, for how long. */
   readonly plan: unknown
   /** Makes the fault once and undoes it, early when the signal aborts. Resolves to whether anything was done. */
-  make(world: FaultWorld, signal: AbortSignal): Promise<boolean>
+  make(deps: FaultDeps, signal: AbortSignal): Promise<boolean>
 }
 
 interface Definition<Plan> {
@@ -38,7 +38,7 @@ interface Definition<Plan> {
   /** Default 2.5 s. */
   readonly restMs?: number
   plan(random: Random): Plan
-  make(plan: Plan, world: FaultWorld, signal: AbortSignal): Promise<boolean>
+  make(plan: Plan, deps: FaultDeps, signal: AbortSignal): Promise<boolean>
 }
 
 export function defineFault<Plan>({ needs, restMs = 2_500, plan, make }: Definition<Plan>): Fault {
@@ -47,7 +47,7 @@ export function defineFault<Plan>({ needs, restMs = 2_500, plan, make }: Definit
     restMs,
     draw(random) {
       const drawn = plan(random)
-      return { plan: drawn, make: (world, signal) => make(drawn, world, signal) }
+      return { plan: drawn, make: (deps, signal) => make(drawn, deps, signal) }
     },
   }
 }
@@ -69,7 +69,7 @@ export function planWho(random: Random, count = 1): Who {
   return { count, isLeader: random() < 0.5, order }
 }
 
-export async function find({ count, isLeader, order }: Who, { machines, leader }: FaultWorld): Promise<readonly Machine[]> {
+export async function find({ count, isLeader, order }: Who, { machines, leader }: FaultDeps): Promise<readonly Machine[]> {
   const first = isLeader ? await leader() : undefined
   // Another fault may have hit a machine during the leader lookup.
   const running = order.flatMap((number) => machines.all.filter((each) => each.number === number && each.state === 'on'))

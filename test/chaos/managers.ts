@@ -3,7 +3,7 @@ import { type Cluster, isSkeinError } from '../../lib/index.js'
 import { pause } from './fault.js'
 import type { Machine, Machines } from './machines.js'
 
-export interface ManagersWorld {
+export interface ManagersDeps {
   readonly machines: Machines
   readonly invite: string
   /** A client that talks only to this machine. */
@@ -13,20 +13,20 @@ export interface ManagersWorld {
 
 /** Acts as the cluster's operator: checks on the managers through the public API, and replaces a lost one. */
 export class Managers {
-  readonly #world: ManagersWorld
+  readonly #deps: ManagersDeps
   readonly #stopping = new AbortController()
   /** Node ids. A removal by name could be delayed by a fault, and then hit the replacement. */
   readonly #ids = new Map<Machine, string>()
   #replacing: Promise<void> = Promise.resolve()
   #whyNotReplaced: string | undefined
 
-  constructor(world: ManagersWorld) {
-    this.#world = world
+  constructor(deps: ManagersDeps) {
+    this.#deps = deps
   }
 
   /** The leader's machine, if it responds. */
   async leader(): Promise<Machine | undefined> {
-    const { machines, clientOf } = this.#world
+    const { machines, clientOf } = this.#deps
     const answers = await Promise.allSettled(machines.all.map((each) => clientOf(each).clusterStatus({ deadlineMs: 300 })))
     const known = answers.flatMap((answer) => (answer.status === 'fulfilled' && answer.value.leading ? [answer.value] : []))
     // A leader that was cut off may not know it yet: the highest term is right.
@@ -38,7 +38,7 @@ export class Managers {
   async untilAllVote(withinMs: number): Promise<readonly string[]> {
     const endMs = performance.now() + withinMs
     for (;;) {
-      const found = await Promise.all(this.#world.machines.all.map((machine) => this.#check(machine)))
+      const found = await Promise.all(this.#deps.machines.all.map((machine) => this.#check(machine)))
       const problems = [this.#whyNotReplaced, ...found].filter((problem) => problem !== undefined)
       if (problems.length === 0 || performance.now() > endMs) return problems
       await pause(100, this.#stopping.signal)
@@ -59,7 +59,7 @@ export class Managers {
   }
 
   async #check(machine: Machine): Promise<string | undefined> {
-    const { machines, clientOf } = this.#world
+    const { machines, clientOf } = this.#deps
     try {
       const { name, node, leader, quorum } = await clientOf(machine).clusterStatus({ deadlineMs: 2_000 })
       if (name !== machine.name) return `the client of ${machine.name} reaches ${name}`
@@ -72,7 +72,7 @@ export class Managers {
   }
 
   async #replace(machine: Machine): Promise<void> {
-    const { machines, invite, say } = this.#world
+    const { machines, invite, say } = this.#deps
     const others = machines.all.filter((other) => other !== machine)
     await this.#remove(machine, others)
     this.#whyNotReplaced = undefined
@@ -89,7 +89,7 @@ export class Managers {
     if (id === undefined) throw new Error('it never reported its node id')
     for (let turn = 0; ; turn++) {
       signal.throwIfAborted()
-      const { nodes } = this.#world.clientOf(others[turn % others.length] as Machine)
+      const { nodes } = this.#deps.clientOf(others[turn % others.length] as Machine)
       try {
         return await nodes.remove(id, { force: true, deadlineMs: 5_000, signal })
       } catch (error) {

@@ -1,5 +1,5 @@
 import type { Random } from '../../lib/base/random.js'
-import { type Fault, type FaultWorld, pause } from './fault.js'
+import { type Fault, type FaultDeps, pause } from './fault.js'
 
 /** Each kind begins within this time, so that every full fault period has all kinds. */
 const firstWithinMs = 12_000
@@ -7,7 +7,7 @@ const firstWithinMs = 12_000
 const againMs = 500
 
 /** Repeats one kind of fault until the signal aborts. Resolves to the number of occurrences, once the last one is healed. */
-export async function repeatFault(kind: Fault, random: Random, world: FaultWorld, signal: AbortSignal): Promise<number> {
+export async function repeatFault(kind: Fault, random: Random, deps: FaultDeps, signal: AbortSignal): Promise<number> {
   let count = 0
   let restMs = Math.min(firstWithinMs, kind.restMs)
   while (Number.isFinite(restMs)) {
@@ -15,7 +15,7 @@ export async function repeatFault(kind: Fault, random: Random, world: FaultWorld
     const fault = kind.draw(random)
     await pause(afterMs, signal)
     if (signal.aborted) break
-    const isMade = await fault.make(world, signal)
+    const isMade = await fault.make(deps, signal)
     if (isMade) count++
     restMs = isMade ? kind.restMs : againMs
   }

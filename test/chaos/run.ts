@@ -6,7 +6,7 @@ import { type Cluster, connect } from '../../lib/index.js'
 import { checkHistory, formatHistory, type Operation } from '../../lib/lab/sim/linearizability/index.js'
 import { type Availability, availabilityOf, type Period } from './availability.js'
 import { Disks, whyNoDisks } from './disk.js'
-import { type FaultWorld, machinesCount, type Need } from './fault.js'
+import { type FaultDeps, machinesCount, type Need } from './fault.js'
 import { type FaultName, faultNames, faults } from './faults/index.js'
 import { type Machine, Machines } from './machines.js'
 import { Managers } from './managers.js'
@@ -17,7 +17,7 @@ import { type Recovery, recoveredWithinMs, recoveryFailures, serviceAfter } from
 import { repeatFault } from './repeat-fault.js'
 import { type ChaosReport, describeRecovery } from './report.js'
 import { planRounds, type Round } from './schedule.js'
-import { Client, type WorkloadWorld } from './workload.js'
+import { Client, type WorkloadDeps } from './workload.js'
 
 export interface ChaosOptions {
   readonly seed: number
@@ -133,7 +133,7 @@ class Run {
       say: (words) => this.#say(words),
     })
     this.#clients = parts.clusters.map((cluster, at) => {
-      const world: WorkloadWorld = {
+      const deps: WorkloadDeps = {
         random: seededRandom(parts.seed * 1_000 + at),
         nowUs: () => Math.round(this.#elapsedMs() * 1_000),
         keys: () => this.#keys(Math.floor(this.#elapsedMs() / keysForMs)),
@@ -142,7 +142,7 @@ class Run {
           parts.file.write(formatHistory([operation]))
         },
       }
-      return new Client(`c${at + 1}`, cluster, world)
+      return new Client(`c${at + 1}`, cluster, deps)
     })
   }
 
@@ -191,7 +191,7 @@ class Run {
 
   /** Injects all kinds concurrently until the signal aborts. Resolves when they are healed. */
   async #injectFaults(kinds: readonly FaultName[], round: number, signal: AbortSignal): Promise<void> {
-    const world: FaultWorld = {
+    const deps: FaultDeps = {
       machines: this.#parts.machines,
       leader: () => this.#managers.leader(),
       replace: (machine) => this.#managers.replace(machine),
@@ -200,7 +200,7 @@ class Run {
     const repeating = kinds.map(async (name) => {
       // One random stream for each kind and round, so that the timing of one does not change the plans of another.
       const random = seededRandom(this.#parts.seed * 1_000 + 500 + round * faultNames.length + faultNames.indexOf(name))
-      const count = await repeatFault(faults[name], random, world, signal)
+      const count = await repeatFault(faults[name], random, deps, signal)
       this.counts[name] = (this.counts[name] ?? 0) + count
     })
     // If one kind fails, the others still need the machines until they have healed their faults.

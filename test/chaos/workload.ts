@@ -4,7 +4,7 @@ import type { Cluster } from '../../lib/index.js'
 import type { Operation, Value } from '../../lib/lab/sim/linearizability/index.js'
 
 /** What a client needs of the run. */
-export interface WorkloadWorld {
+export interface WorkloadDeps {
   readonly random: Random
   /** Microseconds of the one clock that all operations are timed by. */
   nowUs(): number
@@ -35,21 +35,21 @@ interface Seen {
 export class Client {
   readonly name: string
   readonly #cluster: Pick<Cluster, 'kv'>
-  readonly #world: WorkloadWorld
+  readonly #deps: WorkloadDeps
   readonly #seen = new Map<string, Seen>()
   #written = 0
 
-  constructor(name: string, cluster: Pick<Cluster, 'kv'>, world: WorkloadWorld) {
+  constructor(name: string, cluster: Pick<Cluster, 'kv'>, deps: WorkloadDeps) {
     this.name = name
     this.#cluster = cluster
-    this.#world = world
+    this.#deps = deps
   }
 
   /** Works until the signal aborts; the operation under way then is finished. */
   async work(signal: AbortSignal): Promise<void> {
-    const { random } = this.#world
+    const { random } = this.#deps
     while (!signal.aborted) {
-      const key = pick(random, this.#world.keys()) as string
+      const key = pick(random, this.#deps.keys()) as string
       const chance = random()
       if (chance < 0.4) await this.get(key)
       else if (chance < 0.7) await this.put(key)
@@ -60,27 +60,27 @@ export class Client {
 
   /** Whether an answer came. */
   async get(key: string): Promise<boolean> {
-    const head = { client: this.name, op: 'get', key, invokeUs: this.#world.nowUs() } as const
+    const head = { client: this.name, op: 'get', key, invokeUs: this.#deps.nowUs() } as const
     try {
       const found = await this.#cluster.kv.get(key, { deadlineMs })
       const value = found === undefined ? null : Buffer.from(found.value).toString()
       this.#seen.set(key, { value, version: found?.version ?? 'absent' })
-      this.#record({ ...head, value, ok: true, returnUs: this.#world.nowUs() })
+      this.#record({ ...head, value, ok: true, returnUs: this.#deps.nowUs() })
       return true
     } catch (error) {
-      this.#record({ ...head, value: null, ok: false, refused: codeOf(error), returnUs: this.#world.nowUs() })
+      this.#record({ ...head, value: null, ok: false, refused: codeOf(error), returnUs: this.#deps.nowUs() })
       return false
     }
   }
 
   /** Whether the write was acknowledged. */
   async put(key: string): Promise<boolean> {
-    return await this.#write({ client: this.name, op: 'put', key, value: this.#nextValue(), invokeUs: this.#world.nowUs() }, {})
+    return await this.#write({ client: this.name, op: 'put', key, value: this.#nextValue(), invokeUs: this.#deps.nowUs() }, {})
   }
 
   async #cas(key: string): Promise<void> {
     // Usually read first, so that many attempts succeed. Otherwise use an older version.
-    if (!this.#seen.has(key) || this.#world.random() < 0.7) await this.get(key)
+    if (!this.#seen.has(key) || this.#deps.random() < 0.7) await this.get(key)
     const seen = this.#seen.get(key)
     if (seen === undefined) return
     const head = {
@@ -89,7 +89,7 @@ export class Client {
       key,
       from: seen.value,
       value: this.#nextValue(),
-      invokeUs: this.#world.nowUs(),
+      invokeUs: this.#deps.nowUs(),
     } as const
     await this.#write(head, { ifVersion: seen.version })
   }
@@ -101,11 +101,11 @@ export class Client {
     try {
       const version = await this.#cluster.kv.put(head.key, String(head.value), { ...o, deadlineMs })
       this.#seen.set(head.key, { value: head.value, version })
-      this.#record({ ...head, ok: true, returnUs: this.#world.nowUs() })
+      this.#record({ ...head, ok: true, returnUs: this.#deps.nowUs() })
       return true
     } catch (error) {
       const code = codeOf(error)
-      const returnUs = this.#world.nowUs()
+      const returnUs = this.#deps.nowUs()
       if (code === 'ERR_SKEIN_VERSION_CONFLICT' && head.op === 'cas') this.#record({ ...head, ok: false, returnUs })
       else if (definite.has(code)) this.#record({ ...head, ok: false, refused: code, returnUs })
       else this.#record({ ...head, ok: null, returnUs: null })
@@ -118,7 +118,7 @@ export class Client {
   }
 
   #record(operation: Operation): void {
-    this.#world.record(operation)
+    this.#deps.record(operation)
   }
 }
 

@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../lib/base/system.js'
 import { connect, processDriver } from '../../lib/index.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { freePort } from '../support/ports.js'
 import { freshDir, startPeer } from './support.js'
 
@@ -35,9 +35,9 @@ export function piped(input: string, words: string): Promise<{ stdout: string; s
 
 /** Runs in this process over a real connection, which saves a start of Node. */
 export async function json(words: string, ...more: string[]) {
-  const world = fakeWorld({ cwd: files, env: { SKEIN_DIR: dir }, clock: systemClock, random: systemRandom, connect })
-  const code = await run(world, `--format json ${words}`, ...more)
-  return { code, ...JSON.parse(world.out()) }
+  const deps = fakeDeps({ cwd: files, env: { SKEIN_DIR: dir }, clock: systemClock, random: systemRandom, connect })
+  const code = await run(deps, `--format json ${words}`, ...more)
+  return { code, ...JSON.parse(deps.out()) }
 }
 
 export const deploy = { update_config: { monitor: '100ms' }, restart_policy: { condition: 'none' } }

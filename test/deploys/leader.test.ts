@@ -3,7 +3,7 @@ import t from 'tap'
 import { nextStep } from '../../lib/model/stacks/release-run.js'
 import type { StackEvent } from '../../lib/protocol/contract/stacks.js'
 import { clusterUnrest } from '../drill/simulated/judge-rest.js'
-import { fakeWorld, run as runCli } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run as runCli } from '../frontends/cli/fake-deps.js'
 import { type DeploySite, fileOf, forever, onSite } from './site.js'
 
 const prune = { prune: true }
@@ -155,8 +155,8 @@ t.test('skein stack follow reports a release whose client has died, and exits wi
   onSite(6, async (site) => {
     const follow = async (words: string) => {
       const connect = async () => Object.assign(site.client(), { [Symbol.asyncDispose]: async () => undefined })
-      const world = fakeWorld({ clock: site.time.clock, connect })
-      return { code: await runCli(world, `stack follow ${words}`), text: world.out() + world.err() }
+      const deps = fakeDeps({ clock: site.time.clock, connect })
+      return { code: await runCli(deps, `stack follow ${words}`), text: deps.out() + deps.err() }
     }
     await submit(site, { db: 'v0' })
     t.match(await follow('app'), { code: 0, text: /app_db created/ })

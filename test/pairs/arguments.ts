@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util'
 import { type Case, oneOf, parseCases } from './case.js'
 import { allPairs, drawTriples, mixed } from './draw.js'
 import { faultNames, operationNames } from './operations/index.js'
-import { shapes } from './world/shapes.js'
+import { shapes } from './simulation/shapes.js'
 
 export const usage = `npm run pairs -- [flags]     plays all pairs, or those that the flags choose
   --operation A,B   either operation is one of these

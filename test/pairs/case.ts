@@ -2,7 +2,7 @@
 import { messageOf } from '../../lib/base/errors.js'
 import { hashText } from '../../lib/base/hash.js'
 import { type StepName, steps } from './operations/index.js'
-import { type Shape, shapes } from './world/shapes.js'
+import { type Shape, shapes } from './simulation/shapes.js'
 
 export interface Case {
   readonly shape: Shape

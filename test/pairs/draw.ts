@@ -3,7 +3,7 @@ import { mix } from '../../lib/base/hash.js'
 import { pick, seededRandom } from '../../lib/base/random.js'
 import { appliesTo, type Case, seedOf } from './case.js'
 import { faultNames, operationNames, type StepName } from './operations/index.js'
-import { type Shape, shapes } from './world/shapes.js'
+import { type Shape, shapes } from './simulation/shapes.js'
 
 export function allPairs(): readonly Case[] {
   return shapes.flatMap((shape) => {

@@ -3,15 +3,15 @@
 import type { Exception } from '../support/exceptions.js'
 import type { Finding } from './judges/finding.js'
 import type { Rollout } from './judges/progress.js'
-import { isUnplanned, noticeMs, type Outage, since } from './world/outages.js'
-import { names, progressDeadlineMs } from './world/shapes.js'
-import type { World } from './world/world.js'
+import { isUnplanned, noticeMs, type Outage, since } from './simulation/outages.js'
+import { names, progressDeadlineMs } from './simulation/shapes.js'
+import type { PairSimulation } from './simulation/simulation.js'
 
 export type Located = Finding & Required<Pick<Finding, 'sinceMs' | 'hosts'>>
 
 export type Rule = Exception & {
   readonly kinds: readonly Finding['kind'][]
-  covers(finding: Located, world: World): boolean
+  covers(finding: Located, sim: PairSimulation): boolean
 }
 
 /** From a fault until the leader counts the host as down. */
@@ -32,27 +32,27 @@ export const exceptions: readonly Rule[] = [
     name: 'a broken version replaces a lone stop-first replica',
     why: 'Its task must end before the next begins, and the successor gets its deadline. A pause suspends that, and a later deploy renews it.',
     kinds: ['no-answer'],
-    covers(finding, world) {
-      const { brokenStartMs, pausedUntilMs } = world.ledger
-      const askedAtMs = world.judge.progress.newest?.sinceMs ?? 0
+    covers(finding, sim) {
+      const { brokenStartMs, pausedUntilMs } = sim.ledger
+      const askedAtMs = sim.judge.progress.newest?.sinceMs ?? 0
       const endMs = Math.max(brokenStartMs, pausedUntilMs, askedAtMs) + progressDeadlineMs + startMs
       // A scale to one may keep the slot in which that version has started earlier.
-      const isCause = Math.max(brokenStartMs, world.outages.brokenAtMs) >= gapSinceMs(world)
-      return replacesLoneTask(finding, world) && isCause && finding.sinceMs <= endMs
+      const isCause = Math.max(brokenStartMs, sim.outages.brokenAtMs) >= gapSinceMs(sim)
+      return replacesLoneTask(finding, sim) && isCause && finding.sinceMs <= endMs
     },
   },
   {
     name: 'a second command interrupts the replacement of a lone stop-first replica',
     why: 'The new task must stop again before it has served.',
     kinds: ['no-answer'],
-    covers: (finding, world) =>
-      replacesLoneTask(finding, world) && world.ledger.hasOverlap && finding.sinceMs <= world.ledger.changedTasksAtMs + startMs,
+    covers: (finding, sim) =>
+      replacesLoneTask(finding, sim) && sim.ledger.hasOverlap && finding.sinceMs <= sim.ledger.changedTasksAtMs + startMs,
   },
   {
     name: 'the data of a lone replica is moved or restored',
     why: 'No task may write during the last pass.',
     kinds: ['no-answer'],
-    covers: (finding, world) => replacesLoneTask(finding, world) && finding.sinceMs <= world.records.movingAtMs,
+    covers: (finding, sim) => replacesLoneTask(finding, sim) && finding.sinceMs <= sim.records.movingAtMs,
   },
   {
     name: 'a lone stop-first replica is the canary',
@@ -64,7 +64,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the operator has stopped the service',
     why: 'No task is wanted, and the first one after the stop takes its time.',
     kinds: unserved,
-    covers: (finding, world) => finding.sinceMs <= world.ledger.stoppedUntilMs + startMs,
+    covers: (finding, sim) => finding.sinceMs <= sim.ledger.stoppedUntilMs + startMs,
   },
   {
     name: 'a stop freezes a rollout',
@@ -76,7 +76,7 @@ export const exceptions: readonly Rule[] = [
     name: 'the last serving task turns unready',
     why: 'The app itself refuses traffic, and a failed ready check replaces no task.',
     kinds: unserved,
-    covers: (finding, world) => world.outages.hadNoTask(finding.sinceMs) && world.ledger.lastUnready.size > 0,
+    covers: (finding, sim) => sim.outages.hadNoTask(finding.sinceMs) && sim.ledger.lastUnready.size > 0,
   },
   {
     name: "the visitor's own host is down",
@@ -88,21 +88,21 @@ export const exceptions: readonly Rule[] = [
     name: 'a fault takes the last serving task',
     why: 'The failure must be detected before a replacement starts. That does not excuse stopping a live task in favour of the dead one.',
     kinds: unserved,
-    covers: (finding, world) =>
-      world.outages.hadNoTask(finding.sinceMs) &&
-      !world.outages.hosts.some((outage) => wasAvoidable(outage, world)) &&
-      world.outages.hosts.some(
+    covers: (finding, sim) =>
+      sim.outages.hadNoTask(finding.sinceMs) &&
+      !sim.outages.hosts.some((outage) => wasAvoidable(outage, sim)) &&
+      sim.outages.hosts.some(
         (outage) =>
           isUnplanned(outage) &&
           finding.sinceMs <= outage.sinceMs + detectionMs + startMs &&
-          world.hostsOf(undefined, outage.sinceMs).includes(outage.host),
+          sim.hostsOf(undefined, outage.sinceMs).includes(outage.host),
       ),
   },
   {
     name: 'the host with the data of all replicas is unavailable',
     why: 'A task waits for its data, instead of starting elsewhere without it.',
     kinds: unserved,
-    covers: (finding, world) => world.outages.hadNoTask(finding.sinceMs) && lacksAllData(finding, world),
+    covers: (finding, sim) => sim.outages.hadNoTask(finding.sinceMs) && lacksAllData(finding, sim),
   },
   {
     name: 'no leader can start a task',
@@ -270,7 +270,7 @@ export const exceptions: readonly Rule[] = [
     name: 'a deploy to a stopped service ends as pending',
     why: 'No task could try the version. Its rollout goes on after the start, and its records get no such excuse.',
     kinds: ['untried'],
-    covers: ({ sinceMs }, world) => sinceMs <= world.ledger.stoppedUntilMs && world.running().length === 0,
+    covers: ({ sinceMs }, sim) => sinceMs <= sim.ledger.stoppedUntilMs && sim.running().length === 0,
   },
   {
     name: "a scale-down retires the image's VOLUME of the slot that it removes",
@@ -282,7 +282,7 @@ export const exceptions: readonly Rule[] = [
     name: "one of several replicas fails over without its image's VOLUME",
     why: 'Its host is lost, or was drained without moving volumes. Waiting would turn every cache into an outage. The data stays there.',
     kinds: ['left-behind'],
-    covers: (finding, world) => world.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(finding, world),
+    covers: (finding, sim) => sim.setting.shape === 'image-volume' && onHostWith('fault', 'drain')(finding, sim),
   },
   {
     name: "an operator's scale stops a busy worker with data",
@@ -309,9 +309,9 @@ function onHostWith(...causes: readonly Outage['cause'][]): Rule['covers'] {
 }
 
 /** True if other tasks served on after the fault, until the leader gave them up although it could have known better. */
-function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, world: World): boolean {
-  const { records } = world
-  const gapMs = gapSinceMs(world)
+function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, sim: PairSimulation): boolean {
+  const { records } = sim
+  const gapMs = gapSinceMs(sim)
   if (cause !== 'fault' || gapMs <= sinceMs || gapMs >= untilMs) return false
   return records.stops.some(
     (stop) =>
@@ -322,15 +322,15 @@ function wasAvoidable({ sinceMs, untilMs, host, cause }: Outage, world: World): 
   )
 }
 
-function lacksAllData({ sinceMs }: Located, { judge, outages }: World): boolean {
+function lacksAllData({ sinceMs }: Located, { judge, outages }: PairSimulation): boolean {
   const hosts = judge.data.hosts()
   return hosts.length > 0 && hosts.every((host) => outages.of([host], sinceMs - startMs).length > 0)
 }
 
-function gapSinceMs({ outages }: World): number {
+function gapSinceMs({ outages }: PairSimulation): number {
   return outages.gaps.at(-1)?.sinceMs ?? 0
 }
 
-function replacesLoneTask(finding: Located, world: World): boolean {
-  return world.outages.hadNoTask(finding.sinceMs) && world.setting.shape !== 'start-first' && world.ledger.replacesLoneTask
+function replacesLoneTask(finding: Located, sim: PairSimulation): boolean {
+  return sim.outages.hadNoTask(finding.sinceMs) && sim.setting.shape !== 'start-first' && sim.ledger.replacesLoneTask
 }

@@ -7,7 +7,7 @@ import { UsageWatch } from '../../lib/features/usage/usage-watch.js'
 import { Balancer, Catalog } from '../../lib/runtime/discovery/index.js'
 import { type Case, parseCases } from './case.js'
 import { play } from './play.js'
-import { names } from './world/shapes.js'
+import { names } from './simulation/shapes.js'
 
 async function brokenBy(text: string): Promise<string | undefined> {
   return (await play(parseCases(text)[0] as Case)).broken?.promise

@@ -11,9 +11,9 @@ import { judgeEnding, judgeSettling, type Settled } from './judges/settling.js'
 import { faultNames, type StepName, steps } from './operations/index.js'
 import { decide, deploy } from './operations/rollouts.js'
 import type { Refusal } from './refusals.js'
-import { setUp } from './world/set-up.js'
-import { isGood, versionOf } from './world/shapes.js'
-import { World } from './world/world.js'
+import { setUp } from './simulation/set-up.js'
+import { isGood, versionOf } from './simulation/shapes.js'
+import { PairSimulation } from './simulation/simulation.js'
 
 export interface Played {
   readonly story: readonly string[]
@@ -34,15 +34,15 @@ export async function play(given: Case): Promise<Played> {
   const needs = new Set(names.flatMap((name) => steps[name].needs ?? []))
   // Without a fault there is only one election, so Raft's heartbeats can be rare.
   const tickMs = names.some((name) => faultNames.includes(name)) ? 333 : 1_500
-  const world = new World(seedOf(given), { shape: given.shape, needs }, tickMs)
-  const { judge, time, story } = world
-  for (const keys of await clusterKeys(1)) found(world, keys, seededRandom(1))
+  const sim = new PairSimulation(seedOf(given), { shape: given.shape, needs }, tickMs)
+  const { judge, time, story } = sim
+  for (const keys of await clusterKeys(1)) found(sim, keys, seededRandom(1))
   const escaped = (error: unknown): void => judge.escaped(error)
   using _check = checkSkippedPlans((text) => judge.finds({ promise: 'settling', text }))
   process.on('unhandledRejection', escaped)
   try {
     const broken = await withCollectableSignals(() =>
-      time.run(Promise.race([judge.broken.promise, playGroups(world, given)])),
+      time.run(Promise.race([judge.broken.promise, playGroups(sim, given)])),
     ).catch((error: unknown) => {
       escaped(error)
       return judge.broken.promise
@@ -53,24 +53,24 @@ export async function play(given: Case): Promise<Played> {
   }
 }
 
-async function playGroups(world: World, { groups, seed }: Case): Promise<undefined> {
-  const { judge, ledger, visitors } = world
-  await judgeEnding(world, () => setUp(world))
+async function playGroups(sim: PairSimulation, { groups, seed }: Case): Promise<undefined> {
+  const { judge, ledger, visitors } = sim
+  await judgeEnding(sim, () => setUp(sim))
   visitors.start()
   void judge.watch()
   for (const group of groups) {
     ledger.hasOverlap ||= group.length > 1
-    const settled = await playToRest(world, () => playWithin(world, group, seed === undefined ? 0 : seededLagMs))
-    if (group === groups.at(-1)) await finish(world, settled)
+    const settled = await playToRest(sim, () => playWithin(sim, group, seed === undefined ? 0 : seededLagMs))
+    if (group === groups.at(-1)) await finish(sim, settled)
   }
-  await judgePrivacy(world)
+  await judgePrivacy(sim)
 }
 
-async function playToRest(world: World, work: () => Promise<unknown>): Promise<Settled> {
-  const { judge, ledger, visitors } = world
-  await judgeEnding(world, work)
-  const settled = await judgeSettling(world)
-  world.tell(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
+async function playToRest(sim: PairSimulation, work: () => Promise<unknown>): Promise<Settled> {
+  const { judge, ledger, visitors } = sim
+  await judgeEnding(sim, work)
+  const settled = await judgeSettling(sim)
+  sim.tell(settled.waitsFor === undefined ? 'REST' : `WAITS for a ${settled.waitsFor}`)
   if (settled.waitsFor === undefined) {
     judge.progress.rests(settled.service)
     ledger.rests()
@@ -82,26 +82,25 @@ async function playToRest(world: World, work: () => Promise<unknown>): Promise<S
 }
 
 /** Does what is left to the operator: promotes a canary, repeats a deploy that has failed, or replaces a broken version. */
-async function finish(world: World, { service, waitsFor }: Settled): Promise<void> {
-  const { judge, operator } = world
-  if (waitsFor === 'promotion')
-    return await finish(world, await playToRest(world, () => decide(world, 'promote', versionOf(service))))
+async function finish(sim: PairSimulation, { service, waitsFor }: Settled): Promise<void> {
+  const { judge, operator } = sim
+  if (waitsFor === 'promotion') return await finish(sim, await playToRest(sim, () => decide(sim, 'promote', versionOf(service))))
   if (waitsFor === undefined) await judge.candour.expectCleared(service)
   const { version = '', outcome, repeat } = judge.progress.newest ?? {}
   if (outcome !== 'failed' && !service.rollout?.rollback?.isAutomatic) return
-  const again = repeat !== undefined && isGood(version) ? repeat : () => deploy(world, operator.newVersion('good'))
+  const again = repeat !== undefined && isGood(version) ? repeat : () => deploy(sim, operator.newVersion('good'))
   // The faults are over, so no exception covers another failure.
-  await finish(world, await playToRest(world, async () => await (await again()).ended))
+  await finish(sim, await playToRest(sim, async () => await (await again()).ended))
 }
 
 /** Plays each step during the step before it. Visitors come during the last step. */
-async function playWithin(world: World, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
-  if (name === undefined) return await world.visitors.sendGroup()
-  world.tell(`STEP ${name}`)
+async function playWithin(sim: PairSimulation, [name, ...inner]: readonly StepName[], lagMsMax: number): Promise<void> {
+  if (name === undefined) return await sim.visitors.sendGroup()
+  sim.tell(`STEP ${name}`)
   let played = Promise.resolve()
-  await steps[name].play(world, () => {
-    played = world.sleep(lagMsMax * world.time.random() ** 2).then(() => playWithin(world, inner, lagMsMax))
-    return Promise.race([played, world.sleep(holdMs)])
+  await steps[name].play(sim, () => {
+    played = sim.sleep(lagMsMax * sim.time.random() ** 2).then(() => playWithin(sim, inner, lagMsMax))
+    return Promise.race([played, sim.sleep(holdMs)])
   })
   await played
 }

@@ -2,9 +2,9 @@
 import { isSkeinError, type SkeinError } from '../../lib/base/errors.js'
 import { hasEnded } from '../../lib/model/tasks/rollout.js'
 import type { Service } from '../../lib/protocol/contract/service-state.js'
-import { isRolling } from './world/operator.js'
-import { isGood, names } from './world/shapes.js'
-import type { World } from './world/world.js'
+import { isRolling } from './simulation/operator.js'
+import { isGood, names } from './simulation/shapes.js'
+import type { PairSimulation } from './simulation/simulation.js'
 
 export interface Attempt {
   readonly words: string
@@ -24,7 +24,7 @@ export interface Refusal {
   /** The first words of the commands that may get it. */
   readonly commands: readonly string[]
   readonly when: string
-  applies(attempt: Attempt, world: World): boolean
+  applies(attempt: Attempt, sim: PairSimulation): boolean
 }
 
 const deploys = ['deploy', 'docker stack deploy', 'stack deploy', 'stack rollback', 'rollback', 'restart']
@@ -165,9 +165,9 @@ export function reasonOf(error: SkeinError): string {
   return code
 }
 
-export function findRefusal(reason: string, attempt: Attempt, world: World): Refusal | undefined {
+export function findRefusal(reason: string, attempt: Attempt, sim: PairSimulation): Refusal | undefined {
   return refusals.find(
     (each) =>
-      each.reason === reason && each.commands.some((start) => attempt.words.startsWith(start)) && each.applies(attempt, world),
+      each.reason === reason && each.commands.some((start) => attempt.words.startsWith(start)) && each.applies(attempt, sim),
   )
 }

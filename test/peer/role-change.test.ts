@@ -2,7 +2,7 @@ import t from 'tap'
 import type { NodeRole } from '../../lib/model/nodes/node.js'
 import type { StoredIdentity } from '../../lib/peer/directory/state-dir.js'
 import type { ManagerPart } from '../../lib/peer/manager-part.js'
-import { RoleChange, type RoleChangeWorld } from '../../lib/peer/role-change.js'
+import { RoleChange, type RoleChangeDeps } from '../../lib/peer/role-change.js'
 import type { RenewAnswer } from '../../lib/protocol/contract/peers/join.js'
 import type { KeyPair } from '../../lib/protocol/security/index.js'
 
@@ -42,7 +42,7 @@ class Disk {
     let failed: unknown
     let shown = this.keys
     let running: number | undefined
-    const world = {
+    const deps = {
       own: {
         credentials: {
           get role() {
@@ -83,7 +83,7 @@ class Disk {
         failed = error
       },
     }
-    const roles = new RoleChange(world as unknown as RoleChangeWorld)
+    const roles = new RoleChange(deps as unknown as RoleChangeDeps)
     const isTold = (): boolean => shown !== this.identity.role || shown !== answer.role || this.identity.raftId !== answer.raftId
     try {
       await roles.begin()

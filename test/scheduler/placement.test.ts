@@ -1,113 +1,112 @@
 import t from 'tap'
 import { drainOps, dryRun, heldUpdate, planShortages } from '../../lib/control/orchestrator/index.js'
 import { type ServiceShape, specOf } from '../control/orchestrator/bench-cluster.js'
-import { idOf, PlacementWorld, reserving } from './placement-world.js'
+import { idOf, PlacementSimulation, reserving } from './placement-simulation.js'
 
 const on = (node: string) => ({ constraints: [`node.hostname == host-${node}`] })
 const binpack = { strategy: 'binpack' } as const
 
 t.test('binpack fills one node after the other, and a scale-down empties the last', async (t) => {
-  const world = new PlacementWorld('a', 'b', 'c')
-  world.put('base', { ...reserving({ cpus: 2 }), placement: on('b') })
+  const sim = new PlacementSimulation('a', 'b', 'c')
+  sim.put('base', { ...reserving({ cpus: 2 }), placement: on('b') })
   const web = { ...reserving({ cpus: 2 }), placement: binpack }
-  world.put('web', { ...web, replicas: 5 })
-  t.equal(world.where('web'), 'a a b b b')
-  world.put('web', { ...web, replicas: 3 })
-  t.equal(world.where('web'), 'b b b')
+  sim.put('web', { ...web, replicas: 5 })
+  t.equal(sim.where('web'), 'a a b b b')
+  sim.put('web', { ...web, replicas: 3 })
+  t.equal(sim.where('web'), 'b b b')
 })
 
 t.test('binpack packs within each zone, and keeps to maxPerNode', async (t) => {
-  const world = new PlacementWorld(
+  const sim = new PlacementSimulation(
     ...['a', 'b', 'c', 'd'].map((name, at) => [name, { labels: { zone: `z${at >> 1}` } }] as const),
   )
-  world.put('web', { replicas: 6, placement: { ...binpack, spread: ['node.labels.zone'], maxPerNode: 2 } })
-  t.equal(world.where('web'), 'a a b c c d')
+  sim.put('web', { replicas: 6, placement: { ...binpack, spread: ['node.labels.zone'], maxPerNode: 2 } })
+  t.equal(sim.where('web'), 'a a b c c d')
 })
 
 t.test('apartFrom binds both services, and each side learns why', async (t) => {
-  const world = new PlacementWorld('a', 'b')
-  world.put('web', { replicas: 2, placement: { apartFrom: ['db'] } })
-  world.put('db')
-  t.equal(world.why('db'), 'no suitable node: 2 nodes have a task of web (placement.apartFrom of web)')
-  world.put('web', { replicas: 1, placement: { apartFrom: ['db'] } })
-  world.put('web', { replicas: 3, placement: { apartFrom: ['db'], maxPerNode: 2 } })
-  t.same([world.where('web'), world.where('db')], ['a a', 'b'])
-  t.match(world.why('web'), '1 node has a task of db (placement.apartFrom)')
+  const sim = new PlacementSimulation('a', 'b')
+  sim.put('web', { replicas: 2, placement: { apartFrom: ['db'] } })
+  sim.put('db')
+  t.equal(sim.why('db'), 'no suitable node: 2 nodes have a task of web (placement.apartFrom of web)')
+  sim.put('web', { replicas: 1, placement: { apartFrom: ['db'] } })
+  sim.put('web', { replicas: 3, placement: { apartFrom: ['db'], maxPerNode: 2 } })
+  t.same([sim.where('web'), sim.where('db')], ['a a', 'b'])
+  t.match(sim.why('web'), '1 node has a task of db (placement.apartFrom)')
 })
 
 t.test('the rules hold between services that one pass places', async (t) => {
-  const world = new PlacementWorld('a', 'b', 'c')
-  world.put('web', { replicas: 3, placement: { with: ['cache'] } }, { waits: false })
-  world.put('cache', { placement: { apartFrom: ['db'] } }, { waits: false })
-  world.put('db', { replicas: 4 }, { waits: false })
-  world.pass()
-  world.obey()
-  t.same(['web', 'cache', 'db'].map(world.where, world), ['a a a', 'a', 'b b c c'])
+  const sim = new PlacementSimulation('a', 'b', 'c')
+  sim.put('web', { replicas: 3, placement: { with: ['cache'] } }, { waits: false })
+  sim.put('cache', { placement: { apartFrom: ['db'] } }, { waits: false })
+  sim.put('db', { replicas: 4 }, { waits: false })
+  sim.pass()
+  sim.obey()
+  t.same(['web', 'cache', 'db'].map(sim.where, sim), ['a a a', 'a', 'b b c c'])
 })
 
 t.test('a new rule moves only the tasks that break it, and a mistyped rule is rolled back without a stop', async (t) => {
-  const world = new PlacementWorld('a', 'b', 'c')
-  world.put('db', { placement: on('a') })
-  const id = world.put('web', { replicas: 3 })
-  world.put('web', { replicas: 3, placement: { apartFrom: ['db'] } })
-  t.equal(world.where('web'), 'b b c')
-  world.put('web', { replicas: 3, placement: { with: ['dbb'] } })
-  world.pause(60_000)
-  t.match(world.tables.service(id)?.rollout, { phase: 'rolled-back', rollback: { failure: /dbb, which runs nowhere/ } })
-  t.equal(world.tasks(id).length, 4)
+  const sim = new PlacementSimulation('a', 'b', 'c')
+  sim.put('db', { placement: on('a') })
+  const id = sim.put('web', { replicas: 3 })
+  sim.put('web', { replicas: 3, placement: { apartFrom: ['db'] } })
+  t.equal(sim.where('web'), 'b b c')
+  sim.put('web', { replicas: 3, placement: { with: ['dbb'] } })
+  sim.pause(60_000)
+  t.match(sim.tables.service(id)?.rollout, { phase: 'rolled-back', rollback: { failure: /dbb, which runs nowhere/ } })
+  t.equal(sim.tasks(id).length, 4)
 })
 
 t.test('a follower waits for its service, stays through its crash and its update, and follows it', async (t) => {
-  const world = new PlacementWorld('a', 'b', 'c')
-  const web = world.put('web', { replicas: 2, placement: { with: ['cache'] } })
-  t.equal(world.why('web'), 'no suitable node: 3 nodes lack a task of cache, which runs nowhere (placement.with)')
-  const cache = world.put('cache')
-  for (const task of world.running(cache)) world.observe(task, 'failed')
-  world.pause(60_000)
-  for (const order of ['start-first', 'stop-first'] as const)
-    world.put('cache', { task: { command: [order] }, update: { order } })
-  world.put('cache', { replicas: 0 })
-  world.put('cache')
-  t.same([world.where('cache'), world.where('web'), world.tasks(web).length], ['a', 'a a', 2])
-  world.put('cache', { placement: on('c') })
-  t.equal(world.where('web'), 'c c')
-  world.put('cache')
-  const node = world.tables.nodeByName('c')!
-  world.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(world.tables, node, undefined, undefined))
-  world.pause(60_000)
-  t.same([world.where('cache'), world.where('web')], ['a', 'a a'])
+  const sim = new PlacementSimulation('a', 'b', 'c')
+  const web = sim.put('web', { replicas: 2, placement: { with: ['cache'] } })
+  t.equal(sim.why('web'), 'no suitable node: 3 nodes lack a task of cache, which runs nowhere (placement.with)')
+  const cache = sim.put('cache')
+  for (const task of sim.running(cache)) sim.observe(task, 'failed')
+  sim.pause(60_000)
+  for (const order of ['start-first', 'stop-first'] as const) sim.put('cache', { task: { command: [order] }, update: { order } })
+  sim.put('cache', { replicas: 0 })
+  sim.put('cache')
+  t.same([sim.where('cache'), sim.where('web'), sim.tasks(web).length], ['a', 'a a', 2])
+  sim.put('cache', { placement: on('c') })
+  t.equal(sim.where('web'), 'c c')
+  sim.put('cache')
+  const node = sim.tables.nodeByName('c')!
+  sim.apply({ op: 'node.update', id: node.id, availability: 'drain' }, ...drainOps(sim.tables, node, undefined, undefined))
+  sim.pause(60_000)
+  t.same([sim.where('cache'), sim.where('web')], ['a', 'a a'])
 })
 
 t.test('a follower without room keeps running, and says why', async (t) => {
-  const world = new PlacementWorld('a', ['b', { cpus: 1 }])
-  world.put('cache', { placement: on('a') })
-  const web = world.put('web', { ...reserving({ cpus: 2 }), placement: { with: ['cache'] } })
-  world.put('cache', { placement: on('b') })
-  t.equal(world.where('web'), 'a')
-  t.match(heldUpdate(world.tables, world.running(web)[0]!), { code: 'move-blocked', detail: /^cannot follow cache: .*lacks CPU/ })
+  const sim = new PlacementSimulation('a', ['b', { cpus: 1 }])
+  sim.put('cache', { placement: on('a') })
+  const web = sim.put('web', { ...reserving({ cpus: 2 }), placement: { with: ['cache'] } })
+  sim.put('cache', { placement: on('b') })
+  t.equal(sim.where('web'), 'a')
+  t.match(heldUpdate(sim.tables, sim.running(web)[0]!), { code: 'move-blocked', detail: /^cannot follow cache: .*lacks CPU/ })
 })
 
 t.test('a global follower runs on exactly the nodes of its service', async (t) => {
-  const world = new PlacementWorld('a', 'b', 'c')
-  world.put('side', { mode: 'global', placement: { with: ['web'] } })
-  world.put('web', { replicas: 2 })
-  t.equal(world.where('side'), 'a b')
-  world.put('web', { replicas: 2, placement: on('c') })
-  t.equal(world.where('side'), 'c')
+  const sim = new PlacementSimulation('a', 'b', 'c')
+  sim.put('side', { mode: 'global', placement: { with: ['web'] } })
+  sim.put('web', { replicas: 2 })
+  t.equal(sim.where('side'), 'a b')
+  sim.put('web', { replicas: 2, placement: on('c') })
+  t.equal(sim.where('side'), 'c')
 })
 
 t.test('a sleeping service holds no follower back', async (t) => {
-  const world = new PlacementWorld('a', 'b')
-  const id = world.put('api', { ports: [{ published: 8080 }], autoscale: { min: 0, max: 2, requestsPerSecond: 5 } })
-  const { version } = world.tables.service(id)!
-  world.apply({ op: 'service.autoscaled', id, version, from: 1, to: 0, reason: 'idle' })
-  world.put('web', { placement: { with: ['api'] } })
-  t.same([world.where('api'), world.where('web')], ['', 'a'])
+  const sim = new PlacementSimulation('a', 'b')
+  const id = sim.put('api', { ports: [{ published: 8080 }], autoscale: { min: 0, max: 2, requestsPerSecond: 5 } })
+  const { version } = sim.tables.service(id)!
+  sim.apply({ op: 'service.autoscaled', id, version, from: 1, to: 0, reason: 'idle' })
+  sim.put('web', { placement: { with: ['api'] } })
+  t.same([sim.where('api'), sim.where('web')], ['', 'a'])
 })
 
 t.test('rules that can never hold are refused by name', async (t) => {
-  const world = new PlacementWorld('a')
-  world.put('cache', { placement: { with: ['web'] } })
+  const sim = new PlacementSimulation('a')
+  sim.put('cache', { placement: { with: ['web'] } })
   const cases: readonly (readonly [ServiceShape, RegExp])[] = [
     [{ placement: { with: ['web'] } }, /placement.with: names the service itself/],
     [{ placement: { apartFrom: ['web'] } }, /set placement.maxPerNode to 1/],
@@ -117,48 +116,48 @@ t.test('rules that can never hold are refused by name', async (t) => {
     [reserving({ generic: { gpu: 0.5 } }), /generic.gpu: expected a whole number/],
     [reserving({ generic: { GPU: 1 } }), /small letters/],
   ]
-  for (const [shape, words] of cases) t.throws(() => world.put('web', shape), words)
+  for (const [shape, words] of cases) t.throws(() => sim.put('web', shape), words)
 })
 
 t.test('generic resources are counted, also through an update and when a node comes back with fewer', async (t) => {
-  const world = new PlacementWorld(['a', { generic: { gpu: 3 } }], 'b')
+  const sim = new PlacementSimulation(['a', { generic: { gpu: 3 } }], 'b')
   const shape = (word: string) =>
     ({ ...reserving({ generic: { gpu: 1 } }, word), replicas: 3, update: { order: 'start-first' } }) as const
-  const id = world.put('train', shape('v1'))
-  world.put('train', shape('v2'), { waits: false })
+  const id = sim.put('train', shape('v1'))
+  sim.put('train', shape('v2'), { waits: false })
   let most = 0
-  for (let second = 0; second < 60; second++, world.nowMs += 1_000) {
-    world.plan()
+  for (let second = 0; second < 60; second++, sim.nowMs += 1_000) {
+    sim.plan()
     most = Math.max(
       most,
-      [...world.tables.sharesOfNode(idOf('a'))].reduce((sum, { holding }) => sum + holding, 0),
+      [...sim.tables.sharesOfNode(idOf('a'))].reduce((sum, { holding }) => sum + holding, 0),
     )
-    world.obey()
+    sim.obey()
   }
-  t.same([most, world.tables.service(id)?.rollout?.phase], [3, 'completed'])
-  const description = { ...world.tables.nodeByName('a')!.description!, generic: { gpu: 2 } }
-  world.apply({ op: 'node.status', id: idOf('a'), state: 'ready', message: '', description })
-  world.settle()
-  t.same([world.where('train'), world.why('train')], ['a a', 'no suitable node: 2 nodes lack gpu (need 1, most free 0)'])
+  t.same([most, sim.tables.service(id)?.rollout?.phase], [3, 'completed'])
+  const description = { ...sim.tables.nodeByName('a')!.description!, generic: { gpu: 2 } }
+  sim.apply({ op: 'node.status', id: idOf('a'), state: 'ready', message: '', description })
+  sim.settle()
+  t.same([sim.where('train'), sim.why('train')], ['a a', 'no suitable node: 2 nodes lack gpu (need 1, most free 0)'])
 })
 
 t.test('all takes a whole node of the kind', async (t) => {
-  const world = new PlacementWorld(['a', { generic: { gpu: 2 } }], ['b', { generic: { gpu: 4 } }], 'c')
-  world.put('small', reserving({ generic: { gpu: 1 } }))
-  world.put('big', { ...reserving({ generic: { gpu: 'all' } }), replicas: 2 })
-  world.put('small', { ...reserving({ generic: { gpu: 1 } }), replicas: 3 })
-  t.same([world.where('small'), world.where('big')], ['a a', 'b'])
+  const sim = new PlacementSimulation(['a', { generic: { gpu: 2 } }], ['b', { generic: { gpu: 4 } }], 'c')
+  sim.put('small', reserving({ generic: { gpu: 1 } }))
+  sim.put('big', { ...reserving({ generic: { gpu: 'all' } }), replicas: 2 })
+  sim.put('small', { ...reserving({ generic: { gpu: 1 } }), replicas: 3 })
+  t.same([sim.where('small'), sim.where('big')], ['a a', 'b'])
 })
 
 t.test('a plan explains each rule, with a remedy', async (t) => {
-  const world = new PlacementWorld('a')
-  world.put('db')
+  const sim = new PlacementSimulation('a')
+  sim.put('db')
   const specs = [
     specOf('x', { placement: { with: ['cache'] } }),
     specOf('y', { placement: { apartFrom: ['db'] } }),
     specOf('z', reserving({ generic: { gpu: 1 } })),
   ]
-  const work = dryRun(world.tables.rows(), specs, { version: world.tables.version, nowMs: world.nowMs, missing: 'refuse' })
+  const work = dryRun(sim.tables.rows(), specs, { version: sim.tables.version, nowMs: sim.nowMs, missing: 'refuse' })
   let next = work.next()
   while (!next.done) next = work.next()
   t.same(
@@ -172,17 +171,17 @@ t.test('a plan explains each rule, with a remedy', async (t) => {
 })
 
 t.test('a shortage is recorded once for each change, outlasts a new leader, and ends', async (t) => {
-  const world = new PlacementWorld(['a', { generic: { gpu: 1 } }])
+  const sim = new PlacementSimulation(['a', { generic: { gpu: 1 } }])
   const record = (afterMs: number, hasTried = true): void => {
-    world.pause(afterMs)
-    const { ops } = planShortages(world.tables, world.nowMs, () => hasTried)
-    if (ops.length > 0) world.apply(...ops)
+    sim.pause(afterMs)
+    const { ops } = planShortages(sim.tables, sim.nowMs, () => hasTried)
+    if (ops.length > 0) sim.apply(...ops)
   }
   const shape = { ...reserving({ cpus: 0.5, memoryBytes: 2 ** 28, generic: { gpu: 1 } }), placement: { maxPerNode: 2 } }
-  world.put('side', { mode: 'global', ...reserving({ cpus: 100 }) })
-  const id = world.put('train', { ...shape, replicas: 4 }, { waits: false })
+  sim.put('side', { mode: 'global', ...reserving({ cpus: 100 }) })
+  const id = sim.put('train', { ...shape, replicas: 4 }, { waits: false })
   record(1_000)
-  t.same(world.events(/nodes/), [], 'a short wait is no shortage')
+  t.same(sim.events(/nodes/), [], 'a short wait is no shortage')
   for (const hasTried of [true, true, false, true]) record(3_000, hasTried)
   const expected = {
     tasks: 3,
@@ -193,12 +192,12 @@ t.test('a shortage is recorded once for each change, outlasts a new leader, and 
     driver: 'process',
     constraints: [],
   }
-  t.same([world.tables.service(id)?.shortage, [...world.tables.events.values()].at(-1)?.shortage], [expected, expected])
+  t.same([sim.tables.service(id)?.shortage, [...sim.tables.events.values()].at(-1)?.shortage], [expected, expected])
   for (const name of ['b', 'c']) {
-    world.join(name, { generic: { gpu: 2 } })
+    sim.join(name, { generic: { gpu: 2 } })
     record(1_000)
   }
-  t.same(world.events(/nodes/), [
+  t.same(sim.events(/nodes/), [
     'train lacks-nodes: 3 tasks waiting for at least 2 more nodes: 1.5 CPUs, 768 MiB of memory, 3 gpu',
     'train lacks-nodes: 1 task waiting for at least 1 more node: 0.5 CPUs, 256 MiB of memory, 1 gpu',
     'train has-nodes',

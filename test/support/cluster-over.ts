@@ -9,6 +9,6 @@ import type { ControlCaller } from '../../lib/protocol/contract/control.js'
 
 /** The public object directly on a caller, without the queue and the gathering of puts that a client has. */
 export function clusterOver(caller: ControlCaller, clock: Clock, logger?: Pick<Logger, 'warn'>): Cluster & Replication {
-  const world = { caller, clock, random: systemRandom, logger: { ...silentLogger, ...logger }, self: () => ({ node: 'client' }) }
-  return apiOver(world, (name) => clusterOver(callerIn(name, caller), clock, logger)).api
+  const deps = { caller, clock, random: systemRandom, logger: { ...silentLogger, ...logger }, self: () => ({ node: 'client' }) }
+  return apiOver(deps, (name) => clusterOver(callerIn(name, caller), clock, logger)).api
 }

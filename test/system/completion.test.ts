@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the strings are shell scripts
 import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 
 const offers = {
   'skein ser': ['server', 'service'],
@@ -26,9 +26,9 @@ const askers = {
 for (const [shell, ask] of Object.entries(askers)) {
   const skip = spawnSync(shell, ['--version']).error !== undefined && `not installed: ${shell}`
   t.test(`${shell} completes commands, flags and values`, { skip }, async (t) => {
-    const world = fakeWorld()
-    t.equal(await run(world, `completion ${shell}`), 0)
-    const dir = t.testdir({ script: world.out() })
+    const deps = fakeDeps()
+    t.equal(await run(deps, `completion ${shell}`), 0)
+    const dir = t.testdir({ script: deps.out() })
     for (const [LINE, expected] of Object.entries(offers)) {
       const env = { PATH: '/usr/bin:/bin', HOME: dir, LINE }
       const said = execFileSync(shell, ['-c', `source ./script; ${ask}`], { cwd: dir, env, encoding: 'utf8' })

@@ -4,7 +4,7 @@ import { silentLogger } from '../../lib/base/logger.js'
 import { createQueue } from '../../lib/features/queues/index.js'
 import { makeFoundingToken, type Peer, type PeerOptions } from '../../lib/index.js'
 import { inMemoryLabel } from '../../lib/model/nodes/in-memory.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from './support.js'
 
 async function watched(t: Test, options: PeerOptions = {}) {
@@ -86,8 +86,8 @@ t.test('a revocation names the keys that survive it, and a rotation names ca rot
     return (await client.access.create({ name, role })).key
   }
   const skein = async (line: string) => {
-    const world = fakeWorld({ env: { SKEIN_CONNECT: await peer.invite('manager') }, clock, connect })
-    return [await run(world, line), world.err()]
+    const deps = fakeDeps({ env: { SKEIN_CONNECT: await peer.invite('manager') }, clock, connect })
+    return [await run(deps, line), deps.err()]
   }
   const ann = await peer.access.create({ name: 'ann', role: 'admin' })
   await createWith(await createWith(ann.key, 'spare', 'admin'), 'board', 'viewer')

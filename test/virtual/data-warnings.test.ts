@@ -14,7 +14,7 @@ import {
   writeBackup,
 } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { FileHost } from './file-hosts.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startPeer } from './support.js'
 import '../../lib/features/backup/backup-file.js'
@@ -26,8 +26,8 @@ const image = `registry.test/app@sha256:${'0'.repeat(64)}`
 async function commandsOf(t: Test, peer: Peer) {
   const [cwd, env] = [freshDir(t), { SKEIN_CONNECT: await peer.invite('manager'), SKEIN_PASSPHRASE: passphrase }]
   return async (line: string) => {
-    const world = fakeWorld({ cwd, env, clock, connect })
-    return { code: await run(world, line), out: world.out(), err: world.err() }
+    const deps = fakeDeps({ cwd, env, clock, connect })
+    return { code: await run(deps, line), out: deps.out(), err: deps.err() }
   }
 }
 

@@ -7,7 +7,7 @@ import { releaseLevel } from '../../lib/base/version.js'
 import { inlineDriver, type RuntimeDriver, type ServiceSpec } from '../../lib/index.js'
 import { setAside } from '../../lib/model/traffic/handover.js'
 import type { EngineStore } from '../../lib/runtime/drivers/engine-store.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startPeer } from './support.js'
 
 const digestOf = (digit: number) => `sha256:${String(digit).repeat(64)}`
@@ -43,9 +43,9 @@ async function setUp(t: Test) {
   /** Resolves with what the command has printed on stderr. */
   const cli = async (line: string, { code = 0, file = {} as object } = {}): Promise<string> => {
     const cwd = t.testdir({ 'compose.yaml': JSON.stringify(file) })
-    const world = fakeWorld({ cwd, env, clock, connect })
-    t.equal(await run(world, line), code, line, { stderr: world.err() })
-    return world.err()
+    const deps = fakeDeps({ cwd, env, clock, connect })
+    t.equal(await run(deps, line), code, line, { stderr: deps.err() })
+    return deps.err()
   }
   return { peer, state, cli }
 }

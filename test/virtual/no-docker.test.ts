@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startPeer } from './support.js'
 
 const advice =
@@ -10,7 +10,7 @@ const advice =
 t.test('without Docker, a container waits, and its user learns why and what to do', async (t) => {
   const peer = await startPeer(t, { listen: '127.0.0.1:0' })
   const env = { SKEIN_CONNECT: await peer.invite('manager') }
-  const terminal = () => fakeWorld({ env, clock, connect })
+  const terminal = () => fakeDeps({ env, clock, connect })
 
   const waiting = terminal()
   let exitCode: number | undefined

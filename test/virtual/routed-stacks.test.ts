@@ -6,7 +6,7 @@ import { networkRoutes } from '../../lib/frontends/docker-api/networks.js'
 import { makeFoundingToken, type Peer } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
 import { stackLabel } from '../../lib/model/stacks/stack-label.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, freePorts, freshDir, startPeer } from './support.js'
 
 const app = { image: `registry.test/app@sha256:${'0'.repeat(64)}`, deploy: { replicas: 0 } }
@@ -24,8 +24,8 @@ async function setUp(t: Test) {
   const [cwd, env] = [freshDir(t), { SKEIN_CONNECT: await peer.invite('manager') }]
   const skein = async (line: string, source = shop()) => {
     writeFileSync(join(cwd, 'compose.yaml'), source.text)
-    const world = fakeWorld({ cwd, env, clock, connect })
-    return { code: await run(world, line), output: world.out() + world.err() }
+    const deps = fakeDeps({ cwd, env, clock, connect })
+    return { code: await run(deps, line), output: deps.out() + deps.err() }
   }
   const routedNames = async () => (await peer.networks.list()).items.flatMap((each) => (each.routed ? each.name : [])).sort()
   return { peer, stacks: peer.stacks, skein, routedNames }

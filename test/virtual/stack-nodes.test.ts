@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import { type Cluster, listBackups, makeFoundingToken, type Peer, restoreRun, verifyBackup } from '../../lib/index.js'
 import { holdLabel } from '../../lib/model/level.js'
-import { fakeWorld, run as runCommand } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run as runCommand } from '../frontends/cli/fake-deps.js'
 import { FileHost } from './file-hosts.js'
 import { clock, connect, eventually, freePorts, freshDir, pass, startCluster, startPeer } from './support.js'
 
@@ -398,9 +398,9 @@ t.test("a deleted app's directory leaves backups complete, and its last copy sta
   await client.backups.unschedule()
 
   const env = { SKEIN_CONNECT: await client.invite('manager'), SKEIN_PASSPHRASE: target.passphrase }
-  const world = fakeWorld({ cwd: dir, env, clock, connect })
-  t.equal(await runCommand(world, `volume restore ./cache --from ${target.url}`), 0, world.err())
-  t.match([world.err(), h1.read(`${cache}/keys`)], [`restored from the backup ${last.name}`, 'key'])
+  const deps = fakeDeps({ cwd: dir, env, clock, connect })
+  t.equal(await runCommand(deps, `volume restore ./cache --from ${target.url}`), 0, deps.err())
+  t.match([deps.err(), h1.read(`${cache}/keys`)], [`restored from the backup ${last.name}`, 'key'])
 
   rmSync(h1.at(dir), { recursive: true })
   await first.stop()

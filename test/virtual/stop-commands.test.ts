@@ -1,5 +1,5 @@
 import t from 'tap'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, startPeer } from './support.js'
 
 const fileOf = (web: string) => `services:
@@ -14,8 +14,8 @@ t.test('the commands that stop and start', async (t) => {
   const cwd = t.testdir({ 'compose.yaml': `name: shop\n${fileOf('sleep 1')}`, 'next.yaml': fileOf('sleep 2') })
   const env = { SKEIN_CONNECT: await peer.invite('manager') }
   const expect = async (line: string, code: number, output: RegExp) => {
-    const world = fakeWorld({ cwd, env, clock, connect })
-    t.match([await run(world, line), world.out() + world.err()], [code, output], line)
+    const deps = fakeDeps({ cwd, env, clock, connect })
+    t.match([await run(deps, line), deps.out() + deps.err()], [code, output], line)
   }
   await expect('compose stop', 0, /shop: not deployed/)
   await expect('compose restart web', 0, /shop_web: not deployed/)

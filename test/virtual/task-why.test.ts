@@ -1,6 +1,6 @@
 import t from 'tap'
 import { inlineDriver } from '../../lib/index.js'
-import { fakeWorld, run } from '../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../frontends/cli/fake-deps.js'
 import { clock, connect, eventually, pass, startCluster, startPeer } from './support.js'
 
 t.test("a service's name stands for its first replica that has a problem", async (t) => {
@@ -20,9 +20,9 @@ t.test('a command that waits for a crashing task prints the failure once', async
     throw new Error('no such module')
   }
   const peer = await startPeer(t, { listen: '127.0.0.1:0', drivers: [inlineDriver({ functions: { crash } })] })
-  const world = fakeWorld({ env: { SKEIN_CONNECT: await peer.invite('manager') }, clock, connect })
-  const ended = run(world, 'service create --name app --driver inline --timeout 20s -- crash')
+  const deps = fakeDeps({ env: { SKEIN_CONNECT: await peer.invite('manager') }, clock, connect })
+  const ended = run(deps, 'service create --name app --driver inline --timeout 20s -- crash')
   await pass(15_000)
-  t.match(world.err().match(/^app\.1 failed.*/gm), { length: 1, 0: /no such module/ })
+  t.match(deps.err().match(/^app\.1 failed.*/gm), { length: 1, 0: /no such module/ })
   t.equal(await ended, 124)
 })

@@ -29,7 +29,7 @@ const startWarningsMax = 3
 export type Calls = ReturnType<typeof callsOver>
 
 /** What the members of one `Cluster` are built from. */
-export interface ClientWorld extends Calls {
+export interface ClientDeps extends Calls {
   readonly logger: Logger
   /** The finished object, for calls that are made of other calls. It cannot be read while the members are being built. */
   readonly cluster: Cluster

@@ -4,7 +4,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { Followed, FollowOptions, Goal, WatchOptions } from '../../protocol/contract/watch.js'
 import { accessOver } from './access.js'
-import { type ClientWorld, checkFollowOptions } from './calls.js'
+import { type ClientDeps, checkFollowOptions } from './calls.js'
 import { historiesOver } from './events.js'
 import { jobsOver } from './jobs.js'
 import { namespacesOver } from './namespaces.js'
@@ -25,18 +25,18 @@ const oldTokenWarning =
   'certificates that were issued for the old manager token stay valid; if it has leaked, also run skein ca rotate, and remove unknown nodes and access keys'
 
 /** The members of `Cluster` that belong to no feature. */
-export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNeeds) {
-  const { caller, clock, warnings, call } = world
-  const services = servicesOver(world, loadFiles)
+export function coreMembers(deps: ClientDeps, { loadFiles, evacuate }: CoreNeeds) {
+  const { caller, clock, warnings, call } = deps
+  const services = servicesOver(deps, loadFiles)
   return {
-    ...workflowsOver(world, services),
+    ...workflowsOver(deps, services),
     jobs: jobsOver({ caller, call, clock, warnings, services }),
-    tasks: tasksOver(world),
-    nodes: nodesOver(world, evacuate),
-    access: accessOver(world),
-    namespaces: namespacesOver(world),
-    networks: networksOver(world),
-    ...payloadsOver(world),
+    tasks: tasksOver(deps),
+    nodes: nodesOver(deps, evacuate),
+    access: accessOver(deps),
+    namespaces: namespacesOver(deps),
+    networks: networksOver(deps),
+    ...payloadsOver(deps),
     ...historiesOver(caller, clock),
     watch(o: WatchOptions = {}) {
       warnings.bareNumber('watch', o, 'since')
@@ -53,14 +53,14 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
       checkFollowOptions('follow', o)
       for (const goal of goals)
         refuseUnknown('follow', goal, ['type', 'service', 'node', 'specVersion', 'acceptsPause', 'awaitsRun', 'awaitsProof'])
-      return followCopies(world, new Map(goals.map((goal) => [copyInput(goal), goal])), copyInput(o))
+      return followCopies(deps, new Map(goals.map((goal) => [copyInput(goal), goal])), copyInput(o))
     },
     clusterStatus: (o) => call('status', {}, o, { name: 'clusterStatus' }),
     invite: (role, o) => call('invite', { role }, o),
     tokens: {
       async rotate(role, o) {
         const join = await call('tokens.rotate', { role }, o)
-        if (role === 'manager') world.warn(o, 'access', oldTokenWarning)
+        if (role === 'manager') deps.warn(o, 'access', oldTokenWarning)
         return join
       },
     },
@@ -73,9 +73,9 @@ export function coreMembers(world: ClientWorld, { loadFiles, evacuate }: CoreNee
 
 /** Follows the copies, and yields the caller's own goals, which programs use as keys. */
 async function* followCopies(
-  world: ClientWorld,
+  deps: ClientDeps,
   originals: ReadonlyMap<Goal, Goal>,
   o: FollowOptions | undefined,
 ): AsyncGenerator<Followed> {
-  for await (const each of world.follow([...originals.keys()], o)) yield { ...each, goal: originals.get(each.goal) ?? each.goal }
+  for await (const each of deps.follow([...originals.keys()], o)) yield { ...each, goal: originals.get(each.goal) ?? each.goal }
 }

@@ -18,7 +18,7 @@ import { type Calls, checkLongDeadline } from './calls.js'
 import { startFailureOf } from './follow/start-failure.js'
 import type { PlainServices } from './services.js'
 
-interface JobsWorld extends Pick<Calls, 'caller' | 'call' | 'clock' | 'warnings'> {
+interface JobsDeps extends Pick<Calls, 'caller' | 'call' | 'clock' | 'warnings'> {
   readonly services: PlainServices
 }
 
@@ -30,8 +30,8 @@ const suffix = customAlphabet('0123456789abcdefghijklmnopqrstuvwxyz', 8)
 
 export const streamOptions = ['input', 'terminal', 'onOutput'] as const
 
-export function jobsOver(world: JobsWorld): Jobs {
-  return { run: (spec, o = {}) => iterableRun(start(world, spec, o)) }
+export function jobsOver(deps: JobsDeps): Jobs {
+  return { run: (spec, o = {}) => iterableRun(start(deps, spec, o)) }
 }
 
 /** Lets the caller iterate over a run without awaiting its start first. */
@@ -43,25 +43,25 @@ export function iterableRun(started: Promise<JobRun>): Promise<JobRun> & AsyncIt
   })
 }
 
-async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise<JobRun> {
+async function start(deps: JobsDeps, spec: JobSpec, o: JobRunOptions): Promise<JobRun> {
   headOf('jobs.run', o, ['payload', ...streamOptions])
   const { payload, input, terminal, onOutput, ...call } = o
   const isAttached = (input ?? terminal ?? onOutput) !== undefined
   const runSpec = runSpecOf(spec, payload)
-  const job = await world.services.create(isAttached ? attached(runSpec, o) : runSpec, call)
+  const job = await deps.services.create(isAttached ? attached(runSpec, o) : runSpec, call)
   let exit: JobExit | undefined
   async function* read(): AsyncGenerator<JobEvent> {
     const reading = new AbortController()
     // The reader of the output reports any lasting error.
-    warnUnlessStarted(world, job, o, reading.signal).catch(() => undefined)
+    warnUnlessStarted(deps, job, o, reading.signal).catch(() => undefined)
     try {
       exit = yield* isAttached
-        ? (await import('./attached-run.js')).attachedOutputOf(world, job, o)
-        : outputOf(world, job, o.signal)
+        ? (await import('./attached-run.js')).attachedOutputOf(deps, job, o)
+        : outputOf(deps, job, o.signal)
     } finally {
       reading.abort()
       // A failed removal must not hide the result. The leader removes the job later.
-      await world.services.remove(job.id, { wait: true, deadlineMs: 15_000 }).catch(() => {})
+      await deps.services.remove(job.id, { wait: true, deadlineMs: 15_000 }).catch(() => {})
     }
     yield exit
   }
@@ -83,7 +83,7 @@ async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise
       ended ??= drain()
       ended.catch(() => undefined) // every wait may have given up by then
       const waited = signal === undefined ? ended : abortable(ended, signal, 'job.wait')
-      if (deadlineMs === undefined || (await settlesWithin(waited, world.clock, Math.min(deadlineMs, timerMaxMs))))
+      if (deadlineMs === undefined || (await settlesWithin(waited, deps.clock, Math.min(deadlineMs, timerMaxMs))))
         return await waited
       const words = `job ${job.name} has not finished after ${deadlineMs} ms, and continues`
       throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'job', timeoutMs: deadlineMs })
@@ -93,7 +93,7 @@ async function start(world: JobsWorld, spec: JobSpec, o: JobRunOptions): Promise
 
 /** A job that fits no node has neither output nor an exit, so its caller would wait in silence. */
 async function warnUnlessStarted(
-  { call, clock, warnings }: JobsWorld,
+  { call, clock, warnings }: JobsDeps,
   job: Service,
   o: JobRunOptions,
   signal: AbortSignal,
@@ -146,7 +146,7 @@ function payloadText(payload: unknown): string {
 
 /** Yields the output until the job has ended. After a leader change the output resumes without repeating a line. */
 async function* outputOf(
-  { caller, clock, services }: JobsWorld,
+  { caller, clock, services }: JobsDeps,
   service: Service,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<JobEvent, JobExit> {

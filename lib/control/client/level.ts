@@ -3,15 +3,15 @@
 import { findLevel, holdLabel } from '../../model/level.js'
 import { headOf } from '../../protocol/contract/call-options.js'
 import type { Level, LevelStatus } from '../../protocol/contract/level.js'
-import type { ClientWorld } from './calls.js'
+import type { ClientDeps } from './calls.js'
 import { Workflow } from './workflow.js'
 
-export function levelOver(world: ClientWorld): Level {
+export function levelOver(deps: ClientDeps): Level {
   const showAfter =
     (name: string, change?: (flow: Workflow) => Promise<void>): Level['show'] =>
     async (o) => {
       headOf(name, o)
-      const flow = new Workflow(world, name, o)
+      const flow = new Workflow(deps, name, o)
       await change?.(flow)
       return await show(flow)
     }

@@ -12,7 +12,7 @@ import { type Call, deadlineMsMax } from '../../protocol/contract/call.js'
 import { invalidOption, listenerOf, refuseUnknown, sharedOptions, signalOf } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { LongCall, Remark, WaitEvent } from '../../protocol/contract/waiting.js'
-import { type Calls, type ClientWorld, checkLongDeadline } from './calls.js'
+import { type Calls, type ClientDeps, checkLongDeadline } from './calls.js'
 
 export class Workflow<in Event = never> {
   readonly cluster: Cluster
@@ -31,19 +31,19 @@ export class Workflow<in Event = never> {
    * @param own The call's options besides those of `LongCall`.
    * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
    */
-  constructor(world: ClientWorld, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
+  constructor(deps: ClientDeps, name: string, o: LongCall<Event | WaitEvent> | undefined, own: readonly string[] = []) {
     refuseUnknown(name, o, [...own, 'onProgress', ...sharedOptions])
     const { deadlineMs, onProgress } = o ?? {}
     checkLongDeadline(name, deadlineMs)
     if (onProgress !== undefined && typeof onProgress !== 'function')
       throw invalidOption('onProgress', `${name}: onProgress: expected a function`, undefined)
-    this.cluster = world.cluster
-    this.calls = world
-    this.clock = world.clock
+    this.cluster = deps.cluster
+    this.calls = deps
+    this.clock = deps.clock
     this.name = name
-    this.#logger = world.logger
+    this.#logger = deps.logger
     this.#options = o ?? {}
-    this.#startMs = world.clock.now()
+    this.#startMs = deps.clock.now()
   }
 
   /** A workflow without the signal, the deadline and the listener, for work that must follow an abort or a timeout. */

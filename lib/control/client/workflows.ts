@@ -9,7 +9,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { JobRun } from '../../protocol/contract/jobs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import type { ServiceRunOptions } from '../../protocol/contract/services.js'
-import type { ClientWorld } from './calls.js'
+import type { ClientDeps } from './calls.js'
 import { iterableRun, streamOptions } from './jobs.js'
 import { levelOver } from './level.js'
 import type { PlainServices } from './services.js'
@@ -18,7 +18,7 @@ import { waitForGoals } from './waiting/goals.js'
 import { waitForServices } from './waiting/services.js'
 import { stopService } from './waiting/stops.js'
 
-export function workflowsOver(world: ClientWorld, services: PlainServices): Pick<Cluster, 'services' | 'level' | 'waitFor'> {
+export function workflowsOver(deps: ClientDeps, services: PlainServices): Pick<Cluster, 'services' | 'level' | 'waitFor'> {
   const serviceOf = async (service: string | Service, o: Call | undefined): Promise<Service> =>
     typeof service === 'object' && service !== null ? service : await services.get(service, withoutRequestId(o))
   const startRun = async (service: string | Service, command: readonly string[], o?: ServiceRunOptions): Promise<JobRun> => {
@@ -29,22 +29,22 @@ export function workflowsOver(world: ClientWorld, services: PlainServices): Pick
       throw invalidOption('command', 'services.run: expected the command as a list of words', undefined)
     const found = await serviceOf(service, o)
     const warning = unpromotedText(found)
-    if (warning !== undefined) world.warnings.ofResult(warning, 'rollout', o)
-    return await world.cluster.jobs.run(oneOffSpec(found, command, env), call)
+    if (warning !== undefined) deps.warnings.ofResult(warning, 'rollout', o)
+    return await deps.cluster.jobs.run(oneOffSpec(found, command, env), call)
   }
   return {
     services: {
       ...services,
-      stop: (ref, o) => stopService(world, refOf(ref), o),
-      wait: (changed, o) => waitForServices(world, changed, o),
+      stop: (ref, o) => stopService(deps, refOf(ref), o),
+      wait: (changed, o) => waitForServices(deps, changed, o),
       async addresses(service, o) {
         headOf('services.addresses', o)
-        return await addressesOf({ cluster: world.cluster, call: withoutRequestId(o) }, await serviceOf(service, o))
+        return await addressesOf({ cluster: deps.cluster, call: withoutRequestId(o) }, await serviceOf(service, o))
       },
       run: (service, command, o) => iterableRun(startRun(service, command, o)),
     },
-    level: levelOver(world),
-    waitFor: (goals, o) => waitForGoals(world, goals, o),
+    level: levelOver(deps),
+    waitFor: (goals, o) => waitForGoals(deps, goals, o),
   }
 }
 

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.js'
 /** The result of dialling a node. Only `refused` shows that no process is listening. */
 export type DialFinding = 'accepting' | 'refused' | 'silent' | 'local'
 
-export interface ConfirmationsWorld {
+export interface ConfirmationsDeps {
   readonly clock: Clock
   /** Connects and hangs up; never rejects. */
   dial(address: string): Promise<DialFinding>
@@ -21,14 +21,14 @@ const dialsMax = 64
 
 /** Runs at most one check per node, so the number of nodes bounds the queue. */
 export class Confirmations {
-  readonly #world: ConfirmationsWorld
+  readonly #deps: ConfirmationsDeps
   /** The nodes being checked, each with a function that cancels its timer. */
   readonly #asking = new Map<string, () => void>()
   readonly #queue: (() => void)[] = []
   #dialling = 0
 
-  constructor(world: ConfirmationsWorld) {
-    this.#world = world
+  constructor(deps: ConfirmationsDeps) {
+    this.#deps = deps
   }
 
   /** Dials the node after `delayMs`, and again while the connection is accepted, up to `asksMax` times. */
@@ -49,7 +49,7 @@ export class Confirmations {
   }
 
   #later(node: string, delayMs: number, nth: number): void {
-    const cancel = this.#world.clock.after(delayMs, () => {
+    const cancel = this.#deps.clock.after(delayMs, () => {
       this.#queue.push(() => void this.#dial(node, mine, delayMs, nth))
       this.#next()
     })
@@ -66,16 +66,16 @@ export class Confirmations {
   }
 
   async #dial(node: string, mine: () => void, delayMs: number, nth: number): Promise<void> {
-    const address = this.#world.address(node)
+    const address = this.#deps.address(node)
     if (this.#asking.get(node) !== mine) return
     if (address === undefined || address === '') return void this.#asking.delete(node)
     this.#dialling++
-    const found = await this.#world.dial(address)
+    const found = await this.#deps.dial(address)
     this.#dialling--
     this.#next()
     if (this.#asking.get(node) !== mine) return
     this.#asking.delete(node)
-    if (found === 'refused') this.#world.refused(node)
+    if (found === 'refused') this.#deps.refused(node)
     else if (found === 'accepting' && nth < asksMax) this.#later(node, delayMs, nth + 1)
   }
 }

@@ -12,21 +12,21 @@ import type {
   SessionOpened,
   TaskReport,
 } from '../../protocol/contract/peers/session.js'
-import { type DispatcherWorld, notLeading, Term } from './term.js'
+import { type DispatcherDeps, notLeading, Term } from './term.js'
 
 export class Dispatcher implements SessionApi {
-  readonly #world: DispatcherWorld
+  readonly #deps: DispatcherDeps
   #term: Term | undefined
 
   /** Does nothing until `start`. */
-  constructor(world: DispatcherWorld) {
-    this.#world = world
+  constructor(deps: DispatcherDeps) {
+    this.#deps = deps
   }
 
   /** Starts a term. Nodes must register with this leader, or they are eventually marked down. */
   start(): void {
     if (this.#term !== undefined) return
-    this.#term = new Term(this.#world)
+    this.#term = new Term(this.#deps)
     this.#term.begin()
   }
 

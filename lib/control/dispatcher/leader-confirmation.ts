@@ -6,24 +6,24 @@ import { everyShared } from '../../base/async/rounds.js'
 import type { Clock } from '../../base/clock.js'
 import { type Moment, momentOf, sinceMs } from '../../base/moment.js'
 
-export interface LeaderConfirmationWorld {
+export interface LeaderConfirmationDeps {
   readonly clock: Clock
   /** Resolves when a majority has confirmed, since the call, that this manager leads; rejects otherwise. */
   confirm(): Promise<void>
 }
 
 export class LeaderConfirmation {
-  readonly #world: LeaderConfirmationWorld
+  readonly #deps: LeaderConfirmationDeps
   #confirmed: Moment | undefined
   #isAsking = false
   #cancel: (() => void) | undefined
 
-  constructor(world: LeaderConfirmationWorld) {
-    this.#world = world
+  constructor(deps: LeaderConfirmationDeps) {
+    this.#deps = deps
   }
 
   begin(periodMs: number): void {
-    this.#cancel = everyShared(this.#world.clock, periodMs, () => void this.#ask())
+    this.#cancel = everyShared(this.#deps.clock, periodMs, () => void this.#ask())
     void this.#ask()
   }
 
@@ -33,7 +33,7 @@ export class LeaderConfirmation {
 
   /** Milliseconds since the last confirmation, or undefined if there has been none. */
   agoMs(): number | undefined {
-    return this.#confirmed && sinceMs(this.#confirmed, momentOf(this.#world.clock))
+    return this.#confirmed && sinceMs(this.#confirmed, momentOf(this.#deps.clock))
   }
 
   /** One round at a time. */
@@ -41,9 +41,9 @@ export class LeaderConfirmation {
     if (this.#isAsking) return
     this.#isAsking = true
     // Use the start of the round. Leadership may already be lost by the time the replies arrive.
-    const began = momentOf(this.#world.clock)
+    const began = momentOf(this.#deps.clock)
     try {
-      await this.#world.confirm()
+      await this.#deps.confirm()
       this.#confirmed = began
     } catch {
       // There is no quorum, or the term has ended. Keep the previous confirmation.

@@ -19,7 +19,7 @@ export interface Membership {
   observe(changed: () => void): () => void
 }
 
-export interface NodeWatchWorld {
+export interface NodeWatchDeps {
   readonly clock: Clock
   readonly awake: Pick<AwakeTime, 'lostMs'>
   readonly sessions: Sessions
@@ -41,7 +41,7 @@ const pauseLeastMs = 20
 const nodesPerPauseMs = 50
 
 export class NodeWatch {
-  readonly #world: NodeWatchWorld
+  readonly #deps: NodeWatchDeps
   readonly #confirmations: Confirmations | undefined
   /** Verdicts whose proposals are in flight. */
   readonly #recording = new Map<string, NodeState>()
@@ -55,24 +55,24 @@ export class NodeWatch {
   #lostMs = 0
   #pauseMs = pauseLeastMs
 
-  constructor(world: NodeWatchWorld) {
-    this.#world = world
-    const { dial, clock } = world
+  constructor(deps: NodeWatchDeps) {
+    this.#deps = deps
+    const { dial, clock } = deps
     this.#confirmations =
       dial &&
       new Confirmations({
         clock,
         dial,
-        address: (node) => world.view().node(node)?.address,
+        address: (node) => deps.view().node(node)?.address,
         refused: (node) => {
-          world.sessions.confirm(node)
+          deps.sessions.confirm(node)
           this.soon()
         },
       })
   }
 
   begin(): void {
-    this.#unobserve = this.#world.membership?.observe(() => this.soon())
+    this.#unobserve = this.#deps.membership?.observe(() => this.soon())
     this.soon()
   }
 
@@ -86,11 +86,11 @@ export class NodeWatch {
 
   /** Schedules a check because new evidence has arrived. */
   soon(): void {
-    this.#arm(this.#world.clock.now() + this.#pauseMs)
+    this.#arm(this.#deps.clock.now() + this.#pauseMs)
   }
 
   linkDown(node: string, evidence: Evidence): void {
-    const { sessions, clock, settings } = this.#world
+    const { sessions, clock, settings } = this.#deps
     sessions.linkDown(node, evidence, clock.now())
     const ended = sessions.signs(node)?.ended
     const waitMs = ended && !ended.isConfirmed ? provenDeadMs(ended.evidence, settings()) : undefined
@@ -99,7 +99,7 @@ export class NodeWatch {
   }
 
   linkUp(node: string): void {
-    this.#world.sessions.linkUp(node)
+    this.#deps.sessions.linkUp(node)
     this.#confirmations?.drop(node)
   }
 
@@ -113,19 +113,19 @@ export class NodeWatch {
 
   /** A heartbeat from a node that is not recorded as ready triggers a check, which can mark it ready. */
   heard(node: string): void {
-    if (this.#world.view().node(node)?.state !== 'ready') this.soon()
+    if (this.#deps.view().node(node)?.state !== 'ready') this.soon()
   }
 
   #arm(atMs: number): void {
     if (this.#ended || (this.#timer !== undefined && this.#timer.atMs <= atMs)) return
     this.#timer?.cancel()
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const cancel = clock.after(Math.max(0, atMs - clock.now()), () => this.#look(atMs))
     this.#timer = { atMs, cancel }
   }
 
   #look(plannedMs: number): void {
-    const { clock, awake, sessions, membership, settings, view } = this.#world
+    const { clock, awake, sessions, membership, settings, view } = this.#deps
     this.#timer = undefined
     const nowMs = clock.now()
     const { lostMs } = awake
@@ -153,7 +153,7 @@ export class NodeWatch {
       if (state === 'down') {
         sessions.forget(node)
         this.#lost.set(node, message)
-        this.#world.lost(node)
+        this.#deps.lost(node)
       } else this.#record(node, state, message)
     }
     for (const [node, message] of this.#lost) this.#recordLoss(node, message)
@@ -162,8 +162,8 @@ export class NodeWatch {
 
   /** Proposes `down` until it is recorded, the node is removed, or the node returns. */
   #recordLoss(node: string, message: string): void {
-    const record = this.#world.view().node(node)
-    if (record === undefined || record.state === 'down' || this.#world.sessions.signs(node) !== undefined) this.#lost.delete(node)
+    const record = this.#deps.view().node(node)
+    if (record === undefined || record.state === 'down' || this.#deps.sessions.signs(node) !== undefined) this.#lost.delete(node)
     else this.#record(node, 'down', message)
   }
 
@@ -173,7 +173,7 @@ export class NodeWatch {
     const done = (): void => {
       if (this.#recording.get(node) === state) this.#recording.delete(node)
     }
-    this.#world.record(node, state, message).then(
+    this.#deps.record(node, state, message).then(
       () => {
         done()
         this.soon()
@@ -181,7 +181,7 @@ export class NodeWatch {
       () => {
         done()
         // The proposal failed, for example without a quorum. Check again later, and record the verdict if it still holds.
-        this.#arm(this.#world.clock.now() + this.#world.settings().heartbeatMs)
+        this.#arm(this.#deps.clock.now() + this.#deps.settings().heartbeatMs)
       },
     )
   }

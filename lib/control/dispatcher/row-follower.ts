@@ -8,7 +8,7 @@ import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js
 import type { View } from '../../protocol/store/view.js'
 import { findInRows, type ObservedRow } from './observed-rows.js'
 
-export interface RowFollowerWorld {
+export interface RowFollowerDeps {
   readonly rows: Rows<TaskRow>
   readonly clock: Clock
   view(): View
@@ -25,8 +25,8 @@ const retryMs = 1_000
  * Reads all rows first, so that a new leader learns at once what happened during the election. Then follows the changes.
  * Workers report the same states over their sessions. The first report is recorded, and the duplicate changes nothing.
  */
-export async function followRows(world: RowFollowerWorld, signal: AbortSignal): Promise<void> {
-  const { rows, clock, view, record, isDoubtful } = world
+export async function followRows(deps: RowFollowerDeps, signal: AbortSignal): Promise<void> {
+  const { rows, clock, view, record, isDoubtful } = deps
   const read = (some: Iterable<ObservedRow>): Promise<void> =>
     record(
       findInRows(

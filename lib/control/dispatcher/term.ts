@@ -47,7 +47,7 @@ import { followRows } from './row-follower.js'
 import { Sessions } from './sessions.js'
 import { StatusBatch } from './status-batch.js'
 
-export interface DispatcherWorld {
+export interface DispatcherDeps {
   readonly store: Pick<Store, 'view' | 'onChange' | 'submit'> & Partial<Pick<Store, 'onWrite'>>
   readonly clock: Clock
   readonly random: Random
@@ -97,7 +97,7 @@ const workerStates: ReadonlySet<TaskState> = new Set(reportedStates)
 
 export class Term {
   readonly watermarks: ReportWatermarks
-  readonly #world: DispatcherWorld
+  readonly #deps: DispatcherDeps
   readonly #sessions: Sessions
   readonly #admission: RegistrationLimit
   readonly #streams = new Map<string, Stream>()
@@ -115,7 +115,7 @@ export class Term {
     { readonly session: string; readonly description: NodeDescription; readonly level: number }
   >()
   readonly #ending = new AbortController()
-  readonly #catalog = new CatalogSource((id) => this.#world.openSecret?.(id))
+  readonly #catalog = new CatalogSource((id) => this.#deps.openSecret?.(id))
   readonly #lateBoots = new LateBoots()
   readonly #budgets = new BudgetSource()
   readonly #retention = new RetentionSource()
@@ -125,33 +125,33 @@ export class Term {
   #cleanups: (() => void)[] = []
   #following: Promise<void> = Promise.resolve()
 
-  constructor(world: DispatcherWorld) {
-    this.#world = world
-    this.watermarks = new ReportWatermarks(this.#leaderMs(), () => world.onReported?.())
-    this.#sessions = new Sessions(world.random)
-    this.#admission = new RegistrationLimit(world.random, world.admission)
-    this.#awake = new AwakeTime(world.clock)
+  constructor(deps: DispatcherDeps) {
+    this.#deps = deps
+    this.watermarks = new ReportWatermarks(this.#leaderMs(), () => deps.onReported?.())
+    this.#sessions = new Sessions(deps.random)
+    this.#admission = new RegistrationLimit(deps.random, deps.admission)
+    this.#awake = new AwakeTime(deps.clock)
     this.#contacts = new Contacts(this.#awake)
-    this.#confirmation = world.confirm && new LeaderConfirmation({ clock: world.clock, confirm: world.confirm })
+    this.#confirmation = deps.confirm && new LeaderConfirmation({ clock: deps.clock, confirm: deps.confirm })
     this.#nodes = new StatusBatch({
-      clock: world.clock,
+      clock: deps.clock,
       itemsMax: nodesPerProposal,
       merge: (was, next) => ({ ...was, ...next }),
       propose: (ops) => this.#submit(this.#lateBoots.withShutdowns(ops)),
     })
     this.#tasks = new StatusBatch({
-      clock: world.clock,
+      clock: deps.clock,
       merge: (was, next) => (canAdvance(was.state, next.state) || changesHealth(was, next) ? next : was),
       propose: (updates) => this.#submit([{ op: 'tasks.observe', updates }]),
     })
     this.#watch = new NodeWatch({
-      clock: world.clock,
+      clock: deps.clock,
       awake: this.#awake,
       sessions: this.#sessions,
-      membership: world.membership,
-      dial: world.dial,
-      settings: () => world.settings(),
-      view: () => world.store.view(),
+      membership: deps.membership,
+      dial: deps.dial,
+      settings: () => deps.settings(),
+      view: () => deps.store.view(),
       record: (id, state, message) => this.#nodes.add([[id, { op: 'node.status', id, state, message }]]),
       lost: (node) => this.#wake(node),
     })
@@ -162,7 +162,7 @@ export class Term {
    * unknown until it registers. A leader change alone marks no node down.
    */
   begin(): void {
-    const { store, clock, membership } = this.#world
+    const { store, clock, membership } = this.#deps
     const unheard: [string, NodeStatus][] = []
     for (const { id, state } of store.view().nodes()) {
       if (state === 'down') continue
@@ -183,7 +183,7 @@ export class Term {
     this.#followNamespaces()
     this.#followRoutedNetworks()
     this.#watch.begin()
-    this.#confirmation?.begin(this.#world.settings().heartbeatMs)
+    this.#confirmation?.begin(this.#deps.settings().heartbeatMs)
     this.#following = this.#followRows()
   }
 
@@ -202,7 +202,7 @@ export class Term {
   async open(node: string, { description, address, reports, isShuttingDown }: SessionHello): Promise<SessionOpened> {
     await this.#refuseStranger(node)
     const checked = checkNodeDescription(description)
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const retryAfterMs = this.#admission.ask(clock.now(), node)
     if (retryAfterMs !== undefined) {
       // A registration attempt shows that the node is alive, so waiting for admission does not count as silence.
@@ -228,7 +228,7 @@ export class Term {
     }
     try {
       await this.#nodes.add([[node, status]])
-      const hasBooted = !isShuttingDown && this.#world.store.view().node(node)?.shutdownAtMs !== undefined
+      const hasBooted = !isShuttingDown && this.#deps.store.view().node(node)?.shutdownAtMs !== undefined
       this.#lateBoots.registered(node, hasBooted)
       // Only once the node is ready. Otherwise the tasks that wait for its boot would move without their data.
       if (hasBooted) await this.#submit([{ op: 'node.shutdown', id: node, isShuttingDown: false }])
@@ -236,15 +236,15 @@ export class Term {
       this.#sessions.withdraw(node, session, clock.now())
       throw error
     }
-    const heartbeatMs = beatPeriodMs(this.#world.settings(), this.#world.random)
+    const heartbeatMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     this.watermarks.registered(node, this.#leaderMs(), heartbeatMs)
-    if (hasTroubledTasks(this.#world.store.view(), node)) this.watermarks.troubled(node, this.#leaderMs())
-    return { session, heartbeatMs, managers: this.#world.managers() }
+    if (hasTroubledTasks(this.#deps.store.view(), node)) this.watermarks.troubled(node, this.#leaderMs())
+    return { session, heartbeatMs, managers: this.#deps.managers() }
   }
 
   /** Older managers would drop a newer field, and their tables would diverge. */
   #recordable(node: string, session: string, description: NodeDescription): NodeDescription {
-    const level = levelOf(this.#world.store.view().cluster)
+    const level = levelOf(this.#deps.store.view().cluster)
     const { driverStatus, driverAbilities, generic, ...older } = description
     const isKnown = (driverStatus === undefined || level >= 3) && ((driverAbilities ?? generic) === undefined || level >= 5)
     const statuses = Object.entries(driverStatus ?? {})
@@ -259,7 +259,7 @@ export class Term {
   }
 
   #recordWithheld(): void {
-    const now = levelOf(this.#world.store.view().cluster)
+    const now = levelOf(this.#deps.store.view().cluster)
     for (const [id, { session, description: whole, level }] of this.#withheld) {
       if (now <= level) continue
       if (!this.#sessions.holds(id, session)) {
@@ -278,9 +278,9 @@ export class Term {
     this.#signOfLife(node, session, agoMs)
     this.#contacts.answer(node)
     this.#sendWithheld(node, session)
-    const usualMs = beatPeriodMs(this.#world.settings(), this.#world.random)
+    const usualMs = beatPeriodMs(this.#deps.settings(), this.#deps.random)
     // Below level 8 the heartbeat may pass a manager that refuses the field.
-    const asks = levelOf(this.#world.store.view().cluster) >= 8
+    const asks = levelOf(this.#deps.store.view().cluster) >= 8
     const heartbeatMs = this.watermarks.beat(node, this.#leaderMs(), usualMs, observation)
     const observe = this.watermarks.isAwaited(node) ? 'fresh' : 'recent'
     const ledAgoMs = this.#confirmation?.agoMs()
@@ -291,7 +291,7 @@ export class Term {
   #sendWithheld(node: string, session: string): void {
     const stream = this.#streams.get(node)
     if (stream?.session !== session || !this.#reusedIds.clear(node)) return
-    for (const task of this.#world.store.view().tasksOfNode(node)) stream.changed.add(taskId(task))
+    for (const task of this.#deps.store.view().tasksOfNode(node)) stream.changed.add(taskId(task))
     this.#wake(node)
   }
 
@@ -312,18 +312,18 @@ export class Term {
   async *assignments(node: string, session: string, signal: AbortSignal): AsyncGenerator<Assignments, void, void> {
     this.#refuseWithoutSession(node, session)
     const isWithheld = (task: string): boolean => this.#reusedIds.isWithheld(node, task)
-    const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#world.store.view(), node)]
-    const feed = new AssignmentFeed(node, this.#world.openSecret, this.#catalog.reader(), budgets, isWithheld, retention)
+    const [budgets, retention] = [() => this.#budgets.all, this.#retention.reader(this.#deps.store.view(), node)]
+    const feed = new AssignmentFeed(node, this.#deps.openSecret, this.#catalog.reader(), budgets, isWithheld, retention)
     const stream: Stream = { session, feed, woken: deferred(), changed: new Set() }
     this.#wake(node)
     this.#streams.set(node, stream)
     const onAbort = (): void => stream.woken.resolve()
     signal.addEventListener('abort', onAbort)
     try {
-      yield feed.complete(this.#world.store.view(), this.#world.managers())
+      yield feed.complete(this.#deps.store.view(), this.#deps.managers())
       while (!signal.aborted && this.#streams.get(node) === stream) {
         this.#refuseWithoutSession(node, session)
-        const message = feed.difference(this.#world.store.view(), this.#world.managers(), stream.changed)
+        const message = feed.difference(this.#deps.store.view(), this.#deps.managers(), stream.changed)
         stream.changed.clear()
         if (message !== undefined) yield message
         else await stream.woken.promise
@@ -355,7 +355,7 @@ export class Term {
     node: string,
     reports: readonly TaskReport[],
   ): { readonly updates: readonly (readonly [number, TaskObservation])[]; readonly forget: readonly string[] } {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const forget: string[] = []
     const updates: [number, TaskObservation][] = []
     for (const report of reports) {
@@ -400,7 +400,7 @@ export class Term {
       ])
     } catch (error) {
       // The node is still recorded as up, so let the usual silence detection mark it down.
-      this.#sessions.expect(node, this.#world.clock.now())
+      this.#sessions.expect(node, this.#deps.clock.now())
       this.#watch.soon()
       throw error
     }
@@ -415,11 +415,11 @@ export class Term {
   }
 
   async #submit(ops: readonly Op[]): Promise<void> {
-    await this.#world.store.submit(ops, { by: 'leader', deadlineMs: proposeMs, signal: this.#ending.signal })
+    await this.#deps.store.submit(ops, { by: 'leader', deadlineMs: proposeMs, signal: this.#ending.signal })
   }
 
   async #followRows(): Promise<void> {
-    const { rows, clock, store } = this.#world
+    const { rows, clock, store } = this.#deps
     if (rows === undefined) return
     const record = (updates: readonly TaskObservation[]): Promise<void> =>
       this.#tasks.add(updates.map((update) => [update.task, update] as const))
@@ -429,7 +429,7 @@ export class Term {
 
   /** Workers delete the logs of a removed namespace, and follow its `blockMetadata`. */
   #followNamespaces(): void {
-    const { store } = this.#world
+    const { store } = this.#deps
     if (store.onWrite === undefined) return
     let known = [...store.view().namespaces()]
     const compare = (): void => {
@@ -445,7 +445,7 @@ export class Term {
   }
 
   #followRoutedNetworks(): void {
-    const { store } = this.#world
+    const { store } = this.#deps
     if (store.onWrite === undefined) return
     const isInUse = (): boolean => store.view().hasRoutedNetworks || store.view().routedNodes().length > 0
     let wasInUse = isInUse()
@@ -474,9 +474,9 @@ export class Term {
       // Wake all streams only if the manager list may have changed. Doing so for each joining worker would take quadratic time.
       if (concernsManagers(change)) for (const node of this.#streams.keys()) touched.add(node)
     }
-    if (this.#retention.apply(this.#world.store.view(), changes)) this.#sendCatalogSoon()
+    if (this.#retention.apply(this.#deps.store.view(), changes)) this.#sendCatalogSoon()
     for (const node of touched) this.#wake(node)
-    if (this.#catalog.apply(this.#world.store.view(), changes)) this.#sendCatalogSoon()
+    if (this.#catalog.apply(this.#deps.store.view(), changes)) this.#sendCatalogSoon()
   }
 
   /** Begins with the catalog's first entry, so that a cluster without ports does not pay for the watch. */
@@ -484,13 +484,13 @@ export class Term {
     if (this.#followsPorts || this.#catalog.isEmpty) return
     this.#followsPorts = true
     const { signal } = this.#ending
-    for await (const changes of this.#world.watchEndpoints?.({ signal }) ?? [])
+    for await (const changes of this.#deps.watchEndpoints?.({ signal }) ?? [])
       for (const { next } of changes) if (next && !signal.aborted && this.#catalog.setPorts(next)) this.#sendCatalogSoon()
   }
 
   #sendCatalogSoon(): void {
     void this.#followPorts()
-    this.#cancelCatalog ??= this.#world.clock.after(routesMs, () => {
+    this.#cancelCatalog ??= this.#deps.clock.after(routesMs, () => {
       this.#cancelCatalog = undefined
       for (const node of this.#streams.keys()) this.#wake(node)
     })
@@ -501,13 +501,13 @@ export class Term {
       this.#sessions.forget(change.was.id)
       this.watermarks.forget(change.was.id)
     } else if (change.was === undefined) {
-      this.#sessions.expect(change.object.id, this.#world.clock.now())
+      this.#sessions.expect(change.object.id, this.#deps.clock.now())
       this.#watch.soon()
     }
   }
 
   #leaderMs(): number {
-    return this.#world.time?.now() ?? this.#world.clock.wallMs()
+    return this.#deps.time?.now() ?? this.#deps.clock.wallMs()
   }
 
   #wake(node: string): void {
@@ -516,7 +516,7 @@ export class Term {
 
   #signOfLife(node: string, session: string, agoMs = 0): void {
     if (this.#ending.signal.aborted) throw notLeading()
-    if (!this.#sessions.beat(node, session, this.#world.clock.now() - agoMs)) throw sessionInvalid(node)
+    if (!this.#sessions.beat(node, session, this.#deps.clock.now() - agoMs)) throw sessionInvalid(node)
     this.#watch.heard(node)
   }
 
@@ -528,7 +528,7 @@ export class Term {
   /** Refuses a node that has no record. The error stops the peer, so it must not rest on stale tables. */
   async #refuseStranger(node: string): Promise<void> {
     if (this.#ending.signal.aborted) throw notLeading()
-    const { store, confirm } = this.#world
+    const { store, confirm } = this.#deps
     if (store.view().node(node) !== undefined) return
     // A leader that was deposed without noticing lacks the records of nodes that have joined since.
     await confirm?.().catch(() => {

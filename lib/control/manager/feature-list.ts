@@ -2,16 +2,16 @@
 
 import type { RaftRunner, RaftRunnerStatus } from '../../raft/runner/index.js'
 import type { ControlServer } from './api/control-server.js'
+import type { ControlDeps } from './api/deps.js'
 import type { FeatureHandlers } from './api/handler-table.js'
-import type { ControlWorld } from './api/world.js'
 import type { Writer } from './api/writer.js'
 import type { Features, Hooks, ManagerFeature } from './feature.js'
 import type { KeeperHealth } from './keepers/health.js'
 import type { ManagerOptions } from './options.js'
 
 /** What every feature gets of its manager. */
-export interface FeatureWorld
-  extends ControlWorld,
+export interface FeatureDeps
+  extends ControlDeps,
     Pick<ManagerOptions, 'cluster' | 'dial' | 'duplicates' | 'membership' | 'pool' | 'random' | 'storage'> {
   readonly raft: RaftRunner
   readonly writer: Writer
@@ -45,21 +45,21 @@ export interface FeatureList<Verbs, Offers, Endings> {
   readonly endings: Endings
   /** A feature that asks for more than the features before it offer does not compile. */
   readonly add: <V extends object, O extends object, E extends object>(
-    make: (world: FeatureWorld & Offers) => ManagerFeature<V, O, E>,
+    make: (deps: FeatureDeps & Offers) => ManagerFeature<V, O, E>,
   ) => FeatureList<Verbs & V, Offers & O, Endings & E>
 }
 
 /** @param supplies What the peer offers to the features. */
-export function featureList<Supplies>(world: FeatureWorld, supplies: Supplies): FeatureList<object, Supplies, object> {
-  return listOf(world, { all: [], handlers: {}, offers: supplies, endings: {} })
+export function featureList<Supplies>(deps: FeatureDeps, supplies: Supplies): FeatureList<object, Supplies, object> {
+  return listOf(deps, { all: [], handlers: {}, offers: supplies, endings: {} })
 }
 
-function listOf<V, O, E>(world: FeatureWorld, list: Omit<FeatureList<V, O, E>, 'add'>): FeatureList<V, O, E> {
+function listOf<V, O, E>(deps: FeatureDeps, list: Omit<FeatureList<V, O, E>, 'add'>): FeatureList<V, O, E> {
   return {
     ...list,
     add(make) {
-      const feature = make({ ...world, ...list.offers })
-      return listOf(world, {
+      const feature = make({ ...deps, ...list.offers })
+      return listOf(deps, {
         all: [...list.all, feature],
         handlers: merged(list.handlers, feature.handlers),
         offers: merged(list.offers, feature.offers),
@@ -75,7 +75,7 @@ function merged<A, B>(earlier: A, part: B | undefined): A & B {
 }
 
 /** Lets handlers reach an object that lives for one term, such as a keeper. */
-export function termSlot<T>({ leading, term, notLeader }: FeatureWorld) {
+export function termSlot<T>({ leading, term, notLeader }: FeatureDeps) {
   let held: { readonly value: T; readonly term: AbortSignal } | undefined
   const peek = (): T | undefined => (leading() && held?.term === term() ? held.value : undefined)
   return {

@@ -19,7 +19,7 @@ export interface ManagerFeature<Verbs = object, Offers = object, Endings = objec
   /** Each makes a keeper anew for every term in which this manager leads. */
   readonly keepers?: readonly ((term: Term) => Keeper)[]
   readonly problems?: { readonly finders: readonly Finder[]; readonly endings: Endings }
-  /** Becomes a part of the world of later features, and of `Manager.offers`. The core reads only its `Hooks`. */
+  /** Becomes a part of the dependencies of later features, and of `Manager.offers`. The core reads only its `Hooks`. */
   readonly offers?: Offers
   /** For work that followers do too. */
   start?(): void

@@ -5,7 +5,7 @@
  * @module
  */
 export { ControlServer } from './api/control-server.js'
-export type { ControlWorld } from './api/world.js'
+export type { ControlDeps } from './api/deps.js'
 export { certificateFacts } from './joining/join-server.js'
 export { Manager } from './manager.js'
 export type { Founding, ManagerOptions } from './options.js'

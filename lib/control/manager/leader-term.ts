@@ -3,7 +3,7 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { Dispatcher } from '../dispatcher/index.js'
 import { Reconciler } from '../orchestrator/index.js'
 import type { Term } from './feature.js'
-import type { FeatureWorld } from './feature-list.js'
+import type { FeatureDeps } from './feature-list.js'
 import type { JoinServer } from './joining/join-server.js'
 import { ephemeralKeeper } from './keepers/ephemeral-keeper.js'
 import { EventRecorder } from './keepers/event-recorder.js'
@@ -19,7 +19,7 @@ import { VoterKeeper } from './members/voter-keeper.js'
 import type { ManagerOptions } from './options.js'
 import { secretOpener } from './replica/secret-opener.js'
 
-export interface TermWorld extends FeatureWorld, Pick<Term, 'confirm'> {
+export interface TermDeps extends FeatureDeps, Pick<Term, 'confirm'> {
   readonly options: ManagerOptions
   readonly join: JoinServer
   /** Nodes whose last link was refused or reset. */
@@ -37,32 +37,32 @@ export class LeaderTerm {
   readonly dispatcher: Dispatcher
   readonly reconciler: Reconciler
   readonly group: KeeperGroup
-  readonly #world: TermWorld
+  readonly #deps: TermDeps
   #replan: (() => void) | undefined
 
-  constructor(world: TermWorld, term: number) {
-    const { options, join, confirm } = world
-    this.#world = world
-    this.dispatcher = dispatcherOf(world, () => this.#replan?.())
+  constructor(deps: TermDeps, term: number) {
+    const { options, join, confirm } = deps
+    this.#deps = deps
+    this.dispatcher = dispatcherOf(deps, () => this.#replan?.())
     this.reconciler = this.#newReconciler()
     const shared: Term = { confirm, reconciler: this.reconciler, replan: () => this.#replan?.() }
-    const voters = new VoterKeeper({ ...world, votersWanted: options.votersWanted })
-    this.group = new KeeperGroup(world, [
-      () => roleKeeper({ ...world, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),
-      () => new PortWatch(world).loop,
-      () => new EventRecorder({ ...world, term }).loop,
-      () => levelKeeper(world, options.expect),
-      () => rootKeeper(world, join),
-      () => keyringKeeper(world, join),
-      () => stallKeeper(world, options),
-      () => ephemeralKeeper({ ...world, silence: (node) => this.dispatcher.silentMs(node) }),
-      ...world.features().all.flatMap(({ keepers = [] }) => keepers.map((make) => () => make(shared))),
+    const voters = new VoterKeeper({ ...deps, votersWanted: options.votersWanted })
+    this.group = new KeeperGroup(deps, [
+      () => roleKeeper({ ...deps, votes: options.votersWanted === undefined ? 'all' : 'chosen', voters }),
+      () => new PortWatch(deps).loop,
+      () => new EventRecorder({ ...deps, term }).loop,
+      () => levelKeeper(deps, options.expect),
+      () => rootKeeper(deps, join),
+      () => keyringKeeper(deps, join),
+      () => stallKeeper(deps, options),
+      () => ephemeralKeeper({ ...deps, silence: (node) => this.dispatcher.silentMs(node) }),
+      ...deps.features().all.flatMap(({ keepers = [] }) => keepers.map((make) => () => make(shared))),
     ])
   }
 
   /** In the order of their start. A leader is useless without the first two, so an error of theirs stops the peer. */
   keepers(): readonly Keeper[] {
-    const { fail } = this.#world
+    const { fail } = this.#deps
     return [
       { name: 'dispatcher', start: () => void this.#startDispatcher().catch(fail), stop: () => this.dispatcher.stop() },
       { name: 'reconciler', start: () => void this.#runReconciler().catch(fail), stop: () => this.reconciler.stop() },
@@ -71,7 +71,7 @@ export class LeaderTerm {
   }
 
   async #startDispatcher(): Promise<void> {
-    const { pool, join, dead } = this.#world
+    const { pool, join, dead } = this.#deps
     this.dispatcher.start()
     for (const { identity } of pool.links) void join.seen(identity)
     // The evidence may be old. Report it as a reset, so that the dispatcher checks the node again.
@@ -85,7 +85,7 @@ export class LeaderTerm {
   }
 
   #newReconciler(): Reconciler {
-    const { store, clock, logger, features } = this.#world
+    const { store, clock, logger, features } = this.#deps
     return new Reconciler({
       view: () => store.view(),
       time: store.time,
@@ -105,7 +105,7 @@ export class LeaderTerm {
 
   /** Follows everything that planners read. Key writes are no part of that, and may happen a thousand times a second. */
   #onPlannedChange(listener: () => void): () => void {
-    const { store } = this.#world
+    const { store } = this.#deps
     const undo = [
       store.onChange((changes) => {
         if (changes.length === 0 || changes.some(({ kind }) => kind !== 'kv')) listener()
@@ -119,7 +119,7 @@ export class LeaderTerm {
   }
 }
 
-function dispatcherOf({ store, options, survey, confirm, knownManagers }: TermWorld, onReported: () => void): Dispatcher {
+function dispatcherOf({ store, options, survey, confirm, knownManagers }: TermDeps, onReported: () => void): Dispatcher {
   const { clock, random, membership, rows, watchEndpoints } = options
   return new Dispatcher({
     store,

@@ -19,7 +19,7 @@ import { writerOf } from './api/writer.js'
 import { Survey } from './dials/survey.js'
 import { Engines } from './engines/engines.js'
 import type { Hooks } from './feature.js'
-import type { CompleteFeatures, FeatureWorld } from './feature-list.js'
+import type { CompleteFeatures, FeatureDeps } from './feature-list.js'
 import { admit, isOnRecord } from './joining/admit.js'
 import { foundingOps } from './joining/founding-ops.js'
 import { addressesFor, joinStringFor } from './joining/invite.js'
@@ -27,7 +27,7 @@ import { JoinServer } from './joining/join-server.js'
 import { KeyLinks } from './joining/key-links.js'
 import { type Keeper, Leadership } from './keepers/leadership.js'
 import { LeaderTerm } from './leader-term.js'
-import { type DepartureWorld, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
+import { type DepartureDeps, giveUpVote, handOver, leaveForGood, mayLoseVote } from './members/departure.js'
 import { isRetired, knownManagers } from './members/known-managers.js'
 import { OwnVote } from './members/own-vote.js'
 import { checkDemotable, checkRemovable, type QuorumView } from './members/quorum-guard.js'
@@ -51,7 +51,7 @@ const foundAgainMs = 500
 /** The deadline for catching up during a join. It is shorter than the time that joining nodes and clients wait. */
 const confirmMs = 2_000
 
-type FeaturesOf<Offers extends Hooks> = (world: FeatureWorld) => CompleteFeatures<Offers>
+type FeaturesOf<Offers extends Hooks> = (deps: FeatureDeps) => CompleteFeatures<Offers>
 
 /** A manager always runs Raft and the replicated tables. It runs the keepers only while it leads. */
 export class Manager<Offers extends Hooks = Hooks> {
@@ -69,7 +69,7 @@ export class Manager<Offers extends Hooks = Hooks> {
   readonly #join: JoinServer
   readonly #mesh: Mesh
   readonly #firstElection: FirstElection
-  readonly #world: FeatureWorld & DepartureWorld
+  readonly #deps: FeatureDeps & DepartureDeps
   readonly #features: CompleteFeatures<Offers>
   #founding: Founding | undefined
   /** The last term in which this manager led. */
@@ -113,12 +113,12 @@ export class Manager<Offers extends Hooks = Hooks> {
       voters: () => this.voters(),
       answering: () => this.voters([...this.#reachable()]),
     })
-    this.#world = this.#newWorld()
-    this.vote = new OwnVote({ ...this.#world, floor: () => this.#floor(), hasSpares: options.votersWanted !== undefined })
-    this.#features = featuresOf(this.#world)
+    this.#deps = this.#newDeps()
+    this.vote = new OwnVote({ ...this.#deps, floor: () => this.#floor(), hasSpares: options.votersWanted !== undefined })
+    this.#features = featuresOf(this.#deps)
     this.offers = this.#features.offers
-    this.control = new ControlServer(this.#world, this.#features.handlers)
-    this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open: this.#world.openSecret })
+    this.control = new ControlServer(this.#deps, this.#features.handlers)
+    this.keyLinks = new KeyLinks({ clock, pool, control: this.control, view: () => store.view(), open: this.#deps.openSecret })
     const isLinked = (id: string): boolean => id === node || pool.link(id) !== undefined
     this.#join = new JoinServer({
       store,
@@ -128,7 +128,7 @@ export class Manager<Offers extends Hooks = Hooks> {
       managers: () => this.managers(),
       confirm: () => this.confirm(confirmMs),
       raftIdTaken: (id) => this.raft.status().conf.voters.includes(id) || links.nodeOf(id) !== undefined,
-      replaceLost: (request) => replaceLost({ ...this.#world, isLinked }, request),
+      replaceLost: (request) => replaceLost({ ...this.#deps, isLinked }, request),
     })
   }
 
@@ -202,8 +202,8 @@ export class Manager<Offers extends Hooks = Hooks> {
     this.control.audit.stop()
     await Promise.all(this.#features.all.map(async (feature) => await feature.stop?.()))
     await this.#endLeadership()
-    if (next === 'never') await leaveForGood(this.#world)
-    else await giveUpVote(this.#world, this.#hasFailed ? undefined : this.#floor())
+    if (next === 'never') await leaveForGood(this.#deps)
+    else await giveUpVote(this.#deps, this.#hasFailed ? undefined : this.#floor())
     this.#stopPublishing()
     this.#stopLearning()
     this.keyLinks.stop()
@@ -222,12 +222,12 @@ export class Manager<Offers extends Hooks = Hooks> {
   resign(): boolean {
     this.vote.resign()
     const floor = this.#o.raftDir === undefined ? 0 : this.#floor()
-    return this.leading && this.vote.isStopping && floor !== undefined && mayLoseVote(this.#world, floor)
+    return this.leading && this.vote.isStopping && floor !== undefined && mayLoseVote(this.#deps, floor)
   }
 
   /** Transfers leadership if possible, and continues as a follower. Never rejects. */
   handOver(): Promise<void> {
-    return handOver(this.#world)
+    return handOver(this.#deps)
   }
 
   /** Notifies listeners that this manager no longer leads, before another manager can take over. */
@@ -461,7 +461,7 @@ export class Manager<Offers extends Hooks = Hooks> {
   #keepers(term: number): readonly Keeper[] {
     this.#led = new LeaderTerm(
       {
-        ...this.#world,
+        ...this.#deps,
         options: this.#o,
         join: this.#join,
         dead: this.#dead,
@@ -514,7 +514,7 @@ export class Manager<Offers extends Hooks = Hooks> {
     logger.error(fields, message)
   }
 
-  #newWorld(): FeatureWorld & DepartureWorld {
+  #newDeps(): FeatureDeps & DepartureDeps {
     const [o, { store, raft }] = [this.#o, this]
     return {
       ...o,

@@ -15,8 +15,8 @@ import type { AskProxy } from '../../protocol/contract/peers/proxy.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import type { Rows, TaskRow } from '../../protocol/contract/peers/worker-rows.js'
 import type { RaftRunnerOptions } from '../../raft/runner/index.js'
-import type { DispatcherWorld, Membership } from '../dispatcher/index.js'
-import type { ControlWorld } from './api/world.js'
+import type { DispatcherDeps, Membership } from '../dispatcher/index.js'
+import type { ControlDeps } from './api/deps.js'
 import type { SendToEngine } from './engines/engines.js'
 
 /** The initial records of a new cluster, written by its first leader. All founders hold identical data. */
@@ -38,7 +38,7 @@ export interface FoundingMember {
   readonly isEphemeral?: boolean
 }
 
-export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forward' | 'forwardStream'> {
+export interface ManagerOptions extends Pick<ControlDeps, 'endpoints' | 'forward' | 'forwardStream'> {
   readonly node: string
   readonly cluster: string
   readonly raftId: number
@@ -78,13 +78,13 @@ export interface ManagerOptions extends Pick<ControlWorld, 'endpoints' | 'forwar
   /** Reads the logs of a task on this peer. */
   localLogs(task: string, request: Params<'logs'>, signal: AbortSignal): AsyncIterable<NodeLine>
   /** Connects to an address and hangs up; never rejects. */
-  readonly dial: NonNullable<DispatcherWorld['dial']>
+  readonly dial: NonNullable<DispatcherDeps['dial']>
   readonly sendToEngine: SendToEngine
   /** Reads the logs of a task on another node. */
-  readonly remoteLogs: ControlWorld['agentLogs']
+  readonly remoteLogs: ControlDeps['agentLogs']
   /** What the peer's latest probes of its join addresses found. */
   readonly duplicates?: () => readonly Duplicate[]
   readonly askDial: AskDial
   readonly askProxy: AskProxy
-  readonly askTask?: ControlWorld['askTask']
+  readonly askTask?: ControlDeps['askTask']
 }

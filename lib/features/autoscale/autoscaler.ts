@@ -1,7 +1,7 @@
 import { abortable } from '../../base/async/abort.js'
 import { isSkeinError, messageOf } from '../../base/errors.js'
 import { isOrdinary } from '../../control/manager/keepers/health.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
 import type { Proxies } from '../../control/manager/proxies.js'
 import { countOp, decideCount, type History, scalableOf, whyNoWaking } from '../../control/orchestrator/index.js'
 import { autoscaleDefaults, hasOnlyJobs } from '../../model/spec/autoscale.js'
@@ -11,8 +11,8 @@ import type { Op } from '../../protocol/store/command.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 
-interface AutoscalerWorld extends KeeperWorld {
-  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
+interface AutoscalerDeps extends ControllerDeps {
+  readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'askAll'>
   readonly usage: Pick<UsageWatch, 'of' | 'unreported'>
   reports(): Reports | undefined
@@ -37,13 +37,13 @@ const sleepHoldMs = 10_000
 /** Lets `control/orchestrator/autoscale` decide about every service with `autoscale`, and writes the counts. */
 export class Autoscaler {
   readonly loop: KeeperLoop
-  readonly #world: AutoscalerWorld
+  readonly #deps: AutoscalerDeps
   /** By service id. */
   #followed = new Map<string, Followed>()
 
-  constructor(world: AutoscalerWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: AutoscalerDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'autoscaler',
       wakeOn: (change) => change.kind === 'service' && change.type === 'set' && change.object.autoscaled !== undefined,
       round: (round) => this.round(round),
@@ -61,13 +61,13 @@ export class Autoscaler {
   }
 
   #decide(services: readonly Service[]): void {
-    const { store, clock, usage } = this.#world
+    const { store, clock, usage } = this.#deps
     const [view, nowMs, silentNode] = [store.view(), clock.now(), usage.unreported()[0]?.name]
     const whySleepless = whyNoWaking(view)
     const sleepy: Service[] = []
     for (const service of services) {
       const followed = this.#followed.get(service.id) as Followed
-      const scalable = scalableOf(view, service, store.time.peek(), whySleepless, this.#world.reports())
+      const scalable = scalableOf(view, service, store.time.peek(), whySleepless, this.#deps.reports())
       if (scalable === undefined) continue
       const { traffic, ...sums } = usage.of(service.id)
       const load = { ...sums, requestsPerSecond: traffic.requestsPerSecond, silentNode }
@@ -93,7 +93,7 @@ export class Autoscaler {
     })
     // After a failed write, the proxies must still release their clients.
     await Promise.allSettled(writes)
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const awake = held.filter(({ id }) => view.service(id)?.autoscaled?.replicas !== 0)
     await this.#idleOf(awake, 0)
     await Promise.all(writes)
@@ -102,7 +102,7 @@ export class Autoscaler {
   /** Gossip is seconds old, and a connection that has opened since must not be cut. So every proxy is asked. */
   async #idleOf(services: readonly Service[], holdMs: number): Promise<readonly Service[]> {
     if (services.length === 0) return []
-    const { clock, proxies } = this.#world
+    const { clock, proxies } = this.#deps
     const all = await proxies.askAll({ type: 'idle', services: services.map(({ id }) => id), holdMs })
     const answers = all.filter(({ node }) => node.state !== 'down')
     return services.filter((service, at) => {
@@ -124,7 +124,7 @@ export class Autoscaler {
       await this.loop.submit([op])
     } catch (error) {
       if (!isOrdinary(error) && !isSkeinError(error, 'ERR_SKEIN_OVER_QUOTA')) throw error
-      this.#world.logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
+      this.#deps.logger.debug({ error: messageOf(error) }, 'the count of a service could not be written')
     } finally {
       followed.isWriting = false
     }

@@ -1,4 +1,4 @@
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { keeper } from '../../control/manager/keepers/keeper.js'
 import type { Keeper } from '../../control/manager/keepers/leadership.js'
 import { planShortages, type Reconciler } from '../../control/orchestrator/index.js'
@@ -8,13 +8,13 @@ const roundMs = 1_000
 const servicesPerRound = 100
 
 /** Records which services lack nodes. It sleeps while no task changes. */
-export function shortageKeeper(world: ControlWorld, reconciler: Pick<Reconciler, 'why'>): Keeper {
-  return keeper(world, {
+export function shortageKeeper(deps: ControlDeps, reconciler: Pick<Reconciler, 'why'>): Keeper {
+  return keeper(deps, {
     name: 'shortages',
     wakeOn: ({ kind }) => kind !== 'kv',
     gatherMs: roundMs,
     async round({ view, submit }) {
-      const { ops, isOpen } = planShortages(view, world.store.time.now(), ({ handle }) => reconciler.why(handle) !== undefined)
+      const { ops, isOpen } = planShortages(view, deps.store.time.now(), ({ handle }) => reconciler.why(handle) !== undefined)
       await submit(ops.slice(0, servicesPerRound))
       return ops.length > 0 || isOpen ? { restMs: roundMs } : undefined
     },

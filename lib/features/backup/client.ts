@@ -1,6 +1,6 @@
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { isDisconnect } from '../../base/retry.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
 import { allNamespaces, defaultNamespace } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
@@ -19,9 +19,9 @@ const triesMax = 5
 const targetWithinMs = 120_000
 
 export function backupClient(
-  world: ClientWorld & { readonly namespace?: string | undefined },
+  deps: ClientDeps & { readonly namespace?: string | undefined },
 ): Pick<Cluster, 'backup' | 'backups'> {
-  const { caller, call } = world
+  const { caller, call } = deps
   const loaded = () => import('./off-site/calls.js')
   const patient = (o: Call | undefined): Call => ({ ...o, deadlineMs: o?.deadlineMs ?? targetWithinMs })
   const schedule = async (o: Call | undefined): Promise<BackupSchedule> => {
@@ -29,23 +29,23 @@ export function backupClient(
     if (status.schedule === undefined) throw scheduleOvertaken()
     return status.schedule
   }
-  const { namespace = defaultNamespace } = world
+  const { namespace = defaultNamespace } = deps
   const ofScope = [defaultNamespace, allNamespaces].includes(namespace)
     ? []
     : [`a backup holds the data and secrets of all namespaces, not only those of ${namespace}; do not give it to a tenant`]
   return {
     async *backup(o) {
       yield* backup(caller, o)
-      for (const text of [...ofScope, ...(await omissionsOfFile(world, o))]) world.warn(o, 'backup', text)
+      for (const text of [...ofScope, ...(await omissionsOfFile(deps, o))]) deps.warn(o, 'backup', text)
     },
     backups: {
       async run(target, o) {
-        const done = await (await loaded()).run(world, target, o)
+        const done = await (await loaded()).run(deps, target, o)
         return ofScope.length === 0 ? done : { ...done, warnings: [...ofScope, ...done.warnings] }
       },
       plan: async (o) => (await loaded()).shownPlan(await call('backups.plan', {}, o)),
       async schedule(spec, o) {
-        const warnings = await (await loaded()).schedule(world, spec, patient(o))
+        const warnings = await (await loaded()).schedule(deps, spec, patient(o))
         return { ...(await schedule(o)), warnings: [...ofScope, ...warnings] }
       },
       resume: (o) => call('backups.resume', {}, patient(o)).then(() => schedule(o)),

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { setImmediate } from '../../base/timers.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { parkedForBackup } from '../../control/orchestrator/autoscale/parking.js'
 import type { StoredBlob } from '../../model/data/blob.js'
 import type { Service } from '../../model/spec/service.js'
@@ -12,10 +12,10 @@ import { blobUses } from '../../protocol/store/nouns/blob/queries.js'
 import type { Row } from '../../protocol/store/rows.js'
 import type { Store } from '../../protocol/store/store.js'
 import { fetchPieces } from '../blobs/index.js'
-import { locate } from '../blobs/leader/world.js'
+import { locate } from '../blobs/leader/deps.js'
 import { backupWithCopies, type CopyPart } from './index.js'
 
-export interface BackupWorld extends Pick<ControlWorld, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
+export interface BackupDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'linearizable' | 'node' | 'openSecret'> {
   readonly bulk: Pick<Bulk, 'read'>
   readonly store: Pick<Store, 'view' | 'rows'>
 }
@@ -26,11 +26,11 @@ export interface BackupWorld extends Pick<ControlWorld, 'clock' | 'leaderWaitMs'
  * secret cannot be decrypted)
  */
 export async function* backup(
-  world: BackupWorld,
+  deps: BackupDeps,
   { images, ...key }: PassphraseKey & { readonly images?: true },
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array> {
-  const { clock, store, leaderWaitMs, linearizable, openSecret } = world
+  const { clock, store, leaderWaitMs, linearizable, openSecret } = deps
   await linearizable(leaderWaitMs)
   const { cluster, version: index } = store.view()
   if (cluster === undefined)
@@ -42,7 +42,7 @@ export async function* backup(
   const source = { cluster, index, rows: withServices(store.rows(), services), nowMs: clock.wallMs(), openSecret }
   // A blob that is lost for good must not prevent backups. The restore names it.
   const uses = [...blobUses(store.view())].filter(({ blob, image }) => blob.holders.length > 0 && (images || image === undefined))
-  const copies = copiesOf(world, new Set(uses.map(({ blob }) => blob)), signal ?? new AbortController().signal)
+  const copies = copiesOf(deps, new Set(uses.map(({ blob }) => blob)), signal ?? new AbortController().signal)
   for await (const piece of backupWithCopies(source, key, copies)) {
     if (signal?.aborted) return
     yield piece
@@ -56,13 +56,13 @@ function* withServices(rows: Iterable<Row>, services: ReadonlyMap<string, Servic
 }
 
 /** Verifies each piece, so that a backup never holds a damaged copy. */
-async function* copiesOf(world: BackupWorld, blobs: Iterable<StoredBlob>, signal: AbortSignal): AsyncGenerator<CopyPart> {
+async function* copiesOf(deps: BackupDeps, blobs: Iterable<StoredBlob>, signal: AbortSignal): AsyncGenerator<CopyPart> {
   for (const blob of blobs) {
     const place = async () => {
-      const view = world.store.view()
+      const view = deps.store.view()
       const now = view.blob(blob.digest, blob.namespace)
-      return locate(view, now?.file === blob.file ? (now ?? blob) : blob, world.node, world.openSecret)
+      return locate(view, now?.file === blob.file ? (now ?? blob) : blob, deps.node, deps.openSecret)
     }
-    for await (const { sealed } of fetchPieces(world, place, signal)) yield { file: blob.file ?? '', data: sealed }
+    for await (const { sealed } of fetchPieces(deps, place, signal)) yield { file: blob.file ?? '', data: sealed }
   }
 }

@@ -1,6 +1,6 @@
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
 import { backup } from './handlers.js'
 import { offSiteHandlers } from './leader/handlers.js'
@@ -10,12 +10,12 @@ import { scheduleKeeper } from './leader/schedule-keeper.js'
 import { backupProblems } from './leader/status.js'
 
 /** Backups of the cluster's state, and runs that take the volumes off site too. */
-export function backupManager(world: FeatureWorld & { readonly bulk: Bulk }) {
-  const data = new RunData(world)
-  const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => backup(world, key, signal) }
+export function backupManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
+  const data = new RunData(deps)
+  const ofFile: Handlers<'backup'> = { backup: (key, { signal }) => backup(deps, key, signal) }
   return managerFeature({
-    handlers: { ...ofFile, ...offSiteHandlers(world, data) },
-    keepers: [data.keeper, () => scheduleKeeper(world), () => imagePathsKeeper(world)],
+    handlers: { ...ofFile, ...offSiteHandlers(deps, data) },
+    keepers: [data.keeper, () => scheduleKeeper(deps), () => imagePathsKeeper(deps)],
     problems: backupProblems,
     offers: { isAwaitedByBackup: data.waiting.has },
   })

@@ -12,7 +12,7 @@ import type { TaskBlobs } from '../../runtime/drivers/task-blobs.js'
 import type { BlobStore } from './blob-store.js'
 import { openPieces, sealedOffsetOf } from './pieces.js'
 
-export interface FetchWorld {
+export interface FetchDeps {
   readonly bulk: Pick<Bulk, 'read'>
   readonly clock: Clock
 }
@@ -34,7 +34,7 @@ export async function* fetchBlob(...request: Parameters<typeof fetchPieces>): As
  * @throws {SkeinError} ERR_SKEIN_CORRUPT, ERR_SKEIN_PRECONDITION (no holder answers), or as `locate`
  */
 export async function* fetchPieces(
-  { bulk, clock }: FetchWorld,
+  { bulk, clock }: FetchDeps,
   locate: (isDoubted: boolean) => Promise<BlobLocation>,
   signal: AbortSignal,
 ): ReturnType<typeof openPieces> {
@@ -78,11 +78,11 @@ function damaged({ digest }: BlobLocation, why: string): SkeinError {
 }
 
 /** The blobs as the drivers of `node` get them. */
-export function taskBlobs(world: FetchWorld, caller: ControlCaller, node: string, blobStore: BlobStore): TaskBlobs {
+export function taskBlobs(deps: FetchDeps, caller: ControlCaller, node: string, blobStore: BlobStore): TaskBlobs {
   const locate = (task: string, digest: string, signal: AbortSignal, isDoubted = false) =>
     caller.call('blobs.locate', { ref: node, task, digest, isDoubted }, headOf('blobs', { signal, deadlineMs: locateWithinMs }))
   const read: TaskBlobs['read'] = (task, digest, signal) =>
-    fetchBlob(world, (isDoubted) => locate(task, digest, signal, isDoubted), signal)
+    fetchBlob(deps, (isDoubted) => locate(task, digest, signal, isDoubted), signal)
   return {
     async describe(task, digest, signal) {
       const { sizeBytes, image } = await locate(task, digest, signal)

@@ -1,16 +1,16 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.js'
+import { type FeatureDeps, termSlot } from '../../control/manager/feature-list.js'
 import { BlobKeeper } from './leader/blob-keeper.js'
+import type { BlobDeps } from './leader/deps.js'
 import { blobHandlers } from './leader/handlers.js'
-import type { BlobWorld } from './leader/world.js'
 import { blobProblems } from './problems.js'
 
 /** Stored files and layers, with two copies of each. */
-export function blobsManager(world: FeatureWorld & Pick<BlobWorld, 'askBlobStore' | 'bulk'>) {
-  const blobs = termSlot<BlobKeeper>(world)
+export function blobsManager(deps: FeatureDeps & Pick<BlobDeps, 'askBlobStore' | 'bulk'>) {
+  const blobs = termSlot<BlobKeeper>(deps)
   return managerFeature({
-    handlers: blobHandlers({ ...world, blobKeeper: blobs.get }, world.writer),
-    keepers: [({ confirm }) => blobs.hold(new BlobKeeper({ ...world, confirm })).loop],
+    handlers: blobHandlers({ ...deps, blobKeeper: blobs.get }, deps.writer),
+    keepers: [({ confirm }) => blobs.hold(new BlobKeeper({ ...deps, confirm })).loop],
     problems: blobProblems,
     offers: { blobKeeper: blobs.get },
   })

@@ -18,9 +18,9 @@ import {
   isScan,
 } from '../../model/apps/cache.js'
 import { busyPauseMs, type CallHead } from '../../protocol/contract/call.js'
-import { callClockOf, type HolderWorld } from '../coordination/world.js'
+import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 
-export type BatcherWorld = Pick<HolderWorld, 'caller' | 'clock' | 'callClock' | 'logger' | 'busy'>
+export type BatcherDeps = Pick<HolderDeps, 'caller' | 'clock' | 'callClock' | 'logger' | 'busy'>
 
 export interface Patience {
   readonly requestId: string
@@ -52,7 +52,7 @@ const waitingMax = { ops: 100_000, bytes: 64 * 1024 * 1024 } as const
 
 export class Batcher {
   readonly clock: Clock
-  readonly #world: BatcherWorld
+  readonly #deps: BatcherDeps
   #waiting: Waiting[] = []
   #waitingBytes = 0
   #pass: { readonly id: string; readonly receivedMs: number } | undefined
@@ -63,9 +63,9 @@ export class Batcher {
   #isDraining = false
   #hasWarned = false
 
-  constructor(world: BatcherWorld) {
-    this.#world = world
-    this.clock = callClockOf(world)
+  constructor(deps: BatcherDeps) {
+    this.#deps = deps
+    this.clock = callClockOf(deps)
   }
 
   async send<Op extends CacheOp>(op: Op, patience: Patience): Promise<CacheResults[Op['op']]> {
@@ -86,7 +86,7 @@ export class Batcher {
   /** Never rejects: errors go to the callers. */
   async #drain(): Promise<void> {
     this.#isDraining = true
-    this.#world.busy?.add(this)
+    this.#deps.busy?.add(this)
     const cancel = this.clock.every(tickMs, () => this.#onTick())
     while (this.#waiting.length > 0) {
       await setImmediate() // the calls of one turn share a batch
@@ -95,7 +95,7 @@ export class Batcher {
       this.#dropSettled()
     }
     cancel()
-    this.#world.busy?.delete(this)
+    this.#deps.busy?.delete(this)
     this.#isDraining = false
   }
 
@@ -128,7 +128,7 @@ export class Batcher {
         else settle(each, each.op.op === request.ops[at]?.op ? (results[at] as CacheResult) : false)
       }
     } catch (error) {
-      const [kind, { stopping }] = [retryClassOf(error), this.#world.caller]
+      const [kind, { stopping }] = [retryClassOf(error), this.#deps.caller]
       this.#failure = error
       if (kind !== 'unknown') batch.forEach(notRun)
       if (kind === undefined || stopping?.aborted) for (const each of batch) fail(each, error)
@@ -145,7 +145,7 @@ export class Batcher {
   }
 
   async #call(request: CacheBatch): Promise<CacheAnswer> {
-    const { caller } = this.#world
+    const { caller } = this.#deps
     const head = { requestId: nanoid(), deadlineMs: attemptMs }
     try {
       return await caller.call('cache.batch', request, head)
@@ -162,7 +162,7 @@ export class Batcher {
   async #levelSince(version: number, head: CallHead): Promise<number> {
     const endMs = this.clock.now() + attemptMs
     while (this.clock.now() < endMs) {
-      const { level = 1, appliedIndex } = await this.#world.caller.call('status', {}, head)
+      const { level = 1, appliedIndex } = await this.#deps.caller.call('status', {}, head)
       if (appliedIndex >= version) return level
       await pause(this.clock, tickMs)
     }
@@ -172,7 +172,7 @@ export class Batcher {
   #warnOfLevel(): undefined {
     if (this.#hasWarned) return
     this.#hasWarned = true
-    this.#world.logger.warn({ level: cacheLevel }, 'the cache stores nothing until all managers are upgraded')
+    this.#deps.logger.warn({ level: cacheLevel }, 'the cache stores nothing until all managers are upgraded')
   }
 
   #onTick(): void {

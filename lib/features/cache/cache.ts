@@ -10,7 +10,7 @@ import type { CacheOp, KeyCursor } from '../../model/apps/cache.js'
 import { headOf, invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { holderOf } from '../coordination/holder.js'
-import { Batcher, type BatcherWorld, type Patience } from './batcher.js'
+import { Batcher, type BatcherDeps, type Patience } from './batcher.js'
 import { checkedKey, checkedKeys, checkedName, lifetimeOf, packed } from './input.js'
 import type { Cache, CacheCall, CacheDefaults } from './types.js'
 
@@ -44,7 +44,7 @@ const sharedForMs = 10_000
 /** A caller that has shared a load for this long checks whether that load waits for it. */
 const cycleCheckMs = 250
 
-const sharedByWorld = new WeakMap<BatcherWorld, Shared>()
+const sharedByDeps = new WeakMap<BatcherDeps, Shared>()
 const writeOptions = ['ttlMs']
 
 /**
@@ -64,17 +64,17 @@ export function createCache<Value = unknown>(
   name: string,
   defaults: CacheDefaults = {},
 ): Cache<Value> {
-  const world = holderOf(cluster)?.world
-  if (world === undefined) throw invalidOption('cluster', 'createCache: expected a peer or a client; await it first', undefined)
+  const deps = holderOf(cluster)?.deps
+  if (deps === undefined) throw invalidOption('cluster', 'createCache: expected a peer or a client; await it first', undefined)
   refuseUnknown('createCache', defaults, writeOptions)
   const usualLifetime = lifetimeOf('createCache', defaults)
-  return cacheOver(world, checkedName('createCache', name), usualLifetime)
+  return cacheOver(deps, checkedName('createCache', name), usualLifetime)
 }
 
 /** @internal */
-export function cacheOver<Value>(world: BatcherWorld, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
-  const shared: Shared = sharedByWorld.get(world) ?? { batcher: new Batcher(world), loads: new Map(), cohorts: new Map() }
-  sharedByWorld.set(world, shared)
+export function cacheOver<Value>(deps: BatcherDeps, name: string, usualLifetime: { readonly ttlMs?: number }): Cache<Value> {
+  const shared: Shared = sharedByDeps.get(deps) ?? { batcher: new Batcher(deps), loads: new Map(), cohorts: new Map() }
+  sharedByDeps.set(deps, shared)
   const { batcher } = shared
   const scope = `${name}/`
   const patienceOf = (call: string, o: CacheCall | undefined, own?: readonly string[]): Patience => {

@@ -3,7 +3,7 @@
 import { makeId } from '../../base/ids.js'
 import { setImmediate } from '../../base/timers.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { cacheBytesRange, cacheLevel, isScan } from '../../model/apps/cache.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
@@ -12,16 +12,16 @@ import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import { TermCache } from './term-cache.js'
 
-export type CacheWorld = Pick<
-  FeatureWorld,
+export type CacheDeps = Pick<
+  FeatureDeps,
   'clock' | 'random' | 'store' | 'writer' | 'leading' | 'term' | 'linearizable' | 'leaderWaitMs' | 'notLeader'
 >
 
 const tidyEveryMs = 1_000
 const ofDefault: NamespaceRef = { id: '', name: defaultNamespace }
 
-export function cacheHandlers(world: CacheWorld): Handlers<keyof typeof cacheVerbs> {
-  const { clock, store } = world
+export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheVerbs> {
+  const { clock, store } = deps
   let current: TermCache | undefined
   let scans = Promise.resolve()
   const cacheBytes = (): number => store.view().cluster?.cacheBytes ?? cacheBytesRange.usual
@@ -39,17 +39,17 @@ export function cacheHandlers(world: CacheWorld): Handlers<keyof typeof cacheVer
       cancel()
       current = undefined
     })
-    return new TermCache(makeId(world.random))
+    return new TermCache(makeId(deps.random))
   }
   return {
     'cache.batch': async (batch, { namespace, deadlineMs }) => {
-      const term = world.term()
+      const term = deps.term()
       // A new cluster reaches its level within moments. If it stays below, the answer says so.
       if (!isOn()) await levelReached(store, [{ what: 'cache', level: cacheLevel }], clock, { deadlineMs }).catch(() => undefined)
       // A deposed leader would serve values that its successor has replaced, and would acknowledge deletes in vain.
-      await world.linearizable(Math.min(deadlineMs, world.leaderWaitMs))
+      await deps.linearizable(Math.min(deadlineMs, deps.leaderWaitMs))
       if (batch.ops.some(isScan)) await scanTurn()
-      if (term.aborted || !world.leading()) throw world.notLeader()
+      if (term.aborted || !deps.leading()) throw deps.notLeader()
       if (!isOn()) return { results: batch.ops.map(() => null) }
       const owner =
         namespace === defaultNamespace ? ofDefault : { id: findNamespace(store.view(), namespace).id, name: namespace }
@@ -62,7 +62,7 @@ export function cacheHandlers(world: CacheWorld): Handlers<keyof typeof cacheVer
       return { cacheBytes: cacheBytes(), items }
     },
     'caches.configure': async (settings, context) => {
-      await world.writer.submit([{ op: 'cache.configure', ...settings }], context)
+      await deps.writer.submit([{ op: 'cache.configure', ...settings }], context)
       return null
     },
   }

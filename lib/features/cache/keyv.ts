@@ -84,7 +84,7 @@ export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: Keyv
   const backend = durable
     ? durableBackend(cluster.kv, `keyv/${name}/`, call)
     : cacheBackend(createCache(cluster, `keyv:${name}`), call)
-  return storeOver(backend, lifetimeOf('keyvStore', options).ttlMs, namespaceSlot(name, holder.world.logger))
+  return storeOver(backend, lifetimeOf('keyvStore', options).ttlMs, namespaceSlot(name, holder.deps.logger))
 }
 
 /** Keyv sets its namespace on the store, and does not pass it with a call. So a shared store cannot keep namespaces apart. */

@@ -21,6 +21,7 @@ import type {
 import type { Call, CallHead } from '../../protocol/contract/call.js'
 import { countdown, headOf, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { List } from '../../protocol/contract/objects.js'
+import { callClockOf, type HolderDeps } from './deps.js'
 import { defaultTerms, labelOf, leaderTerms, termsOf, timeLimitOf, timetableOf, unexpected } from './duty-options.js'
 import { DutyRunner, holdForWork, type Offer, runStopMs } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
@@ -30,14 +31,13 @@ import { acquireLock, unlessHeld } from './lock.js'
 import { OwnLocks } from './own-locks.js'
 import { RefusalQueue } from './refusal-queue.js'
 import { holdForSchedule } from './schedule.js'
-import { callClockOf, type HolderWorld } from './world.js'
 
 /** How long a stop waits for each answer of the cluster. Without an answer, the leases expire by themselves. */
 const farewellMs = 1_000
 const mayHaveKeys = (lease: HeldLease): boolean => lease.mayHaveKeys
 
 export class Coordinator {
-  readonly #world: HolderWorld
+  readonly #deps: HolderDeps
   readonly #pool: LeasePool
   readonly #locks: OwnLocks
   readonly #warnings: OptionWarnings
@@ -55,15 +55,15 @@ export class Coordinator {
   #leadingTerm: number | undefined
   #stopped: Promise<void> | undefined
 
-  constructor(world: HolderWorld) {
-    this.#world = world
-    this.#pool = new LeasePool(world)
-    this.#refused = new RefusalQueue(world)
-    this.#locks = new OwnLocks(world)
-    this.#warnings = new OptionWarnings(world.logger)
+  constructor(deps: HolderDeps) {
+    this.#deps = deps
+    this.#pool = new LeasePool(deps)
+    this.#refused = new RefusalQueue(deps)
+    this.#locks = new OwnLocks(deps)
+    this.#warnings = new OptionWarnings(deps.logger)
     setMaxListeners(0, this.#jobsFinished.signal)
     const holder: Holder = {
-      world,
+      deps,
       locks: this.#locks.losses,
       stopped: this.#jobsFinished.signal,
       lease: (terms, pin) => this.#pool.get(terms, pin),
@@ -102,14 +102,14 @@ export class Coordinator {
     duties: {
       list: (o) => this.#list('duties.list', {}, o),
       run: async (name, o) => {
-        const [{ caller }, clock, label] = [this.#world, callClockOf(this.#world), labelOf('schedule', name)]
+        const [{ caller }, clock, label] = [this.#deps, callClockOf(this.#deps), labelOf('schedule', name)]
         const rest = countdown(clock, headOf('duties.run', o))
         // `cron` returns before the cluster knows the schedule.
         const queued = this.#named.get(name)?.queued ?? Promise.resolve()
         await settlesWithin(o?.signal ? abortable(queued, o.signal, label) : queued, clock, rest().deadlineMs)
         await caller.call('duties.run', { name }, rest())
       },
-      evict: async (o) => void (await this.#world.caller.call('duties.evict', {}, headOf('duties.evict', o))),
+      evict: async (o) => void (await this.#deps.caller.call('duties.evict', {}, headOf('duties.evict', o))),
     },
     singleton: (name, work, o) => {
       const label = labelOf('singleton', name)
@@ -123,7 +123,7 @@ export class Coordinator {
       })
     },
     cron: (name, expression, work, o) => {
-      const [label, { clock }] = [labelOf('schedule', name), this.#world]
+      const [label, { clock }] = [labelOf('schedule', name), this.#deps]
       this.#warnings.bareNumber('cron', o, 'leaseMs')
       refuseUnknown(label, o, ['timezone', 'missed', 'leaseMs', 'timeoutMs'])
       const timetable = timetableOf(label, expression, o, clock.wallMs())
@@ -161,7 +161,7 @@ export class Coordinator {
     return this.#leaderWork.size > 0
   }
 
-  readonly #isCandidate = (): boolean => this.hasLeaderWork && this.#world.mayLead?.() === true
+  readonly #isCandidate = (): boolean => this.hasLeaderWork && this.#deps.mayLead?.() === true
 
   /** Opens the leases of leader work before an election, which shortens a takeover. A runner retries and reports failures. */
   #prepareToLead(): void {
@@ -243,13 +243,13 @@ export class Coordinator {
 
   async #briefly(answer: Promise<unknown>, deserted: AbortSignal | undefined): Promise<void> {
     const done = new AbortController()
-    await Promise.race([answer, pause(this.#world.clock, farewellMs, anySignal([done.signal, deserted ?? done.signal]))])
+    await Promise.race([answer, pause(this.#deps.clock, farewellMs, anySignal([done.signal, deserted ?? done.signal]))])
     done.abort()
   }
 
   async #acquire(name: string, o: LockOptions | undefined): Promise<Lock> {
     this.#refuseTaken(labelOf('lock', name), name)
-    return await acquireLock(this.#world, this.#pool, this.#locks, name, o)
+    return await acquireLock(this.#deps, this.#pool, this.#locks, name, o)
   }
 
   #register(work: unknown, offer: Offer): Registration {
@@ -258,7 +258,7 @@ export class Coordinator {
     refuseGenerator(`${label}: work`, work)
     if (this.#stopped !== undefined) throw stopped(label)
     this.#refuseTaken(label, name)
-    const runner = new DutyRunner(this.#world, this.#pool, this.#refused, this.#locks.losses, offer)
+    const runner = new DutyRunner(this.#deps, this.#pool, this.#refused, this.#locks.losses, offer)
     this.#runners.add(runner)
     if (kind === 'leader') this.#leaderWork.add(runner)
     else this.#named.set(name, runner)
@@ -281,7 +281,7 @@ export class Coordinator {
   }
 
   async #list(call: string, filter: { readonly only?: 'lock' }, o: Call | undefined): Promise<List<Duty>> {
-    const list = await this.#world.caller.call('duties.list', filter, headOf(call, o))
+    const list = await this.#deps.caller.call('duties.list', filter, headOf(call, o))
     const items = list.items.map(({ holder, runs, ...duty }) => ({
       ...duty,
       ...(holder && { holder: { ...holder, fence: BigInt(holder.fence) } }),

@@ -11,6 +11,7 @@ import { retryClassOf } from '../../base/retry.js'
 import { refuseGenerator } from '../../base/user-code.js'
 import { runErrorCharsMax } from '../../model/apps/lease.js'
 import type { Grant, Turn } from '../../protocol/contract/apps/leases.js'
+import type { HolderDeps } from './deps.js'
 import { GracefulStop } from './graceful-stop.js'
 import { reportLateSuccess } from './late-success.js'
 import type { LeasePool, LeaseTerms } from './lease-pool.js'
@@ -18,7 +19,6 @@ import type { LockLosses } from './lock-losses.js'
 import { OwnClaim, type Wanted } from './own-claim.js'
 import type { RefusalQueue } from './refusal-queue.js'
 import { WorkSignal } from './work-signal.js'
-import type { HolderWorld } from './world.js'
 
 export interface Offer {
   readonly label: string
@@ -40,7 +40,7 @@ const restartDelay = { firstMs: 200, maxMs: 30_000 }
 export class DutyRunner {
   readonly offer: Offer
   readonly handlers = new HandlerGroup()
-  readonly world: HolderWorld
+  readonly deps: HolderDeps
   readonly #pool: LeasePool
   readonly #refused: RefusalQueue
   readonly #locks: LockLosses
@@ -56,13 +56,13 @@ export class DutyRunner {
   #work: Promise<unknown> = Promise.resolve()
   #settled: Promise<unknown> = Promise.resolve()
 
-  constructor(world: HolderWorld, pool: LeasePool, refused: RefusalQueue, locks: LockLosses, offer: Offer) {
+  constructor(deps: HolderDeps, pool: LeasePool, refused: RefusalQueue, locks: LockLosses, offer: Offer) {
     this.#locks = locks
     this.#refused = refused
-    this.world = world
+    this.deps = deps
     this.#pool = pool
     this.offer = offer
-    this.#gracefulStop = new GracefulStop(world.clock)
+    this.#gracefulStop = new GracefulStop(deps.clock)
   }
 
   /** Resolves when the work has settled, or has ignored its signal for `settleMs`. */
@@ -124,7 +124,7 @@ export class DutyRunner {
     const signal = new WorkSignal(() => claim.signal.aborted)
     whenAborted(own.signal, () => signal.abort(own.signal.reason))
     this.#signal = signal
-    const turn = { signal: signal.signal, fence: BigInt(fence), node: this.world.self().node }
+    const turn = { signal: signal.signal, fence: BigInt(fence), node: this.deps.self().node }
     const mark = this.#locks.mark()
     const afterReturn = (): Ending => {
       if (signal.isSeen || (this.#locks.hasAnySince(mark) && !claim.lease.isLive())) return 'interrupted'
@@ -149,7 +149,7 @@ export class DutyRunner {
     const end = { ticket: claim.ticket, fence }
     // A scheduled run that returned without seeing an abort is complete, even if it has lost its claim.
     const reportLate = (): Promise<void> =>
-      reportLateSuccess(this.world, 'runs.succeed', { ...end, name: this.offer.wanted.name }, withdrawn)
+      reportLateSuccess(this.deps, 'runs.succeed', { ...end, name: this.offer.wanted.name }, withdrawn)
     if (isScheduled && result === 'stuck') this.#work = ended.then((late) => (late === 'returned' ? reportLate() : undefined))
     if (isScheduled && result === 'returned') {
       const isRecorded = claim.lease.isLive() && (await claim.lease.call('runs.end', end).catch(() => undefined)) !== undefined
@@ -169,7 +169,7 @@ export class DutyRunner {
   #limit(run: AbortController, timeoutMs: number | undefined): { end(): SkeinError | undefined } {
     if (timeoutMs === undefined) return { end: () => undefined }
     let error: SkeinError | undefined
-    const cancel = this.world.clock.after(timeoutMs, () => {
+    const cancel = this.deps.clock.after(timeoutMs, () => {
       if (run.signal.aborted) return
       const words = `the run timed out after ${timeoutMs} ms; if it needs longer, raise timeoutMs`
       error = new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.offer.label, timeoutMs })
@@ -190,7 +190,7 @@ export class DutyRunner {
     let cancel: (() => void) | undefined
     const unlisten = whenAborted(aborted, () => {
       if (this.#active?.signal.aborted !== false) void this.handlers.deadlocked.promise.then(() => result.resolve('stuck'))
-      cancel = this.world.clock.after(settleMs, () => {
+      cancel = this.deps.clock.after(settleMs, () => {
         this.warn(
           `the work ignores its signal: it still runs ${settleMs} ms after the abort, and another peer may take over. Make it return when the signal aborts`,
         )
@@ -205,7 +205,7 @@ export class DutyRunner {
   }
 
   async #takeTurns(signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.world
+    const { clock, random } = this.deps
     let failures = 0
     /** The last refusal that waiting alone does not cure. */
     let refusal: string | undefined
@@ -233,7 +233,7 @@ export class DutyRunner {
     const report = wasRefused ? await this.#refused.enter(signal) : undefined
     let claim: OwnClaim
     try {
-      claim = new OwnClaim(await abortable(this.#pool.get(terms), signal, label), makeId(this.world.random))
+      claim = new OwnClaim(await abortable(this.#pool.get(terms), signal, label), makeId(this.deps.random))
     } catch (error) {
       report?.('refused')
       throw error
@@ -265,7 +265,7 @@ export class DutyRunner {
     const hasStack = error instanceof Error && !isSkeinError(error, 'ERR_SKEIN_LEASE_LOST')
     const cause =
       error === undefined ? {} : { error: messageOf(error), ...(hasStack && { stack: handlerStack(messageOf(error.stack)) }) }
-    this.world.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)
+    this.deps.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)
   }
 }
 
@@ -281,6 +281,6 @@ export function holdForWork(work: (turn: Turn) => unknown): Offer['hold'] {
     const failures = await runner.run(claim, fence, work)
     if (failures === 0) return await ended.promise
     // Keep the claim during the delay. Otherwise the peers would pass failing work around without pause.
-    await pause(runner.world.clock, Math.min(restartDelay.firstMs * 2 ** (failures - 1), restartDelay.maxMs), claim.signal)
+    await pause(runner.deps.clock, Math.min(restartDelay.firstMs * 2 ** (failures - 1), restartDelay.maxMs), claim.signal)
   }
 }

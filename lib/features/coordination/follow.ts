@@ -4,7 +4,7 @@ import { backoffMs } from '../../base/backoff.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 import { queueMarkMs } from '../../protocol/contract/apps/queues.js'
-import type { HolderWorld } from './world.js'
+import type { HolderDeps } from './deps.js'
 
 /** A stream through a paused manager stays open, but delivers not even marks. */
 const silenceMs = 2.5 * queueMarkMs
@@ -14,7 +14,7 @@ const silenceMs = 2.5 * queueMarkMs
  * @throws the stream's error, if a retry would not help
  */
 export async function follow<Item>(
-  { clock, random }: HolderWorld,
+  { clock, random }: HolderDeps,
   signal: AbortSignal,
   open: (signal: AbortSignal) => AsyncIterable<Item>,
   take: (item: Item) => void,

@@ -10,9 +10,9 @@ import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { Params, Result, Verb } from '../../protocol/contract/control.js'
+import type { HolderDeps } from './deps.js'
 import { type LeaseRenewal, leaseLost } from './lease-renewal.js'
 import { callDeadlineMs } from './renewer.js'
-import type { HolderWorld } from './world.js'
 
 export interface ClaimListener {
   granted(grant: Grant): void
@@ -31,16 +31,16 @@ export class HeldLease {
   readonly id: string
   /** The claims that the process still wants, by ticket. */
   readonly claims = new Map<string, ClaimListener>()
-  readonly #world: HolderWorld
+  readonly #deps: HolderDeps
   readonly #upkeep: LeaseRenewal
   readonly #shared: Shared
   #keyWrites = 0
   #keyWrittenMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: HolderWorld, upkeep: LeaseRenewal, shared: Shared) {
+  constructor(deps: HolderDeps, upkeep: LeaseRenewal, shared: Shared) {
     this.id = upkeep.id
     this.#shared = shared
-    this.#world = world
+    this.#deps = deps
     this.#upkeep = upkeep
     setMaxListeners(0, this.signal)
   }
@@ -79,7 +79,7 @@ export class HeldLease {
 
   /** How long ago the holder stopped trusting the lease. Negative until then. */
   get overdueMs(): number {
-    return this.#world.clock.now() - this.#upkeep.renewal.untilMs
+    return this.#deps.clock.now() - this.#upkeep.renewal.untilMs
   }
 
   readonly follow: LeaseRenewal['follow'] = (...request) => this.#upkeep.follow(...request)
@@ -91,7 +91,7 @@ export class HeldLease {
       return await write()
     } finally {
       this.#keyWrites--
-      this.#keyWrittenMs = this.#world.clock.now()
+      this.#keyWrittenMs = this.#deps.clock.now()
     }
   }
 
@@ -105,7 +105,7 @@ export class HeldLease {
 
   /** The leader's wall clock, slightly behind. All peers schedule by this clock, whatever their own clocks show. */
   wallMs(): number {
-    return Math.floor(this.#world.clock.now() + this.#upkeep.renewal.wallOffsetMs)
+    return Math.floor(this.#deps.clock.now() + this.#upkeep.renewal.wallOffsetMs)
   }
 
   /**
@@ -136,7 +136,7 @@ export class HeldLease {
   }
 
   #write<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
-    const { caller, clock, random } = this.#world
+    const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const answer = retry(
       () => caller.call(verb, params as never, head),

@@ -1,13 +1,13 @@
 /** What a peer or client lends to `skein/queue`, which is a separate entry and gets only the public object. */
 import type { HandlerGroup } from '../../base/async/handler-group.js'
 import type { Coordination } from '../../protocol/contract/apps/leases.js'
+import type { HolderDeps } from './deps.js'
 import type { HeldLease } from './held-lease.js'
 import type { LeaseTerms } from './lease-pool.js'
 import type { LockLosses } from './lock-losses.js'
-import type { HolderWorld } from './world.js'
 
 export interface Holder {
-  readonly world: HolderWorld
+  readonly deps: HolderDeps
   readonly locks: LockLosses
   /** Aborts when the peer or client has finished its jobs, and stops. */
   readonly stopped: AbortSignal

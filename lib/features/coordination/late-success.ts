@@ -5,13 +5,13 @@ import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import type { Params } from '../../protocol/contract/control.js'
-import type { HolderWorld } from './world.js'
+import type { HolderDeps } from './deps.js'
 
 const deadlineMs = 5_000
 
 /** Repeats the report through an outage, until `withdrawn` aborts. Never rejects. */
 export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.endLate'>(
-  { caller, clock, random }: HolderWorld,
+  { caller, clock, random }: HolderDeps,
   verb: V,
   report: Params<V>,
   withdrawn: AbortSignal,

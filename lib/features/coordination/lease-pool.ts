@@ -1,10 +1,10 @@
 /** The leases of one process. Claims with the same lease time share a lease, which opens on first use and closes when idle. */
 import { setMaxListeners } from 'node:events'
 import { Semaphore } from '../../base/async/semaphore.js'
+import type { HolderDeps } from './deps.js'
 import { HeldLease, type Shared } from './held-lease.js'
 import type { LeaseTerms } from './lease-renewal.js'
 import { openLease } from './renewer.js'
-import type { HolderWorld } from './world.js'
 
 export type { LeaseTerms }
 
@@ -20,7 +20,7 @@ interface Entry {
 }
 
 export class LeasePool {
-  readonly #world: HolderWorld
+  readonly #deps: HolderDeps
   readonly #entries = new Map<string, Entry>()
   readonly #open = new Set<HeldLease>()
   readonly #closed = new AbortController()
@@ -30,8 +30,8 @@ export class LeasePool {
   }
   #lastInOrder: Promise<HeldLease> | undefined
 
-  constructor(world: HolderWorld) {
-    this.#world = world
+  constructor(deps: HolderDeps) {
+    this.#deps = deps
     setMaxListeners(0, this.#closed.signal)
   }
 
@@ -74,14 +74,14 @@ export class LeasePool {
   }
 
   async #openLease(terms: LeaseTerms): Promise<HeldLease> {
-    const world = this.#world
-    const upkeep = await (world.openLease?.(terms, world.namespace) ?? openLease(world, terms, this.#closed.signal))
-    return new HeldLease(world, upkeep, this.#shared)
+    const deps = this.#deps
+    const upkeep = await (deps.openLease?.(terms, deps.namespace) ?? openLease(deps, terms, this.#closed.signal))
+    return new HeldLease(deps, upkeep, this.#shared)
   }
 
   #keep(key: string, entry: Entry, lease: HeldLease): HeldLease {
     this.#closed.signal.throwIfAborted()
-    const cancel = this.#world.clock.every(idleMs, () => {
+    const cancel = this.#deps.clock.every(idleMs, () => {
       if (!entry.isUsed && lease.claims.size === 0 && ![...entry.pins].some((pin) => pin(lease))) void lease.close(undefined)
       entry.isUsed = false
     })

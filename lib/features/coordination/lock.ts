@@ -6,11 +6,11 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import type { Lock, LockOptions } from '../../protocol/contract/apps/leases.js'
 import { headOf } from '../../protocol/contract/call-options.js'
+import { callClockOf, type HolderDeps } from './deps.js'
 import { labelOf, termsOf, unexpected } from './duty-options.js'
 import type { LeasePool } from './lease-pool.js'
 import { OwnClaim } from './own-claim.js'
 import type { OwnLocks } from './own-locks.js'
-import { callClockOf, type HolderWorld } from './world.js'
 
 type Reason = 'held' | 'no-answer'
 
@@ -20,7 +20,7 @@ const checkManagers = 'check that a majority of managers runs'
 
 /** See `Locks.acquire`. */
 export async function acquireLock(
-  world: HolderWorld,
+  deps: HolderDeps,
   pool: LeasePool,
   own: OwnLocks,
   name: string,
@@ -31,7 +31,7 @@ export async function acquireLock(
   const terms = termsOf(label, o)
   const waitMs = o?.waitMs ?? o?.deadlineMs ?? Number.POSITIVE_INFINITY
   if (typeof waitMs !== 'number' || !(waitMs >= 0)) throw unexpected(label, 'waitMs', 'expected milliseconds from 0', waitMs)
-  const [clock, { random }] = [callClockOf(world), world]
+  const [clock, { random }] = [callClockOf(deps), deps]
   const endMs = clock.now() + waitMs
   const answerMs = Math.min(deadlineMs, Math.max(waitMs, answerMsMin))
   const givenUp = new AbortController()

@@ -2,11 +2,11 @@
 import { whenAborted } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { settlesWithin } from '../../base/pause.js'
+import type { HolderDeps } from './deps.js'
 import { settleMs } from './duty-runner.js'
 import { LockLosses } from './lock-losses.js'
 import type { OwnClaim } from './own-claim.js'
 import { WorkSignal } from './work-signal.js'
-import type { HolderWorld } from './world.js'
 
 interface Held {
   readonly name: string
@@ -18,14 +18,14 @@ interface Held {
 
 export class OwnLocks {
   readonly losses = new LockLosses()
-  readonly #world: Pick<HolderWorld, 'clock' | 'logger'>
+  readonly #deps: Pick<HolderDeps, 'clock' | 'logger'>
   readonly #held = new Map<OwnClaim, Held>()
   /** The calls of `acquire` that have no lock yet. */
   readonly #waits = new Set<AbortController>()
   #refusal: Error | undefined
 
-  constructor(world: Pick<HolderWorld, 'clock' | 'logger'>) {
-    this.#world = world
+  constructor(deps: Pick<HolderDeps, 'clock' | 'logger'>) {
+    this.#deps = deps
   }
 
   /** Aborts `wait` if the process stops. Returns a function to call when the wait is over. */
@@ -80,7 +80,7 @@ export class OwnLocks {
   }
 
   async #await(claims: readonly OwnClaim[]): Promise<void> {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const left = (): Held[] => claims.flatMap((claim) => this.#held.get(claim) ?? [])
     await settlesWithin(Promise.all(left().map(({ over }) => over)), clock, settleMs)
     const [first, ...others] = left()

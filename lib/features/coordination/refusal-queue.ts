@@ -3,18 +3,18 @@ import { abortable } from '../../base/async/abort.js'
 import { deferred } from '../../base/async/deferred.js'
 import { backoffMs } from '../../base/backoff.js'
 import { pause } from '../../base/pause.js'
-import type { HolderWorld } from './world.js'
+import type { HolderDeps } from './deps.js'
 
 const delay = { firstMs: 1_000, maxMs: 30_000 }
 
 export class RefusalQueue {
-  readonly #world: Pick<HolderWorld, 'clock' | 'random'>
+  readonly #deps: Pick<HolderDeps, 'clock' | 'random'>
   #last: Promise<void> = Promise.resolve()
   /** Attempts in a row that were refused again. Undefined after an accepted attempt, which the next follows at once. */
   #refusals: number | undefined = 0
 
-  constructor(world: Pick<HolderWorld, 'clock' | 'random'>) {
-    this.#world = world
+  constructor(deps: Pick<HolderDeps, 'clock' | 'random'>) {
+    this.#deps = deps
   }
 
   /**
@@ -22,7 +22,7 @@ export class RefusalQueue {
    * @throws {SkeinError} ERR_SKEIN_ABORTED
    */
   async enter(signal: AbortSignal): Promise<(answer: 'accepted' | 'refused') => void> {
-    const { clock, random } = this.#world
+    const { clock, random } = this.#deps
     const [before, answered] = [this.#last, deferred<'accepted' | 'refused' | 'withdrawn'>()]
     this.#last = before.then(async () => {
       const answer = await answered.promise

@@ -8,9 +8,9 @@ import { retry, retryClassOf } from '../../base/retry.js'
 import { marked } from '../../base/wire/known-fields.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
 import type { ControlCaller, Result } from '../../protocol/contract/control.js'
+import type { HolderDeps } from './deps.js'
 import { follow } from './follow.js'
 import { type LeaseRenewal, type LeaseRenewalListener, type LeaseTerms, leaseLost, type Renewal } from './lease-renewal.js'
-import type { HolderWorld } from './world.js'
 
 const openDeadlineMs = 10_000
 /** An election can make one attempt outlast a short lease. If that keeps happening, the cluster is too slow for the lease. */
@@ -37,15 +37,15 @@ interface Stream {
 }
 
 /** @param stopping Aborts when the process stops. */
-export async function openLease(world: HolderWorld, terms: LeaseTerms, stopping: AbortSignal): Promise<LeaseRenewal> {
-  const { caller, clock, random } = world
+export async function openLease(deps: HolderDeps, terms: LeaseTerms, stopping: AbortSignal): Promise<LeaseRenewal> {
+  const { caller, clock, random } = deps
   for (let opens = 0; opens < opensMax; opens++) {
-    const [sentMs, { node, epoch }] = [clock.now(), world.self()]
+    const [sentMs, { node, epoch }] = [clock.now(), deps.self()]
     const params = { ...terms, nonce: makeId(random), node, ...(epoch !== undefined && { epoch }) }
     const head = { requestId: makeId(random), deadlineMs: openDeadlineMs, ...(epoch !== undefined && { by: node }) }
     try {
       const answer = await caller.call('leases.open', params, head)
-      if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new Renewer(world, answer, sentMs, stopping)
+      if (clock.now() - sentMs < trustedPart * answer.ttlMs) return new Renewer(deps, answer, sentMs, stopping)
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
     }
@@ -58,7 +58,7 @@ class Renewer implements LeaseRenewal {
   readonly id: string
   readonly ttlMs: number
   renewal: Renewal
-  readonly #world: HolderWorld
+  readonly #deps: HolderDeps
   readonly #stopping: AbortSignal
   readonly #ended = new AbortController()
   #listener: LeaseRenewalListener | undefined
@@ -71,10 +71,10 @@ class Renewer implements LeaseRenewal {
   #cancelRenewals: (() => void) | undefined
   #closed: Promise<void> | undefined
 
-  constructor(world: HolderWorld, { lease, ttlMs, ...answer }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
+  constructor(deps: HolderDeps, { lease, ttlMs, ...answer }: Result<'leases.open'>, sentMs: number, stopping: AbortSignal) {
     this.id = lease
     this.ttlMs = ttlMs
-    this.#world = world
+    this.#deps = deps
     this.#stopping = stopping
     this.#renewedMs = sentMs
     this.renewal = this.#renewalOf(answer)
@@ -82,7 +82,7 @@ class Renewer implements LeaseRenewal {
   }
 
   start(listener: LeaseRenewalListener): void {
-    const [{ clock }, everyMs] = [this.#world, this.#renewEveryMs]
+    const [{ clock }, everyMs] = [this.#deps, this.#renewEveryMs]
     this.#listener = listener
     // Renewals overlap, so that a call to a paused manager does not hold up the next call.
     this.#cancelRenewals = clock.every(everyMs, () => void this.#renew())
@@ -110,7 +110,7 @@ class Renewer implements LeaseRenewal {
       const over = new AbortController()
       const undo = [this.signal, signal].map((each) => whenAborted(each, () => over.abort()))
       this.#followers.add(over)
-      await follow(this.#world, over.signal, (open) => this.#world.caller.stream(verb, params, open), take).finally(() => {
+      await follow(this.#deps, over.signal, (open) => this.#deps.caller.stream(verb, params, open), take).finally(() => {
         this.#followers.delete(over)
         for (const each of undo) each()
       })
@@ -131,7 +131,7 @@ class Renewer implements LeaseRenewal {
 
   /** After a connection broke, the leader may take this process for dead. Renews at once, or gives up. See `deathGraceMs`. */
   async connectionBroke(): Promise<void> {
-    const { clock, detour, isRefused } = this.#world
+    const { clock, detour, isRefused } = this.#deps
     const brokeMs = clock.now()
     const isInDoubt = (): boolean => this.isLive() && this.#renewedMs < brokeMs
     void this.#renew()
@@ -145,7 +145,7 @@ class Renewer implements LeaseRenewal {
 
   /** Repeats the call through an outage. The next leader would otherwise grant names to this lease for its full time. */
   async #reportEnd(): Promise<void> {
-    const { caller, clock, random } = this.#world
+    const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const isExpired = this.renewal.hasHandBack && this.#leftMs() <= 0
     await retry(
@@ -158,9 +158,9 @@ class Renewer implements LeaseRenewal {
     ).catch(() => undefined) // the lease expires by itself
   }
 
-  async #renew(caller: ControlCaller = this.#world.caller, firstMs = this.#world.clock.now()): Promise<void> {
+  async #renew(caller: ControlCaller = this.#deps.caller, firstMs = this.#deps.clock.now()): Promise<void> {
     if (!this.isLive()) return
-    const { clock, random } = this.#world
+    const { clock, random } = this.#deps
     const sentMs = clock.now()
     try {
       const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
@@ -185,7 +185,7 @@ class Renewer implements LeaseRenewal {
   #renewalOf({ wallMs, isKeyless, hasHandBack }: Omit<Result<'leases.renew'>, 'sent'>): Renewal {
     return {
       untilMs: this.#renewedMs + trustedPart * this.ttlMs,
-      wallOffsetMs: wallMs - this.#world.clock.now(),
+      wallOffsetMs: wallMs - this.#deps.clock.now(),
       keylessMs: isKeyless ? this.#renewedMs : Number.NEGATIVE_INFINITY,
       ...(hasHandBack && { hasHandBack }),
     }
@@ -201,7 +201,7 @@ class Renewer implements LeaseRenewal {
   }
 
   async #followGrants(): Promise<void> {
-    const { caller, clock } = this.#world
+    const { caller, clock } = this.#deps
     const stream = { cancel: new AbortController(), sinceMs: clock.now(), received: 0, expected: 0, receivedBefore: 0 }
     this.#stream?.cancel.abort()
     this.#stream = stream
@@ -225,16 +225,16 @@ class Renewer implements LeaseRenewal {
   }
 
   #leftMs(): number {
-    return this.renewal.untilMs - this.#world.clock.now()
+    return this.renewal.untilMs - this.#deps.clock.now()
   }
 
   #armExpiry(): void {
     this.#cancelExpiry?.()
-    this.#cancelExpiry = this.#world.clock.after(Math.max(0, this.#leftMs()), () => this.#expire())
+    this.#cancelExpiry = this.#deps.clock.after(Math.max(0, this.#leftMs()), () => this.#expire())
   }
 
   #expire(): void {
-    const cure = this.#world.isInThread
+    const cure = this.#deps.isInThread
       ? 'check the managers and the network'
       : 'if this process was only busy, raise leaseMs or set thread: true'
     this.#lose(`it was not renewed within ${this.ttlMs} ms; ${cure}`)

@@ -6,11 +6,11 @@ import { refuseGenerator } from '../../base/user-code.js'
 import { nextCronMs } from '../../model/apps/cron.js'
 import type { Timetable } from '../../model/apps/lease.js'
 import type { ScheduledTurn } from '../../protocol/contract/apps/leases.js'
+import type { HolderDeps } from './deps.js'
 import { latestTime } from './due-time.js'
 import type { Offer } from './duty-runner.js'
 import type { HeldLease } from './held-lease.js'
 import { SkippedTimes } from './skipped-times.js'
-import type { HolderWorld } from './world.js'
 
 /** Under `missed: 'skip'` a time still starts this late, which covers an election, the end of a lease, or a restart. */
 const lateMsMax = 60_000
@@ -30,7 +30,7 @@ export function holdForSchedule(
 ): Offer['hold'] {
   const { missed } = timetable
   return async (runner, claim, { sinceMs, repeatMs, settledMs }) => {
-    const [{ clock }, { lease, ticket }] = [runner.world, claim]
+    const [{ clock }, { lease, ticket }] = [runner.deps, claim]
     /** Times up to here have been started or skipped. */
     let doneMs = Math.floor(lease.wallMs() - (clock.now() - offeredMs))
     // A leader of an earlier release does not know which times were skipped on purpose.
@@ -100,7 +100,7 @@ export function holdForSchedule(
 
 /** Also returns if the clock was set back, because an earlier time may then come first. */
 async function untilNextTime(
-  clock: HolderWorld['clock'],
+  clock: HolderDeps['clock'],
   lease: HeldLease,
   { expression, timezone }: Timetable,
   afterMs: number,

@@ -2,10 +2,10 @@
 
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { refuseClosedBuild } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../control/orchestrator/volumes/targets.js'
 import { blobsLevel } from '../../model/data/blob.js'
@@ -27,8 +27,8 @@ import { expiryWarning } from './expiring-logins.js'
 import { credentialsFor, findHeldPin, findImagePin } from './pin-image.js'
 import { lastBuild } from './stored-pin.js'
 
-export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof imageVerbs> {
-  const { engines, store } = world
+export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof imageVerbs> {
+  const { engines, store } = deps
   /** A node knows a build by its scope and its id, so the id alone opens no other namespace's build. */
   const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({
     ...params,
@@ -36,8 +36,8 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
   })
   return {
     'images.pin': async ({ spec, explain, held }, context) => {
-      if (held) return await findHeldPin(world, newServiceSpec(spec), context)
-      const { spec: pinned, warning } = await findImagePin(world, newServiceSpec(spec), context)
+      if (held) return await findHeldPin(deps, newServiceSpec(spec), context)
+      const { spec: pinned, warning } = await findImagePin(deps, newServiceSpec(spec), context)
       const owner = scopedIn(store.view(), context.namespace)
       const warnings = explain ? [warning ?? [], (await imageVolumeWarning(engines, pinned, owner)) ?? []].flat() : []
       return { ...pinned, ...(warnings.length > 0 && { warnings }) }
@@ -48,7 +48,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       )
       const isComing = coming.some((task) => task?.image === image && task.namespace === tenant)
       if (tasksAwaiting(store.view(), ref, image, tenant).length === 0 && !isComing) return null
-      return credentialsFor(world, parseImage(image).registry, tenant) ?? null
+      return credentialsFor(deps, parseImage(image).registry, tenant) ?? null
     },
     'images.progress': async ({ ref, image, words, tenant }, context) => {
       const tasks = tasksAwaiting(store.view(), ref, image, tenant).map(({ handle }) => handle)
@@ -64,7 +64,7 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       // `team/app` means Docker Hub, where a push needs a login.
       const push = namesRegistry || (settings.image.includes('/') && store.view().registry(registry, namespace) !== undefined)
       const logins = [...registries, ...(push ? [registry] : [])].flatMap((each) => {
-        const credentials = credentialsFor(world, each, namespace)
+        const credentials = credentialsFor(deps, each, namespace)
         return credentials === undefined ? [] : [[each, credentials] as const]
       })
       const node = builderOf(engines.nodes([], undefined, owner), asked)
@@ -100,8 +100,8 @@ export function imageHandlers(world: ControlWorld, { submit, once }: Writer): Ha
       // Warn only at the first login, so that a scheduled renewal stays quiet.
       const isRenewal = store.view().registry(id, context.namespace)?.username === username
       const warning = isRenewal ? undefined : expiryWarning(id, username, inNamespace(context.namespace)?.namespace)
-      await submit([{ op: 'registry.login', id: key, username, sealed: world.sealSecret(key, toBytes(password)) }], context)
-      const updatedAt = new Date(store.view().registry(id, context.namespace)?.updatedAtMs ?? world.clock.wallMs())
+      await submit([{ op: 'registry.login', id: key, username, sealed: deps.sealSecret(key, toBytes(password)) }], context)
+      const updatedAt = new Date(store.view().registry(id, context.namespace)?.updatedAtMs ?? deps.clock.wallMs())
       return {
         registry: id,
         ...inNamespace(context.namespace),

@@ -1,4 +1,4 @@
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { keeper } from '../../control/manager/keepers/keeper.js'
 import type { Keeper } from '../../control/manager/keepers/leadership.js'
 import { engineNameOf } from '../../model/data/stored-image.js'
@@ -33,12 +33,12 @@ function neededImages(view: View): readonly string[] {
 }
 
 /** Sends the list of needed images to every engine. Each node then removes the other images that the cluster brought. */
-export function imageKeeper(world: ControlWorld): Keeper {
-  const { store, engines } = world
+export function imageKeeper(deps: ControlDeps): Keeper {
+  const { store, engines } = deps
   /** The nodes that have nothing left to remove under the list `sent`. */
   const clean = new Set<string>()
   let sent = ''
-  return keeper(world, {
+  return keeper(deps, {
     name: 'images',
     wakeOn(change) {
       // A service may come and go between two rounds, which leaves the list as it was.

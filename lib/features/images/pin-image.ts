@@ -2,7 +2,7 @@
 
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { settlesWithin } from '../../base/pause.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
 import type { SpecWrite } from '../../control/manager/feature.js'
 import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/data/image.js'
@@ -31,7 +31,7 @@ import {
 } from './choose-pin.js'
 import { storedPin } from './stored-pin.js'
 
-export type ImageWorld = Pick<ControlWorld, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
+export type ImageDeps = Pick<ControlDeps, 'store' | 'engines' | 'openSecret' | 'clock' | 'logger'>
 
 /** Bounds the calls per deploy and the size of a `localImage`. */
 const enginesAskedMax = 64
@@ -47,11 +47,11 @@ type PinCall = Pick<SpecWrite['context'], 'namespace' | 'deadlineMs' | 'acceptMi
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC, ERR_SKEIN_PRECONDITION
  */
 export async function findImagePin(
-  world: ImageWorld,
+  deps: ImageDeps,
   spec: ServiceSpec,
   { namespace, deadlineMs, acceptMissingImage }: PinCall,
 ): Promise<{ readonly spec: ServiceSpec; readonly warning?: string }> {
-  const { engines, store, clock } = world
+  const { engines, store, clock } = deps
   const { localImage: _void, ...task } = spec.task
   const { image } = task
   if (image === undefined) return { spec }
@@ -80,7 +80,7 @@ export async function findImagePin(
   const withinMs = registryMs[isHomemade(held) ? 'homemade' : hasCopy ? 'pulled' : 'nothing']
   const { holdings, answer } = await askAbout(image, held, (reference) =>
     askRegistry(
-      world,
+      deps,
       namespace,
       reference,
       can.store ? found.map(({ node }) => node) : 'leader',
@@ -109,13 +109,13 @@ export async function findImagePin(
       ? `is now the local image of ${holders.join(', ')}`
       : `stays at ${digest.slice(0, 19)}, which the cluster has`
   const warning = `${spec.name}: ${image} ${outcome}: ${why}`
-  world.logger.warn({}, warning)
+  deps.logger.warn({}, warning)
   return { spec: pinned, warning }
 }
 
 /** As in Compose, an engine's own copy of the tag runs, even if the registry has a newer one. Without a copy the spec stays. */
-export async function findHeldPin(world: ImageWorld, spec: ServiceSpec, { namespace }: PinCall): Promise<ServiceSpec> {
-  const [{ engines, store }, { image }] = [world, spec.task]
+export async function findHeldPin(deps: ImageDeps, spec: ServiceSpec, { namespace }: PinCall): Promise<ServiceSpec> {
+  const [{ engines, store }, { image }] = [deps, spec.task]
   if (image === undefined || isPinned(spec.task)) return spec
   const owner = scopedIn(store.view(), namespace)
   const nodes = engines.nodes(spec.placement?.constraints, driverOf(spec.task), owner).slice(0, enginesAskedMax)
@@ -128,7 +128,7 @@ export async function findHeldPin(world: ImageWorld, spec: ServiceSpec, { namesp
   const holdings = new Map(found.map(({ node, answer }) => [node.name, answer]))
   const needsProof = was?.image !== pinned && unprovenDigests(holdings).length > 0
   // An image that was built here has a digest too in containerd's store. The usual look-up tells how to pin it.
-  const proof = needsProof ? await askRegistry(world, namespace, pinned, nodes, registryMs.pulled) : undefined
+  const proof = needsProof ? await askRegistry(deps, namespace, pinned, nodes, registryMs.pulled) : undefined
   return needsProof && proof?.type !== 'found' ? spec : { ...spec, task: { ...spec.task, image: pinned } }
 }
 
@@ -176,17 +176,17 @@ function lastDeployed(view: View, image: string, name: string, namespace: string
  * @param nodes The next one is asked if an engine goes away or is slow. 'leader' for a driver that has no engine to wait for.
  */
 async function askRegistry(
-  world: ImageWorld,
+  deps: ImageDeps,
   namespace: string,
   image: string,
   nodes: readonly Node[] | 'leader',
   withinMs: number,
 ): Promise<RegistryAnswer | undefined> {
-  const { engines, clock } = world
+  const { engines, clock } = deps
   const [node, ...others] = nodes === 'leader' ? [] : nodes
   const endMs = clock.now() + withinMs
   const reference = parseImage(image)
-  const credentials = credentialsFor(world, reference.registry, namespace)
+  const credentials = credentialsFor(deps, reference.registry, namespace)
   if (node !== undefined && (credentials === undefined || node.role === 'manager')) {
     const params = { image, isHelped: namespace === defaultNamespace, ...(credentials && { credentials }) }
     const asked = engines.ask(node.id, 'askRegistry', params, withinMs)
@@ -202,7 +202,7 @@ async function askRegistry(
     )
       return await own
     // A slow registry looks like an unresponsive node, so the first request stays open and only two more engines are asked.
-    const next = askRegistry(world, namespace, image, hasEnded ? others : others.slice(0, 2), Math.max(1, endMs - clock.now()))
+    const next = askRegistry(deps, namespace, image, hasEnded ? others : others.slice(0, 2), Math.max(1, endMs - clock.now()))
     const reached = next.then((answer) => (answer?.type === 'found' ? answer : asked.catch(() => answer)))
     return await Promise.race([asked.catch(() => reached), reached])
   }
@@ -221,7 +221,7 @@ export async function isInsecure(engines: Engines, registry: string): Promise<bo
   return answers.length > 0 && answers.every(({ answer }) => answer)
 }
 
-export function credentialsFor(world: ImageWorld, registry: string, namespace: string | undefined): Credentials | undefined {
-  const login = world.store.view().registry(registry, namespace)
-  return login && { username: login.username, password: new TextDecoder().decode(world.openSecret(login)) }
+export function credentialsFor(deps: ImageDeps, registry: string, namespace: string | undefined): Credentials | undefined {
+  const login = deps.store.view().registry(registry, namespace)
+  return login && { username: login.username, password: new TextDecoder().decode(deps.openSecret(login)) }
 }

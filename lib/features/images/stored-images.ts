@@ -15,31 +15,31 @@ import { withLayers } from '../../protocol/store/nouns/blob/queries.js'
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { fetchBlob } from '../blobs/index.js'
-import type { BlobVerbWorld } from '../blobs/leader/handlers.js'
+import { locate } from '../blobs/leader/deps.js'
+import type { BlobHandlerDeps } from '../blobs/leader/handlers.js'
 import { liveHolders } from '../blobs/leader/placement.js'
-import { locate } from '../blobs/leader/world.js'
 
-export function storedImageHandlers(world: BlobVerbWorld, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
-  const { store, engines } = world
+export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
+  const { store, engines } = deps
   return {
     'images.fit': async ({ name, platform }) => {
       refusePlatform(name, platform, engines.nodes())
       return null
     },
     'images.store': async ({ name: given, digest, isBuilt }, context) => {
-      const { namespace, signal = world.term() } = context
+      const { namespace, signal = deps.term() } = context
       const name = tagName(given)
       const config = store.view().blob(digest, namespace)
       if (config?.file === undefined) throw missingBlob(digest)
       if (config.sizeBytes > imageConfigBytesMax) throw invalid('image', 'its configuration is too large', digest)
-      const place = async () => locate(store.view(), config, world.node, world.openSecret)
-      const facts = readImageConfig(await buffer(fetchBlob(world, place, signal)))
+      const place = async () => locate(store.view(), config, deps.node, deps.openSecret)
+      const facts = readImageConfig(await buffer(fetchBlob(deps, place, signal)))
       const isMoved = store.view().imageTag(name, namespace)?.digest !== digest
       await submit(
         [{ op: 'image.tag', ...inNamespace(namespace), name, digest, ...facts, isBuilt }],
         isMoved ? context : unfenced(context),
       )
-      return shown(store.view(), { name, digest, isBuilt, updatedAtMs: world.clock.wallMs(), ...inNamespace(namespace) })
+      return shown(store.view(), { name, digest, isBuilt, updatedAtMs: deps.clock.wallMs(), ...inNamespace(namespace) })
     },
     'images.list': async (_params, { namespace, seesAll }) => {
       const view = store.view()
@@ -61,7 +61,7 @@ export function storedImageHandlers(world: BlobVerbWorld, { submit, once }: Writ
     'builds.send': async ({ node, build, digest, offset, length }, { namespace, deadlineMs, signal }) => {
       const part = { build: scopeOf(scopedIn(store.view(), namespace)) + build, digest, offset, length }
       const data = length === 0 ? new Uint8Array() : await engines.ask(node, 'readBuilt', part, deadlineMs, signal)
-      return await world.blobKeeper().uploads.write(namespace, digest, offset, data)
+      return await deps.blobKeeper().uploads.write(namespace, digest, offset, data)
     },
   }
 }

@@ -10,7 +10,7 @@ import { copyInput } from '../../base/copy.js'
 import { SkeinError } from '../../base/errors.js'
 import { type Logger, silentLogger } from '../../base/logger.js'
 import { settlesWithin } from '../../base/pause.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { transactionBytesMax, transactionItemsMax, wholeMs } from '../../model/apps/kv.js'
 import { numberedIds } from '../../model/apps/put-run.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
@@ -36,7 +36,7 @@ type WireWrite = Params<'kv.transaction'>['writes'][number]
 
 const putOptions = ['ifVersion', 'ttlMs', 'ephemeral']
 
-export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientWorld & Coordinated): Pick<Cluster, 'kv'> {
+export function kvClient({ caller, clock, warnings, coordinator, logger }: ClientDeps & Coordinated): Pick<Cluster, 'kv'> {
   return { kv: kvOver(caller, clock, warnings, (head) => coordinator.processLease(head), logger) }
 }
 

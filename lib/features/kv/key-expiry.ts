@@ -1,4 +1,4 @@
-import { type KeeperWorld, keeper } from '../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, keeper } from '../../control/manager/keepers/keeper.js'
 import type { Keeper } from '../../control/manager/keepers/leadership.js'
 import type { Store } from '../../protocol/store/store.js'
 
@@ -10,16 +10,16 @@ const gatherMs = 20
 const sleepMsMax = 60_000
 
 /** Deletes keys whose time to live has run out. */
-export function keyExpiry(world: KeeperWorld & { readonly store: Pick<Store, 'time'> }): Keeper {
+export function keyExpiry(deps: ControllerDeps & { readonly store: Pick<Store, 'time'> }): Keeper {
   let nextAtMs = Number.POSITIVE_INFINITY
-  return keeper(world, {
+  return keeper(deps, {
     name: 'key expiry',
     wakeOn: (change) => change.kind === 'kv' && change.type === 'set' && (change.object.expiresAtMs ?? nextAtMs) < nextAtMs,
     retryMs: 500,
     round({ view, submit }) {
       const [next] = view.keyLifetimes.expiring()
       nextAtMs = next?.expiresAtMs ?? Number.POSITIVE_INFINITY
-      const leftMs = nextAtMs - world.store.time.now()
+      const leftMs = nextAtMs - deps.store.time.now()
       if (leftMs > 0) return { againMs: Math.min(Math.max(leftMs, gatherMs), sleepMsMax) }
       return submit([{ op: 'kv.expire', count: keysPerCommand }]).then(() => ({ againMs: 0 }))
     },

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
 
-export interface CatchUpWorld {
+export interface CatchUpDeps {
   readonly clock: Clock
   /** True while the copy needs a checkpoint. */
   isNeeded(): boolean
@@ -22,22 +22,22 @@ const idleMs = 10_000
 const againMs = 50
 
 export class CatchUp {
-  readonly #world: CatchUpWorld
+  readonly #deps: CatchUpDeps
   #isRunning = false
   #idle: AbortController | undefined
 
-  constructor(world: CatchUpWorld) {
-    this.#world = world
+  constructor(deps: CatchUpDeps) {
+    this.#deps = deps
   }
 
   /** Call whenever the copy finds that it needs a checkpoint. */
   ask(ended: AbortSignal): void {
-    if (this.#world.hasCallers()) this.#idle?.abort()
+    if (this.#deps.hasCallers()) this.#idle?.abort()
     if (!this.#isRunning) void this.#run(ended)
   }
 
   async #run(ended: AbortSignal): Promise<void> {
-    const { clock, isNeeded, hasCallers } = this.#world
+    const { clock, isNeeded, hasCallers } = this.#deps
     this.#isRunning = true
     const wake = (): void => this.#idle?.abort()
     ended.addEventListener('abort', wake, { once: true })
@@ -53,7 +53,7 @@ export class CatchUp {
 
   /** False after a passing failure. Never rejects. */
   async #attempt(): Promise<boolean> {
-    const { isNeeded, confirm, refresh, refused } = this.#world
+    const { isNeeded, confirm, refresh, refused } = this.#deps
     try {
       // A manager that replays its log meets commands that a later checkpoint includes.
       await confirm()

@@ -8,31 +8,31 @@ import { headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
-import { type HandleWorld, handleOf, keyOf, refuseIfStopped } from './handle.js'
+import { handleOf, keyOf, type MachineHandleDeps, refuseIfStopped } from './handle.js'
 
 export const noThreadWords =
   "a state machine shares the app's memory, so it cannot run with thread: true; leave thread out on this peer"
 
-export function machinesClient(world: HandleWorld & { readonly logger: Logger }): Replication {
-  const { caller, own, logger } = world
+export function machinesClient(deps: MachineHandleDeps & { readonly logger: Logger }): Replication {
+  const { caller, own, logger } = deps
   const warnOfVersion = own?.warnOfVersion ?? versionWarner(logger)
   return {
     async replicate<C, R, Q, A>(name: string, machine: unknown, o?: Call) {
       checkName('replicate', name)
       const head = headOf('replicate', o)
       const codec = checkCodec(`replicate ${name}`, machine)
-      refuseIfStopped(world, name)
+      refuseIfStopped(deps, name)
       warnOfVersion(name, codec)
       if (isWhole(machine)) {
-        if (world.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadWords}`, undefined)
+        if (deps.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadWords}`, undefined)
         const whole = checkMachine(`replicate ${name}`, machine)
-        if (world.namespace === allNamespaces)
+        if (deps.namespace === allNamespaces)
           throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)
-        own?.add(keyOf(world, name), whole)
+        own?.add(keyOf(deps, name), whole)
       }
-      const copy = own?.running(keyOf(world, name))
+      const copy = own?.running(keyOf(deps, name))
       await copy?.at(copy.lastIndex, () => undefined, head)
-      return handleOf(world, name, codec) as Replicated<C, R, Q, A>
+      return handleOf(deps, name, codec) as Replicated<C, R, Q, A>
     },
     machines: {
       list: async (o) => await caller.call('machines.list', {}, headOf('machines.list', o)),

@@ -25,7 +25,7 @@ export interface Source {
   /** Aborts when the peer stops being a manager. */
   readonly ended: AbortSignal
   confirm(wait: Wait): Promise<void>
-  /** See `CatchUpWorld.refresh`. */
+  /** See `CatchUpDeps.refresh`. */
   refresh?(name: string): Promise<'done' | 'none'>
 }
 

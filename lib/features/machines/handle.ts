@@ -15,7 +15,7 @@ import { copyPlain, decodePlain, encodePlain, plainDataWords } from './plain-dat
 import type { Result } from './results.js'
 import type { Wait } from './waiters.js'
 
-export interface HandleWorld {
+export interface MachineHandleDeps {
   readonly caller: ControlCaller
   readonly clock: Clock
   /** Undefined for a client. */
@@ -30,8 +30,8 @@ const consistencies: readonly unknown[] = ['linearizable', 'lease', 'stale']
 /** How long a proposer that has the leader's answer waits for its own copy. A copy that is restoring may take much longer. */
 const ownCopyMs = 1_000
 
-export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>): Replicated<unknown, unknown> {
-  const { caller, clock } = world
+export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unknown>): Replicated<unknown, unknown> {
+  const { caller, clock } = deps
   return {
     async propose(command, o) {
       const head = headOf('propose', o)
@@ -42,7 +42,7 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
         const isUnknown = isSkeinError(error, 'ERR_SKEIN_INVALID_OPTION') && error.detail.option === 'version'
         throw isUnknown ? versionUnknown(name, error) : error
       })
-      const own = await ownResult(world, name, index, left())
+      const own = await ownResult(deps, name, index, left())
       // The copies disagree only if the managers run different code. Every proposer then gets the leader's answer.
       const result = answer.type === 'missing' || answer.type === own?.type ? own : undefined
       if (result?.type === 'value') return (copyPlain(result.value) as { readonly value: unknown }).value
@@ -59,20 +59,20 @@ export function handleOf(world: HandleWorld, name: string, codec: Codec<unknown>
       if (answer.type !== 'missing') return opened(name, 'query', answer)
       throw new SkeinError('ERR_SKEIN_TIMEOUT', answer.words, { what: 'machine', timeoutMs: head.deadlineMs })
     },
-    read: (look, o) => read(world, name, look, o),
+    read: (look, o) => read(deps, name, look, o),
   }
 }
 
-export function keyOf({ namespace = defaultNamespace }: HandleWorld, name: string): string {
+export function keyOf({ namespace = defaultNamespace }: MachineHandleDeps, name: string): string {
   return machineKey(namespace, name)
 }
 
-export function refuseIfStopped({ caller }: HandleWorld, name: string): void {
+export function refuseIfStopped({ caller }: MachineHandleDeps, name: string): void {
   if (caller.stopping?.aborted)
     throw new SkeinError('ERR_SKEIN_STOPPED', `machine ${name}: this peer has stopped`, { what: 'peer' })
 }
 
-async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadOptions | undefined): Promise<T> {
+async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: ReadOptions | undefined): Promise<T> {
   const head = headOf('read', o, ['consistency'])
   const consistency = o?.consistency ?? 'linearizable'
   if (!consistencies.includes(consistency))
@@ -80,13 +80,13 @@ async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadO
   if (typeof look !== 'function')
     throw invalidOption('look', 'read: expected a function; to send a message, use query', undefined)
   if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', 'read was aborted by its caller', { what: 'read' })
-  refuseIfStopped(world, name)
-  const left = countdown(world.clock, head)
-  const replica = await world.own?.replica(head)
+  refuseIfStopped(deps, name)
+  const left = countdown(deps.clock, head)
+  const replica = await deps.own?.replica(head)
   // This manager's tables may lack a namespace that was just created.
-  if (world.namespace !== undefined && consistency !== 'stale' && world.own?.get(keyOf(world, name)) === undefined)
+  if (deps.namespace !== undefined && consistency !== 'stale' && deps.own?.get(keyOf(deps, name)) === undefined)
     await replica?.confirm(left())
-  const copy = world.own?.get(keyOf(world, name))
+  const copy = deps.own?.get(keyOf(deps, name))
   if (copy === undefined || replica === undefined) {
     const why = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
     const words = `machine ${name}: read needs a manager's own replica, and ${why}; use query(message), which the machine's query method answers`
@@ -98,9 +98,9 @@ async function read<T>(world: HandleWorld, name: string, look: () => T, o: ReadO
 }
 
 /** Waits for a manager's own copy, so that its next read sees the command. That copy also has results that cannot travel. */
-async function ownResult(world: HandleWorld, name: string, index: number, wait: Wait): Promise<Result | undefined> {
-  const { own } = world
-  const copy = own?.running(keyOf(world, name))
+async function ownResult(deps: MachineHandleDeps, name: string, index: number, wait: Wait): Promise<Result | undefined> {
+  const { own } = deps
+  const copy = own?.running(keyOf(deps, name))
   if (copy === undefined) return undefined
   const deadlineMs = Math.min(wait.deadlineMs, ownCopyMs)
   if (copy.lastIndex < index) own?.hurry({ deadlineMs })

@@ -1,13 +1,13 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { machineHandlers } from './handlers.js'
-import { type HubWorld, MachineHub } from './hub/hub.js'
+import { type HubDeps, MachineHub } from './hub/hub.js'
 
 /** An app's state machines. Every manager serves its own copies. */
-export function machinesManager(world: FeatureWorld & Pick<HubWorld, 'machines'>) {
-  const machineHub = new MachineHub(world)
+export function machinesManager(deps: FeatureDeps & Pick<HubDeps, 'machines'>) {
+  const machineHub = new MachineHub(deps)
   return managerFeature({
-    handlers: machineHandlers(world.store, machineHub.router, world.writer),
+    handlers: machineHandlers(deps.store, machineHub.router, deps.writer),
     offers: { machineHub },
     stop: () => machineHub.stop(),
   })

@@ -15,7 +15,7 @@ import { Copy, type Source } from './copy.js'
 import { wordsOf } from './failure.js'
 import { type Wait, Waiters } from './waiters.js'
 
-export interface OwnMachinesWorld {
+export interface OwnMachinesDeps {
   readonly clock: Clock
   readonly logger: Logger
   /** True from the moment of a promotion, which is before `attach`. */
@@ -48,7 +48,7 @@ interface Entry {
 /** Names are of the form `machineKey`. */
 export class OwnMachines {
   readonly warnOfVersion: ReturnType<typeof versionWarner>
-  readonly #world: OwnMachinesWorld
+  readonly #deps: OwnMachinesDeps
   readonly #entries = new Map<string, Entry>()
   /** By plain name. */
   readonly #makers = new Map<string, MachineMaker>()
@@ -57,10 +57,10 @@ export class OwnMachines {
   #attached: Replica | undefined
   #isHurrying = false
 
-  constructor(world: OwnMachinesWorld) {
-    this.#world = world
-    this.warnOfVersion = versionWarner(world.logger)
-    this.#changes = new Waiters(world.clock)
+  constructor(deps: OwnMachinesDeps) {
+    this.#deps = deps
+    this.warnOfVersion = versionWarner(deps.logger)
+    this.#changes = new Waiters(deps.clock)
   }
 
   /** A running manager makes the copy if it has a maker for the name. */
@@ -173,7 +173,7 @@ export class OwnMachines {
       this.#refuseShared(name, machine)
       return this.#enter(name, machine, { isMade: true })
     } catch (error) {
-      this.#world.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${wordsOf(error)}`)
+      this.#deps.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${wordsOf(error)}`)
       return undefined
     }
   }
@@ -186,7 +186,7 @@ export class OwnMachines {
 
   #enter(name: string, machine: AnyMachine, { isMade }: Pick<Entry, 'isMade'>): Copy {
     this.warnOfVersion(plainName(name), machine.codec)
-    const entry = { copy: new Copy(name, machine, this.#world), isMade }
+    const entry = { copy: new Copy(name, machine, this.#deps), isMade }
     this.#entries.set(name, entry)
     if (this.#attached !== undefined) this.#start(entry, this.#attached)
     if (!isMade) this.#changes.releaseAt(0)
@@ -237,7 +237,7 @@ export class OwnMachines {
 
   /** The running manager. Waits during a promotion, and returns undefined on a worker. */
   async replica(wait: Wait): Promise<Replica | undefined> {
-    await this.#until(() => this.#attached !== undefined || !this.#world.isManager(), wait)
+    await this.#until(() => this.#attached !== undefined || !this.#deps.isManager(), wait)
     return this.#attached
   }
 
@@ -249,7 +249,7 @@ export class OwnMachines {
 
   /** Resolves when the condition holds or the deadline has passed. @throws {SkeinError} ERR_SKEIN_ABORTED, ERR_SKEIN_STOPPED */
   async #until(holds: () => boolean, wait: Wait): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const endMs = clock.now() + wait.deadlineMs
     try {
       while (!holds())

@@ -1,12 +1,12 @@
 /** The verbs about namespaces. */
 
 import { SkeinError } from '../../base/errors.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { byName, fits } from '../../control/manager/api/filter.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { checkChange } from '../../control/manager/api/namespace-policy.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { refuseForeign } from '../../control/manager/api/visibility.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { levelOf } from '../../model/level.js'
@@ -22,10 +22,10 @@ import { adoptOps, earlierData } from '../volumes/disks/earlier.js'
 import { refuseUnboundVolumes } from '../volumes/handlers.js'
 
 export function namespaceHandlers(
-  world: ControlWorld,
+  deps: ControlDeps,
   { submit, once }: Writer,
 ): Handlers<Exclude<keyof typeof namespaceVerbs, PurgeVerb>> {
-  const { store, engines } = world
+  const { store, engines } = deps
   const view = () => store.view()
   const recordOf = (name: string): NamespaceRecord =>
     name === defaultNamespace ? defaultOf(view()) : findNamespace(view(), name)
@@ -81,7 +81,7 @@ export function namespaceHandlers(
     'namespaces.remove': async ({ name }, context) => {
       refuseDefault(name, 'removed')
       return await once(context, async () => {
-        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(world, name)
+        if (Object.values(contentsOf(view(), name)).every((names) => names.length === 0)) await refuseUnboundVolumes(deps, name)
         return await submit([{ op: 'namespace.remove', name }], context)
       })
     },

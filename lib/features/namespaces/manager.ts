@@ -1,5 +1,5 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { volumeHandlers } from '../volumes/handlers.js'
 import { namespaceHandlers } from './handlers.js'
 import { purgeProblems } from './problems.js'
@@ -7,11 +7,11 @@ import { purgeHandlers } from './purge-handlers.js'
 import { PurgeKeeper } from './purge-keeper.js'
 
 /** Creates, removes and purges namespaces. The core enforces their limits. */
-export function namespacesManager(world: FeatureWorld) {
-  const { store, writer } = world
+export function namespacesManager(deps: FeatureDeps) {
+  const { store, writer } = deps
   return managerFeature({
-    handlers: { ...namespaceHandlers(world, writer), ...purgeHandlers(store, writer, volumeHandlers(world, writer)) },
-    keepers: [() => new PurgeKeeper({ ...world, control: world.control() }).loop],
+    handlers: { ...namespaceHandlers(deps, writer), ...purgeHandlers(store, writer, volumeHandlers(deps, writer)) },
+    keepers: [() => new PurgeKeeper({ ...deps, control: deps.control() }).loop],
     problems: purgeProblems,
   })
 }

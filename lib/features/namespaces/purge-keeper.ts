@@ -4,7 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { ControlServer } from '../../control/manager/api/control-server.js'
 import type { Engines } from '../../control/manager/engines/engines.js'
-import { type KeeperLoop, type KeeperWorld, keeper } from '../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper } from '../../control/manager/keepers/keeper.js'
 import type { NamespaceRef } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
 import { headOf } from '../../protocol/contract/call-options.js'
@@ -12,7 +12,7 @@ import type { Store } from '../../protocol/store/store.js'
 import { listWithinMs } from '../volumes/handlers.js'
 import { awaitedNodes, isDataGivenUp, nextPurgeOps, volumeHolders } from './purge-plan.js'
 
-interface PurgeWorld extends KeeperWorld {
+interface PurgeDeps extends ControllerDeps {
   readonly store: Store
   readonly control: Pick<ControlServer, 'carryOut'>
   readonly engines: Pick<Engines, 'ask' | 'askAll' | 'nodes'>
@@ -25,13 +25,13 @@ const removeWithinMs = 120_000
 /** Empties and removes the namespaces that are being purged. Each has its own job, so that none waits for another. */
 export class PurgeKeeper {
   readonly loop: KeeperLoop
-  readonly #world: PurgeWorld
+  readonly #deps: PurgeDeps
 
-  constructor(world: PurgeWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: PurgeDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'purges',
-      subscribe: (wake) => [world.store.onWrite(['namespace'], wake)],
+      subscribe: (wake) => [deps.store.onWrite(['namespace'], wake)],
       round: ({ view, spawn }) => {
         for (const { id, name, isPurging } of view.namespaces()) if (isPurging) spawn(id, () => this.#purge({ id, name }))
       },
@@ -40,7 +40,7 @@ export class PurgeKeeper {
 
   /** Handles its own errors, because a purge that lasts is a listed problem already. */
   async #purge(namespace: NamespaceRef): Promise<void> {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const { signal } = this.loop
     for (let [waitMs, errors] = [0, 0]; this.#isDue(namespace); ) {
       await pause(clock, waitMs, signal)
@@ -55,12 +55,12 @@ export class PurgeKeeper {
 
   /** A later namespace may have the same name. */
   #isDue({ id, name }: NamespaceRef): boolean {
-    return !this.loop.signal.aborted && this.#world.store.view().namespace(name)?.id === id
+    return !this.loop.signal.aborted && this.#deps.store.view().namespace(name)?.id === id
   }
 
   /** Resolves with the pause before the next step. */
   async #step(namespace: NamespaceRef): Promise<number> {
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     const plan = () => (this.#isDue(namespace) ? nextPurgeOps(store.view(), namespace.name, clock.wallMs()) : 'wait')
     const ops = plan()
     if (ops === 'wait') return pauseMs.least
@@ -72,7 +72,7 @@ export class PurgeKeeper {
 
   /** The list of volumes leaves out those of slots, and an older node's have no record. */
   async #removeSlotVolumes({ id, name: namespace }: NamespaceRef): Promise<void> {
-    const [{ engines }, { signal }] = [this.#world, this.loop]
+    const [{ engines }, { signal }] = [this.#deps, this.loop]
     const scope = scopeOf({ namespace, namespaceId: id })
     for (const { node, answer } of await engines.askAll(engines.nodes(), 'listSlotVolumes', {}, listWithinMs, signal))
       for (const { name } of answer)
@@ -81,7 +81,7 @@ export class PurgeKeeper {
 
   /** A volume that cannot be deleted yet does not keep the others. */
   async #finish(namespace: NamespaceRef): Promise<void> {
-    const { store, control, engines } = this.#world
+    const { store, control, engines } = this.#deps
     const head = () => ({
       ...headOf('purge', { signal: this.loop.signal, deadlineMs: removeWithinMs }),
       namespace: namespace.name,

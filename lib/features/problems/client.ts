@@ -2,20 +2,20 @@
 
 import { isOneOf, messageOf } from '../../base/errors.js'
 import { withoutUndefined } from '../../base/filled.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { Problem } from '../../protocol/contract/insight/problems.js'
 
 const silences = ['ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_TIMEOUT'] as const
 
-export function problemsClient(world: ClientWorld): Pick<Cluster, 'problems' | 'webhook' | 'doctor' | 'bugReport'> {
-  const { call, clock, caller } = world
+export function problemsClient(deps: ClientDeps): Pick<Cluster, 'problems' | 'webhook' | 'doctor' | 'bugReport'> {
+  const { call, clock, caller } = deps
   let silentSince: Date | undefined
   let asOf: Date | undefined
   return {
-    doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(world, o),
-    bugReport: async (o) => await (await import('./report/bug-report.js')).collectBugReport(world, o),
+    doctor: async (o) => await (await import('./doctor/doctor.js')).diagnose(deps, o),
+    bugReport: async (o) => await (await import('./report/bug-report.js')).collectBugReport(deps, o),
     webhook: {
       async set(spec, o) {
         if (typeof spec !== 'object' || spec === null)

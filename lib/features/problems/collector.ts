@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../base/clock.js'
 import { isProduction } from '../../base/system.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { End } from '../../control/manager/problem-answer.js'
 import type { Facts } from '../../control/manager/problem-facts.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -15,7 +15,7 @@ import { ListenerWatch } from './listener-watch.js'
 import { findUnchecked } from './of-nodes.js'
 import { OpenProblems } from './open-problems.js'
 
-export interface CollectorWorld extends FeatureWorld, Pick<Facts, 'workersOf' | 'hasBlockedWorker'> {
+export interface CollectorDeps extends FeatureDeps, Pick<Facts, 'workersOf' | 'hasBlockedWorker'> {
   readonly usage: Pick<UsageWatch, 'lately' | 'lastRequests' | 'unreported'>
   judgeCertificates(): Facts['certificates']
 }
@@ -30,7 +30,7 @@ export class ProblemCollector {
   /** Why the last delivery to the webhook failed. */
   webhookFailure: string | undefined
   readonly listeners: ListenerWatch
-  readonly #world: CollectorWorld
+  readonly #deps: CollectorDeps
   readonly #certificates: () => Facts['certificates']
   readonly #look: (key: string) => readonly Dated[]
   #open: OpenProblems | undefined
@@ -39,25 +39,25 @@ export class ProblemCollector {
   #hadLeader = false
   #regainedAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: CollectorWorld) {
-    this.#world = world
-    this.listeners = new ListenerWatch(world)
-    this.#certificates = rationed(world.clock, 100, () => world.judgeCertificates())
-    this.#look = rationed(world.clock, 20, () => this.#find())
-    this.#leaderlessSinceMs = world.clock.wallMs()
+  constructor(deps: CollectorDeps) {
+    this.#deps = deps
+    this.listeners = new ListenerWatch(deps)
+    this.#certificates = rationed(deps.clock, 100, () => deps.judgeCertificates())
+    this.#look = rationed(deps.clock, 20, () => this.#find())
+    this.#leaderlessSinceMs = deps.clock.wallMs()
   }
 
   leaderIs(leader: string | undefined): void {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const lackedMs = this.#hadLeader ? clock.wallMs() - (this.#leaderlessSinceMs ?? Infinity) : Infinity
     if (leader !== undefined && lackedMs >= outageMs) this.#regainedAtMs = clock.now()
     this.#hadLeader ||= leader !== undefined
-    this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? this.#world.clock.wallMs()) : undefined
+    this.#leaderlessSinceMs = leader === undefined ? (this.#leaderlessSinceMs ?? this.#deps.clock.wallMs()) : undefined
   }
 
   /** True while this manager knows a leader, and that leader is not itself without a majority. */
   get isLed(): boolean {
-    const { leader, leading, quorum } = this.#world.status()
+    const { leader, leading, quorum } = this.#deps.status()
     return leader !== undefined && (!leading || 2 * quorum.reachable > quorum.voters)
   }
 
@@ -67,7 +67,7 @@ export class ProblemCollector {
   }
 
   get lacksVoter(): boolean {
-    const { all, answering } = this.#world.voters()
+    const { all, answering } = this.#deps.voters()
     return all.some((id) => !answering.has(id))
   }
 
@@ -94,8 +94,8 @@ export class ProblemCollector {
     const problems = this.look()
     const all = listFor(problems, audience)
     const lost = problems.find(({ id }) => id === 'quorum')
-    const asOfMs = lost === undefined ? this.#world.clock.wallMs() : this.#hadLeader ? lost.sinceMs : undefined
-    const { store, load, usage } = this.#world
+    const asOfMs = lost === undefined ? this.#deps.clock.wallMs() : this.#hadLeader ? lost.sinceMs : undefined
+    const { store, load, usage } = this.#deps
     const unchecked =
       audience.seesCluster && !lost
         ? findUnchecked({ view: store.view(), nowMs: store.time.peek(), load }, usage.unreported())
@@ -112,7 +112,7 @@ export class ProblemCollector {
 
   /** A leader judges workers by their sessions. Without one, the failure detector is all that is left. */
   #silence(): (node: Node) => boolean {
-    const { node: self, membership, voters } = this.#world
+    const { node: self, membership, voters } = this.#deps
     const [{ all, answering }, { isLed }] = [voters(), this]
     return ({ id, raftId = 0 }) => {
       if (id === self) return false
@@ -122,7 +122,7 @@ export class ProblemCollector {
   }
 
   #find(): readonly Dated[] {
-    const { clock, store, node: self, load, pendingReason, waitsFor, voters, usage } = this.#world
+    const { clock, store, node: self, load, pendingReason, waitsFor, voters, usage } = this.#deps
     const [view, nowMs, wallMs, isSilent] = [store.view(), store.time.peek(), clock.wallMs(), this.#silence()]
     const { all } = voters()
     // A link outlives a frozen peer for a while, so the count of links is too high.
@@ -138,9 +138,9 @@ export class ProblemCollector {
       leaderlessSinceMs: this.isLed ? undefined : (this.#leaderlessSinceMs ?? wallMs),
       isSilent,
       snapshotTo: ({ raftId }) =>
-        this.#world.snapshotTransfers().find(({ peer, direction }) => peer === raftId && direction === 'out'),
+        this.#deps.snapshotTransfers().find(({ peer, direction }) => peer === raftId && direction === 'out'),
       load,
-      diskError: (id) => this.#world.diskError?.(id),
+      diskError: (id) => this.#deps.diskError?.(id),
       waitsFor: (task) => {
         if (task.observed !== 'pending') return waitsFor(task)
         const reason = pendingReason(task)
@@ -149,16 +149,16 @@ export class ProblemCollector {
       requestsOf: (service) => usage.lately(service),
       lastRequestsOf: (service) => usage.lastRequests(service),
       listeningOf: (service) => this.listeners.of(service),
-      workersOf: this.#world.workersOf,
-      hasBlockedWorker: this.#world.hasBlockedWorker,
-      duplicates: this.#world.duplicates?.(),
-      rivals: this.#world.pool.rivals,
-      keepers: this.#world.keepers(),
-      dialOf: (node) => this.#world.survey.book.dialOf(node),
+      workersOf: this.#deps.workersOf,
+      hasBlockedWorker: this.#deps.hasBlockedWorker,
+      duplicates: this.#deps.duplicates?.(),
+      rivals: this.#deps.pool.rivals,
+      keepers: this.#deps.keepers(),
+      dialOf: (node) => this.#deps.survey.book.dialOf(node),
       certificates: this.#certificates(),
       webhookFailure: view.webhook() && this.webhookFailure,
     }
-    const features = this.#world.features()
+    const features = this.#deps.features()
     if (this.#open === undefined || clock.now() - this.#lookedAtMs >= rememberedMs)
       this.#open = new OpenProblems(features.endings)
     this.#lookedAtMs = clock.now()

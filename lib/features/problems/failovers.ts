@@ -1,7 +1,7 @@
 /** Records the elections that no leader asked for. They are events, so the count survives the managers that it is about. */
 
 import { messageOf } from '../../base/errors.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { StoredEvent } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
 import type { View } from '../../protocol/store/view.js'
@@ -13,7 +13,7 @@ const hourMs = 3_600_000
  * A leader that stops in order transfers its leadership, and its successor skips the pre-vote (thesis §3.10). So a winner that
  * went through a pre-vote had lost its leader, unless it has just started.
  */
-export function recordFailovers({ raft, store, node, logger, observeLeader }: FeatureWorld): void {
+export function recordFailovers({ raft, store, node, logger, observeLeader }: FeatureDeps): void {
   let [hadLeader, hasLostLeader] = [false, false]
   raft.observe((event) => {
     if (event.type !== 'role') return

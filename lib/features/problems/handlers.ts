@@ -4,7 +4,7 @@ import { toBytes } from '../../base/bytes.js'
 import { isOneOf, SkeinError } from '../../base/errors.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { webhookId } from '../../model/problem.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
 import type { AskPeerReport, bugReportVerbs } from '../../protocol/contract/insight/bug-report.js'
@@ -19,8 +19,8 @@ const leaderAnswerMs = 3_000
 /** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
 const elections = 3
 
-export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): Handlers<keyof typeof problemVerbs> {
-  const [{ store }, { submit, once }] = [world, world.writer]
+export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemVerbs> {
+  const [{ store }, { submit, once }] = [deps, deps.writer]
   const shown = (): Webhook | null => {
     const [record, spec, failure] = [store.view().webhook(), monitor.spec(), monitor.collector.webhookFailure]
     if (record === undefined) return null
@@ -30,7 +30,7 @@ export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): H
   return {
     'problems.list': async ({ own }, context) => {
       const { principal, namespace, isClusterWide } = context
-      const ofLeader = own ? undefined : await askLeader(world, context)
+      const ofLeader = own ? undefined : await askLeader(deps, context)
       if (ofLeader !== undefined) return ofLeader
       // A worker and its apps live in `default`, but may list the nodes.
       const seesCluster = principal.key?.namespace === undefined && (isClusterWide === true || homeOf(principal) !== undefined)
@@ -39,7 +39,7 @@ export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): H
     'webhook.get': async () => shown(),
     'webhook.set': async (spec, context) => {
       const receiver = (monitor.spec()?.url === spec.url && store.view().webhook()?.receiver) || idFrom(context.requestId)
-      await submit([{ op: 'webhook.set', receiver, sealed: world.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
+      await submit([{ op: 'webhook.set', receiver, sealed: deps.sealSecret(webhookId, toBytes(JSON.stringify(spec))) }], context)
       return shown() ?? Promise.reject(noWebhook())
     },
     'webhook.remove': (_, context) => once(context, () => submit([{ op: 'webhook.remove' }], context)),
@@ -54,7 +54,7 @@ export function problemHandlers(world: FeatureWorld, monitor: ProblemMonitor): H
   }
 }
 
-export function reportHandlers({ store, node }: FeatureWorld, ask: AskPeerReport): Handlers<keyof typeof bugReportVerbs> {
+export function reportHandlers({ store, node }: FeatureDeps, ask: AskPeerReport): Handlers<keyof typeof bugReportVerbs> {
   return {
     'nodes.report': async ({ ref }) => {
       const { id, address } = ref === undefined ? { id: node, address: '' } : findNode(store.view(), ref)
@@ -64,10 +64,10 @@ export function reportHandlers({ store, node }: FeatureWorld, ask: AskPeerReport
 }
 
 /** Only the leader knows why tasks wait. Undefined if this manager has to answer. */
-async function askLeader(world: FeatureWorld, context: CallContext): Promise<ProblemList | undefined> {
-  const { clock, node, leaderNode } = world
+async function askLeader(deps: FeatureDeps, context: CallContext): Promise<ProblemList | undefined> {
+  const { clock, node, leaderNode } = deps
   const { requestId, principal, namespace, isClusterWide, signal } = context
-  const endMs = clock.now() + Math.min(context.deadlineMs / 2, elections * world.electionMs)
+  const endMs = clock.now() + Math.min(context.deadlineMs / 2, elections * deps.electionMs)
   for (;;) {
     const leader = leaderNode()
     if (leader === node) return undefined
@@ -80,14 +80,14 @@ async function askLeader(world: FeatureWorld, context: CallContext): Promise<Pro
         namespace: isClusterWide ? allNamespaces : namespace,
         ...(signal && { signal }),
       }
-      if (leader !== undefined) return await world.forward(leader, 'problems.list', { own: true }, head)
+      if (leader !== undefined) return await deps.forward(leader, 'problems.list', { own: true }, head)
     } catch (error) {
       if (isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_ABORTED'])) throw error
       if (leaderNode() === leader) return undefined
     }
-    const { voters, reachable } = world.status().quorum
-    if (2 * reachable <= voters || clock.now() >= endMs || signal?.aborted || world.isStopped()) return undefined
-    await world.leaderChange(endMs - clock.now(), signal)
+    const { voters, reachable } = deps.status().quorum
+    if (2 * reachable <= voters || clock.now() >= endMs || signal?.aborted || deps.isStopped()) return undefined
+    await deps.leaderChange(endMs - clock.now(), signal)
   }
 }
 

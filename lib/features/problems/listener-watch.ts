@@ -12,7 +12,7 @@ import { routedIn } from '../../protocol/store/nouns/service/port-wait.js'
 import type { View } from '../../protocol/store/view.js'
 import type { UsageWatch } from '../usage/usage-watch.js'
 
-export interface ListenerWorld {
+export interface ListenerDeps {
   readonly clock: Pick<Clock, 'wallMs'>
   readonly store: { view(): View }
   readonly proxies: Pick<Proxies, 'ask'>
@@ -23,18 +23,18 @@ const restMs = { accepted: 15_000, unknown: 5_000, refused: 2_000 }
 const probesMax = { services: 20, tasks: 32 }
 
 export class ListenerWatch {
-  readonly #world: ListenerWorld
+  readonly #deps: ListenerDeps
   readonly #results = new Map<string, Listening>()
   readonly #probing = new Set<string>()
 
-  constructor(world: ListenerWorld) {
-    this.#world = world
+  constructor(deps: ListenerDeps) {
+    this.#deps = deps
   }
 
   /** A served request counts like an accepted probe. */
   of(service: string): Listening {
     const result = this.#results.get(service) ?? { state: 'unknown', atMs: 0 }
-    const last = this.#world.usage.lastRequests(service)
+    const last = this.#deps.usage.lastRequests(service)
     const isServed = last !== undefined && (last.servedSince > 0 || last.isMixed) && last.atMs > result.atMs
     return isServed ? { state: 'accepted', atMs: last.atMs } : result
   }
@@ -45,7 +45,7 @@ export class ListenerWatch {
 
   /** Never rejects. @param problems The ids of the open problems. */
   async step(problems: ReadonlySet<string>): Promise<void> {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const watched = new Set([...view.services()].filter((each) => isWatched(view, each)).map(({ id }) => id))
     for (const id of this.#results.keys()) if (!watched.has(id)) this.#results.delete(id)
     const due = [...view.services()].filter((each) => watched.has(each.id) && this.#isDue(view, each, problems))
@@ -54,7 +54,7 @@ export class ListenerWatch {
   }
 
   #isDue(view: View, { id, specVersion }: Service, problems: ReadonlySet<string>): boolean {
-    const [{ clock, usage }, { state, atMs }] = [this.#world, this.of(id)]
+    const [{ clock, usage }, { state, atMs }] = [this.#deps, this.of(id)]
     if (this.#probing.has(id) || Math.abs(clock.wallMs() - atMs) < restMs[state]) return false
     // MySQL and sshd ban a host for empty connections, so a port without a route is tried only after a failure.
     const hasFailed = state === 'refused' || problems.has(`listener/${id}`) || (usage.lastRequests(id)?.atMs ?? 0) > atMs
@@ -68,7 +68,7 @@ export class ListenerWatch {
     this.#probing.add(id)
     for (const task of tasks.slice(0, probesMax.tasks)) if (!isAccepted()) answers.push(...(await this.#ask(view, task)))
     this.#probing.delete(id)
-    const [before, atMs, why] = [this.of(id), this.#world.clock.wallMs(), answers[0]?.problem]
+    const [before, atMs, why] = [this.of(id), this.#deps.clock.wallMs(), answers[0]?.problem]
     if (isAccepted()) this.#results.set(id, { state: 'accepted', atMs })
     else if (why === undefined || answers.some(({ isUnknown }) => isUnknown)) this.#results.set(id, { state: 'unknown', atMs })
     else this.#results.set(id, { state: 'refused', atMs, why, sinceMs: before.state === 'refused' ? before.sinceMs : atMs })
@@ -77,7 +77,7 @@ export class ListenerWatch {
   async #ask(view: View, task: Task): Promise<readonly NodeAnswer[]> {
     const [node, ports] = [view.node(task.node ?? ''), visitedPorts(view.spec(task.service, task.specVersion))]
     if (node === undefined || node.state === 'down' || isFailing(task)) return []
-    return await Promise.all(ports.map((port) => this.#world.proxies.ask(node, { type: 'probe', task: taskId(task), port })))
+    return await Promise.all(ports.map((port) => this.#deps.proxies.ask(node, { type: 'probe', task: taskId(task), port })))
   }
 }
 

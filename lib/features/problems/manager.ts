@@ -1,25 +1,25 @@
 import { managerFeature } from '../../control/manager/feature.js'
 import type { AskPeerReport } from '../../protocol/contract/insight/bug-report.js'
-import type { CollectorWorld } from './collector.js'
+import type { CollectorDeps } from './collector.js'
 import { recordFailovers } from './failovers.js'
 import { problemHandlers, reportHandlers } from './handlers.js'
 import { ProblemMonitor } from './monitor.js'
 import { coreProblems } from './of-core.js'
 
 /** The list of all features' problems, and its webhook. Every manager looks for problems. */
-export function problemsManager(world: CollectorWorld & { readonly askPeerReport: AskPeerReport }) {
-  const monitor = new ProblemMonitor(world)
+export function problemsManager(deps: CollectorDeps & { readonly askPeerReport: AskPeerReport }) {
+  const monitor = new ProblemMonitor(deps)
   const { collector } = monitor
-  world.observeLeader((leader) => collector.leaderIs(leader))
+  deps.observeLeader((leader) => collector.leaderIs(leader))
   return managerFeature({
-    handlers: { ...problemHandlers(world, monitor), ...reportHandlers(world, world.askPeerReport) },
+    handlers: { ...problemHandlers(deps, monitor), ...reportHandlers(deps, deps.askPeerReport) },
     problems: coreProblems,
     offers: {
       unrecordedSilence: () => collector.unrecordedSilence(),
       openProblem: (id: string) => collector.look().find((each) => each.id === id),
     },
     start() {
-      recordFailovers(world)
+      recordFailovers(deps)
       monitor.start()
     },
     stop: () => monitor.stop(),

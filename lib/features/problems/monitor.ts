@@ -7,7 +7,7 @@ import { systemRandom } from '../../base/system.js'
 import { checkHosts } from '../../control/manager/engines/check-hosts.js'
 import type { AlarmState, WebhookSpec } from '../../protocol/contract/insight/problems.js'
 import { isRehearsal } from '../../protocol/store/nouns/cluster/rebuild.js'
-import { type CollectorWorld, ProblemCollector } from './collector.js'
+import { type CollectorDeps, ProblemCollector } from './collector.js'
 import type { Reporter } from './webhook/reporter.js'
 
 const lookMs = { withWebhook: 1_000, without: 10_000 } as const
@@ -20,7 +20,7 @@ const finishMs = 1_000
 
 export class ProblemMonitor {
   readonly collector: ProblemCollector
-  readonly #world: CollectorWorld
+  readonly #deps: CollectorDeps
   readonly #stopping = new AbortController()
   readonly #ending = new AbortController()
   #sleep = new AbortController()
@@ -28,13 +28,13 @@ export class ProblemMonitor {
   #work: Promise<void> = Promise.resolve()
   #checkAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: CollectorWorld) {
-    this.#world = world
-    this.collector = new ProblemCollector(world)
+  constructor(deps: CollectorDeps) {
+    this.#deps = deps
+    this.collector = new ProblemCollector(deps)
   }
 
   start(): void {
-    const unlisten = this.#world.store.onWrite(['webhook'], () => {
+    const unlisten = this.#deps.store.onWrite(['webhook'], () => {
       this.collector.webhookFailure = undefined
       this.#sleep.abort()
     })
@@ -45,15 +45,15 @@ export class ProblemMonitor {
     this.#stopping.abort()
     this.#sleep.abort()
     const idle = this.#work.then(async () => await (await this.#reporter?.opened)?.idle)
-    if (this.#reporter !== undefined) await settlesWithin(idle, this.#world.clock, finishMs)
+    if (this.#reporter !== undefined) await settlesWithin(idle, this.#deps.clock, finishMs)
     this.#ending.abort()
   }
 
   /** The stored webhook. */
   spec(): WebhookSpec | undefined {
-    const record = this.#world.store.view().webhook()
+    const record = this.#deps.store.view().webhook()
     try {
-      return record && (JSON.parse(Buffer.from(this.#world.openSecret(record)).toString()) as WebhookSpec)
+      return record && (JSON.parse(Buffer.from(this.#deps.openSecret(record)).toString()) as WebhookSpec)
     } catch {
       // Its deliveries fail with that reason, and setting the webhook again mends it.
       return undefined
@@ -72,7 +72,7 @@ export class ProblemMonitor {
   }
 
   async #run(): Promise<void> {
-    const { clock, store, logger, leading } = this.#world
+    const { clock, store, logger, leading } = this.#deps
     for (;;) {
       this.#sleep = new AbortController()
       if (this.#stopping.signal.aborted) return
@@ -95,7 +95,7 @@ export class ProblemMonitor {
 
   /** One host at a time. */
   #checkHostAgain(): void {
-    const { clock, store, logger } = this.#world
+    const { clock, store, logger } = this.#deps
     if (clock.now() < this.#checkAtMs) return
     const view = store.view()
     const due = [...view.hostChecks()].find(({ node, sinceMs, checkedAtMs }) => {
@@ -108,21 +108,21 @@ export class ProblemMonitor {
     const work =
       view.node(due.node) === undefined
         ? store.submit([{ op: 'host.checked', node: due.node, findings: [] }], { by: 'leader' })
-        : checkHosts(this.#world, due.node, head)
+        : checkHosts(this.#deps, due.node, head)
     work.catch((error: unknown) => logger.debug({ error: messageOf(error) }, 'a host could not be checked again'))
   }
 
   #openReporter(): Promise<Reporter> | undefined {
-    const receiver = this.#world.store.view().webhook()?.receiver
+    const receiver = this.#deps.store.view().webhook()?.receiver
     if (receiver !== this.#reporter?.receiver)
       this.#reporter = receiver === undefined ? undefined : { receiver, opened: this.#open(receiver) }
     return this.#reporter?.opened
   }
 
   async #open(receiver: string): Promise<Reporter> {
-    const [{ clock, store, storage, node, cluster, logger, leading, term }, { collector }] = [this.#world, this]
+    const [{ clock, store, storage, node, cluster, logger, leading, term }, { collector }] = [this.#deps, this]
     const { Reporter } = await import('./webhook/reporter.js')
-    const world = {
+    const deps = {
       clock,
       store,
       storage,
@@ -140,11 +140,11 @@ export class ProblemMonitor {
         collector.webhookFailure = failure
       },
     }
-    return await Reporter.open(world, receiver)
+    return await Reporter.open(deps, receiver)
   }
 
   async #alarmsOfOthers(): Promise<ReadonlyMap<string, AlarmState>> {
-    const { store, node: self, forward } = this.#world
+    const { store, node: self, forward } = this.#deps
     const isSilent = this.collector.unrecordedSilence()
     const others = [...store.view().nodes()].filter((node) => node.role === 'manager' && node.id !== self && !isSilent?.(node))
     const head = { requestId: makeId(systemRandom), deadlineMs: askMs, signal: this.#stopping.signal }

@@ -6,7 +6,7 @@ import type { NewJob, QueueJobState } from '../../model/apps/queue.js'
 import { upgradedDetail } from '../../model/legacy-text/errors.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import type { Result } from '../../protocol/contract/control.js'
-import { callClockOf, type HolderWorld } from '../coordination/world.js'
+import { callClockOf, type HolderDeps } from '../coordination/deps.js'
 import { fitting, soon } from './batch.js'
 import type { KeyChanges, Weight } from './input.js'
 
@@ -42,7 +42,7 @@ interface Pending extends Weight {
 }
 
 export class Adder {
-  readonly #world: HolderWorld
+  readonly #deps: HolderDeps
   readonly #queue: string
   /** The latest unsettled call of each kind, by the job's id. */
   readonly #additions = new Map<string, Promise<unknown>>()
@@ -51,8 +51,8 @@ export class Adder {
   #isSending = false
   #knowsReplace = false
 
-  constructor(world: HolderWorld, queue: string) {
-    this.#world = { ...world, clock: callClockOf(world) }
+  constructor(deps: HolderDeps, queue: string) {
+    this.#deps = { ...deps, clock: callClockOf(deps) }
     this.#queue = queue
   }
 
@@ -68,7 +68,7 @@ export class Adder {
   }
 
   #enqueue(addition: Addition, after: Pending['after']): Promise<Added> {
-    const [{ clock }, { items, bytes, isAlone, head }] = [this.#world, addition]
+    const [{ clock }, { items, bytes, isAlone, head }] = [this.#deps, addition]
     return new Promise((resolve, reject) => {
       let unlisten: (() => void) | undefined
       const settle: Pending['settle'] = (outcome) => {
@@ -111,7 +111,7 @@ export class Adder {
   }
 
   async #send(batch: readonly Pending[]): Promise<void> {
-    const { caller, clock, random } = this.#world
+    const { caller, clock, random } = this.#deps
     const commands = commandsOf(batch)
     const entries = commands.map((parts) => {
       const { head, keys } = (parts[0] as Pending).addition

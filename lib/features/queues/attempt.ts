@@ -23,7 +23,7 @@ import type { Job } from './types.js'
 
 export type Ending = Omit<Params<'queues.exchange'>['ends'][number], 'id' | 'turn'>
 
-export interface AttemptWorld {
+export interface AttemptDeps {
   readonly queue: string
   readonly namespace?: string
   readonly clock: Clock
@@ -59,7 +59,7 @@ export class Attempt {
   readonly turn: string
   /** A context of its own, because `AsyncLocalStorage.enterWith` changes the context in which it is called. */
   readonly scope: AsyncResource
-  readonly #world: AttemptWorld
+  readonly #deps: AttemptDeps
   readonly #lease: HeldLease
   readonly #sender: NoteSender
   readonly #ended: (attempt: Attempt, ending: Ending) => void
@@ -76,7 +76,7 @@ export class Attempt {
 
   /** @param ended Called once, and again if the handler succeeds after its lease and its grace have ended. */
   constructor(
-    world: AttemptWorld,
+    deps: AttemptDeps,
     taken: TakenJob,
     turn: string,
     lease: HeldLease,
@@ -85,8 +85,8 @@ export class Attempt {
   ) {
     this.taken = taken
     this.turn = turn
-    this.scope = world.scope.runInAsyncScope(newScope)
-    this.#world = world
+    this.scope = deps.scope.runInAsyncScope(newScope)
+    this.#deps = deps
     this.#lease = lease
     this.#sender = sender
     this.#ended = ended
@@ -112,7 +112,7 @@ export class Attempt {
 
   /** The handler has returned, or waits for the first time. */
   started(): void {
-    this.#world.starter.stopwatches.charge(this.#watch, 'start')
+    this.#deps.starter.stopwatches.charge(this.#watch, 'start')
   }
 
   /** Hands the job back, unless its handler has started. */
@@ -140,7 +140,7 @@ export class Attempt {
     this.withdraw()
     if (this.#phase === 'over' || this.#revokedAs === why) return
     this.#revokedAs = why
-    const [{ queue }, [id, , , group]] = [this.#world, this.taken]
+    const [{ queue }, [id, , , group]] = [this.#deps, this.taken]
     const reason = new SkeinError('ERR_SKEIN_JOB_CANCELLED', `the job was ${why}`, { queue, id })
     this.#abortSignal(reason, 'revoked')
     if (why === 'cancelled' && group === '') this.abort(reason, 'revoked')
@@ -153,7 +153,7 @@ export class Attempt {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const [{ handler, starter, locks, queue, namespace }, [id, data, attempt, group, timeoutMs]] = [this.#world, this.taken]
+    const [{ handler, starter, locks, queue, namespace }, [id, data, attempt, group, timeoutMs]] = [this.#deps, this.taken]
     const mark = locks.mark()
     this.#watch = starter.stopwatches.begin(timeoutMs)
     if (timeoutMs > 0) this.#timeOutAfter(timeoutMs)
@@ -200,13 +200,13 @@ export class Attempt {
 
   #after(delayMs: number, act: () => void): void {
     this.#timers ??= []
-    this.#timers.push(this.#world.clock.after(delayMs, act))
+    this.#timers.push(this.#deps.clock.after(delayMs, act))
   }
 
   #leftMs(): number {
     return this.#watch === undefined
       ? Number.POSITIVE_INFINITY
-      : this.taken[4] - this.#world.starter.stopwatches.elapsedMs(this.#watch)
+      : this.taken[4] - this.#deps.starter.stopwatches.elapsedMs(this.#watch)
   }
 
   #timeOutAfter(delayMs: number): void {
@@ -235,19 +235,19 @@ export class Attempt {
 
   #warnOfHandler(afterMs: number, consequence: string): void {
     const words = `the handler ignores its signal: it still runs ${afterMs} ms after the abort (${messageOf(this.#aborted?.reason)})`
-    this.#world.warn('ignored', this.taken[0], `${words}; ${consequence}`)
+    this.#deps.warn('ignored', this.taken[0], `${words}; ${consequence}`)
   }
 
   #setProgress(value: unknown): void {
     const fault = this.#openNotes()?.setProgress(value)
-    if (fault !== undefined) this.#world.warn('progress', this.taken[0], `dropped its ${fault.words}`)
+    if (fault !== undefined) this.#deps.warn('progress', this.taken[0], `dropped its ${fault.words}`)
   }
 
   #openNotes(): AttemptNotes | undefined {
     if (this.#phase === 'over') return undefined
     // Both came with level 8.
     if (!this.#lease.hasHandBack)
-      return void this.#world.warn(
+      return void this.#deps.warn(
         'level',
         this.taken[0],
         'progress and logs are dropped below feature level 8; see skein level show',
@@ -258,7 +258,7 @@ export class Attempt {
   }
 
   #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
-    const label = `queue ${this.#world.queue}: commit`
+    const label = `queue ${this.#deps.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
       const words = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
       throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over', reason: 'not-applicable' })
@@ -279,7 +279,7 @@ export class Attempt {
     const result = packData(value, 'result', resultBytesMax)
     if (!('words' in result)) return { ...ending, result }
     const error = errorText(result.words)
-    this.#world.warn('completed', this.taken[0], `completed without its ${error}`)
+    this.#deps.warn('completed', this.taken[0], `completed without its ${error}`)
     return { ...ending, error }
   }
 
@@ -296,7 +296,7 @@ export class Attempt {
 
   #end(ending: Ending): void {
     if (this.#phase === 'over' && ending.outcome !== 'completed') return
-    if (this.#phase === 'running') this.#world.starter.stopwatches.end(this.#watch)
+    if (this.#phase === 'running') this.#deps.starter.stopwatches.end(this.#watch)
     this.#phase = 'over'
     if (this.#notes !== undefined) this.#sender.remove(this.#notes)
     if (this.#timers !== undefined) for (const cancel of this.#timers) cancel()

@@ -3,23 +3,23 @@ import { isError, SkeinError } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import { isFailure } from '../../model/apps/queue.js'
-import type { HolderWorld } from '../coordination/world.js'
-import type { Attempt, AttemptWorld, Ending } from './attempt.js'
+import type { HolderDeps } from '../coordination/deps.js'
+import type { Attempt, AttemptDeps, Ending } from './attempt.js'
 import { errorText, stackText } from './error-text.js'
 import type { WorkOptions } from './types.js'
 
-export type FailureWorld = Pick<AttemptWorld, 'queue' | 'warn'> &
-  Pick<HolderWorld, 'caller' | 'random'> &
+export type FailureDeps = Pick<AttemptDeps, 'queue' | 'warn'> &
+  Pick<HolderDeps, 'caller' | 'random'> &
   Pick<WorkOptions<never>, 'onFailed'>
 
 const deadlineMs = 5_000
 
 export class Failures {
-  readonly #world: FailureWorld
+  readonly #deps: FailureDeps
   readonly #pending = new Set<Promise<unknown>>()
 
-  constructor(world: FailureWorld) {
-    this.#world = world
+  constructor(deps: FailureDeps) {
+    this.#deps = deps
   }
 
   /** @param lateReport Given if the lease was lost before the cluster answered. Only the job's record then says what counted. */
@@ -27,7 +27,7 @@ export class Failures {
     if (isFailure(ending)) {
       const failuresLeft = ending.outcome === 'final' ? 1 : attempt.taken[5]
       this.#track(lateReport?.then(() => this.#failed(attempt, undefined)) ?? this.#failed(attempt, failuresLeft))
-    } else if (ending.keys !== undefined && this.#world.onFailed !== undefined) this.#track(this.#checkCommit(attempt))
+    } else if (ending.keys !== undefined && this.#deps.onFailed !== undefined) this.#track(this.#checkCommit(attempt))
   }
 
   async settled(): Promise<void> {
@@ -56,14 +56,14 @@ export class Failures {
   }
 
   async #storedError({ taken: [id, , attempt] }: Attempt) {
-    const { caller, random, queue } = this.#world
+    const { caller, random, queue } = this.#deps
     const job = await caller.call('queues.job', { queue, id }, { requestId: makeId(random), deadlineMs }).catch(() => null) // no leader
     const error = job?.errors.findLast((each) => each.attempt === attempt)
     return error && { ...error, isDead: job?.state === 'dead' && job.attempts === attempt }
   }
 
   async #tell({ taken: [id, data, attempt, group], scope }: Attempt, thrown: unknown, isDead: boolean): Promise<void> {
-    const [{ warn, onFailed }, text] = [this.#world, errorText(thrown)]
+    const [{ warn, onFailed }, text] = [this.#deps, errorText(thrown)]
     warn(
       isDead ? 'dead' : 'failed',
       id,

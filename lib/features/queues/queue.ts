@@ -69,7 +69,7 @@ export function createQueue<Data = unknown, Result = unknown>(
   const label = `queue ${nameOf('createQueue', 'name', name)}`
   refuseUnknown(label, defaults, defaultOptions)
   newJobOf(label, undefined, {}, defaults, 'id')
-  const [{ queues }, adder, results] = [cluster, new Adder(holder.world, name), new Results(holder, name)]
+  const [{ queues }, adder, results] = [cluster, new Adder(holder.deps, name), new Results(holder, name)]
   const [addLabel, manyLabel] = [`${label}: add`, `${label}: addMany`]
 
   const result = async (id: string, version: number, o?: ResultOptions): Promise<Result> => {
@@ -85,13 +85,13 @@ export function createQueue<Data = unknown, Result = unknown>(
     if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: words })
     else if (!warned.has(state)) {
       warned.add(state)
-      holder.world.logger.warn({ queue: name, id }, words)
+      holder.deps.logger.warn({ queue: name, id }, words)
     }
   }
   const warnOfFinished = (id: string, onWarning: QueueCall['onWarning']): void => {
     const words = `${label}: schedule ${id} has finished and adds no more jobs; to restart it, call unschedule first, or raise runsMax`
     if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: words })
-    else holder.world.logger.warn({ queue: name, id }, words)
+    else holder.deps.logger.warn({ queue: name, id }, words)
   }
   /** @param replaces One for each job. */
   const send = async (
@@ -158,7 +158,7 @@ export function createQueue<Data = unknown, Result = unknown>(
       return added
     },
   }
-  const { namespace, caller } = holder.world
+  const { namespace, caller } = holder.deps
   /** Waits for a pending add of the same job. */
   const changeJob = async <O>(call: string, id: string, o: O, change: (o: O) => Promise<number>): Promise<boolean> => {
     const copy = copyInput(o)

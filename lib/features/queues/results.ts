@@ -7,9 +7,9 @@ import { whenAborted } from '../../base/async/abort.js'
 import { SkeinError } from '../../base/errors.js'
 import { unpackData } from '../../base/wire/app-data.js'
 import { awaitedIdsMax, type JobEnding } from '../../protocol/contract/apps/queues.js'
+import { callClockOf } from '../coordination/deps.js'
 import { follow } from '../coordination/follow.js'
 import type { Holder } from '../coordination/holder.js'
-import { callClockOf } from '../coordination/world.js'
 import { soon } from './batch.js'
 
 interface Wait {
@@ -58,7 +58,7 @@ export class Results {
       const late = () =>
         new SkeinError('ERR_SKEIN_TIMEOUT', `${label}: not finished within ${timeoutMs} ms`, { what: 'result', timeoutMs })
       undo.push(whenAborted(signal, () => giveUp(aborted())))
-      if (timeoutMs > 0) undo.push(callClockOf(this.#holder.world).after(timeoutMs, () => giveUp(late())))
+      if (timeoutMs > 0) undo.push(callClockOf(this.#holder.deps).after(timeoutMs, () => giveUp(late())))
     }).finally(() => {
       for (const each of undo) each()
     })
@@ -78,7 +78,7 @@ export class Results {
   }
 
   async #follow(waits: readonly Wait[]): Promise<void> {
-    const [{ world, stopped }, queue] = [this.#holder, this.#queue]
+    const [{ deps, stopped }, queue] = [this.#holder, this.#queue]
     const stream: Stream = { waits: new Map(), size: waits.length, over: new AbortController() }
     this.#streams.add(stream)
     for (const wait of waits) {
@@ -92,10 +92,10 @@ export class Results {
     const open = (signal: AbortSignal) => {
       const left = waitsOf(stream)
       const request = { queue, ids: left.map(({ id }) => id), 'versions?': left.map(({ version }) => version) }
-      return world.caller.stream('queues.results', request, signal)
+      return deps.caller.stream('queues.results', request, signal)
     }
     const unlisten = whenAborted(stopped, () => fail(stopped.reason))
-    await follow(world, stream.over.signal, open, (endings) => {
+    await follow(deps, stream.over.signal, open, (endings) => {
       for (const ending of endings) this.#deliver(stream, ending)
     }).catch(fail)
     unlisten()

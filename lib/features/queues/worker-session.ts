@@ -8,10 +8,10 @@ import { marked } from '../../base/wire/known-fields.js'
 import { isFailure, jobsPerCommand } from '../../model/apps/queue.js'
 import type { JobNote, Revocation, TakenJob, WorkerNotice } from '../../protocol/contract/apps/queues.js'
 import type { Params } from '../../protocol/contract/control.js'
+import type { HolderDeps } from '../coordination/deps.js'
 import type { HeldLease } from '../coordination/held-lease.js'
-import type { HolderWorld } from '../coordination/world.js'
 import { NoteSender } from './activity/note-sender.js'
-import { Attempt, type AttemptWorld, type Ending } from './attempt.js'
+import { Attempt, type AttemptDeps, type Ending } from './attempt.js'
 import { fitting } from './batch.js'
 import type { Failures } from './failures.js'
 import { type Weight, weightOfKeys } from './input.js'
@@ -19,7 +19,7 @@ import type { Choice } from './lease-choice.js'
 
 export type End = Params<'queues.exchange'>['ends'][number]
 
-export interface SessionWorld extends AttemptWorld, Pick<HolderWorld, 'random' | 'caller'> {
+export interface WorkerSessionDeps extends AttemptDeps, Pick<HolderDeps, 'random' | 'caller'> {
   readonly worker: string
   readonly concurrency: number
   /** The worker's sessions, which share its slots. Only the newest takes jobs. */
@@ -46,7 +46,7 @@ const mayBlock = marked({ mayBlock: true })
 export class WorkerSession {
   readonly id: string
   readonly lease: HeldLease
-  readonly #world: SessionWorld
+  readonly #deps: WorkerSessionDeps
   readonly #mayBlock: boolean
   readonly #sender: NoteSender
   readonly #running = new Set<Attempt>()
@@ -68,12 +68,12 @@ export class WorkerSession {
   #isRetired = false
   #isClosing = false
 
-  constructor(world: SessionWorld, lease: HeldLease, { mayBlock }: Pick<Choice, 'mayBlock'>) {
-    this.id = `${world.worker}.${makeId(world.random)}`
-    this.#world = world
+  constructor(deps: WorkerSessionDeps, lease: HeldLease, { mayBlock }: Pick<Choice, 'mayBlock'>) {
+    this.id = `${deps.worker}.${makeId(deps.random)}`
+    this.#deps = deps
     this.lease = lease
     this.#mayBlock = mayBlock
-    this.#sender = new NoteSender(world, lease.id)
+    this.#sender = new NoteSender(deps, lease.id)
     this.#unlisten = lease.signal.aborted
       ? () => undefined
       : whenAborted(lease.signal, () => this.abort(lease.signal.reason, 'lease'))
@@ -93,8 +93,8 @@ export class WorkerSession {
   get free(): number {
     if (this.#isRetired || this.lease.signal.aborted) return 0
     let used = 0
-    for (const each of this.#world.sessions) used += each.size - each.#hung.size + (each === this ? 0 : each.#taking)
-    return Math.max(0, this.#world.concurrency - used)
+    for (const each of this.#deps.sessions) used += each.size - each.#hung.size + (each === this ? 0 : each.#taking)
+    return Math.max(0, this.#deps.concurrency - used)
   }
 
   /** Resolves after `retire` or `close`, when every attempt has ended, and is reported or has lost its lease. */
@@ -118,7 +118,7 @@ export class WorkerSession {
   retire(): void {
     this.#isRetired = true
     if (this.#owesExchange && this.size === 0 && !this.#isExchanging)
-      this.#cancelLastWait = this.#world.clock.after(lastExchangeMs, () => this.size === 0 && this.#done.resolve())
+      this.#cancelLastWait = this.#deps.clock.after(lastExchangeMs, () => this.size === 0 && this.#done.resolve())
     this.#exchangeSoon()
   }
 
@@ -137,7 +137,7 @@ export class WorkerSession {
   #exchangeSoon(): void {
     if (this.#isExchanging) return
     this.#isExchanging = true
-    this.#world.starter.atBreak(() => void this.#exchange())
+    this.#deps.starter.atBreak(() => void this.#exchange())
   }
 
   async #exchange(): Promise<void> {
@@ -146,7 +146,7 @@ export class WorkerSession {
     const ends = reports.map(({ end }) => end)
     const { free } = this
     // The leader does not know that the slots of a retired session pass to its successor.
-    if (this.#isRetired) for (const each of this.#world.sessions) if (!each.#isRetired) each.receive(true)
+    if (this.#isRetired) for (const each of this.#deps.sessions) if (!each.#isRetired) each.receive(true)
     const isOwed = this.#isRetired && this.#owesExchange && this.lease.isLive()
     if (ends.length === 0 && !(this.#isWoken && free > 0) && !isOwed) {
       this.#isExchanging = false
@@ -159,7 +159,7 @@ export class WorkerSession {
     this.#isWoken = false
     this.#owesExchange = false
     this.#taking = take
-    const [{ queue }, turn] = [this.#world, `${this.id}.${this.#turns++}`]
+    const [{ queue }, turn] = [this.#deps, `${this.id}.${this.#turns++}`]
     try {
       const request = { queue, lease: this.lease.id, worker: this.id, turn, ends, take, ...(this.mayBlock && mayBlock) }
       const notes = reports.flatMap(({ note }) => note ?? [])
@@ -170,7 +170,7 @@ export class WorkerSession {
       this.#owesExchange = nextTurn !== undefined && jobs.length < take
       // The leader wakes only a worker whose last exchange left a slot empty.
       this.#isWoken ||= jobs.length === take && take < free
-      for (const { attempt, end } of reports) this.#world.failures.ended(attempt, end)
+      for (const { attempt, end } of reports) this.#deps.failures.ended(attempt, end)
       for (const [at, job] of jobs.entries()) this.#start(job, turn, at < take)
     } catch (error) {
       // Renewals would keep the unreported jobs for ever.
@@ -179,7 +179,7 @@ export class WorkerSession {
       this.#reportLate(reports)
     }
     this.#taking = 0
-    this.#world.starter.atBreak(() => void this.#exchange())
+    this.#deps.starter.atBreak(() => void this.#exchange())
   }
 
   #nextReports(): readonly Report[] {
@@ -187,7 +187,7 @@ export class WorkerSession {
   }
 
   #reportLate(reports: readonly Report[]): void {
-    const [{ reportLate, failures, clock }, ends] = [this.#world, reports.map(({ end }) => end)]
+    const [{ reportLate, failures, clock }, ends] = [this.#deps, reports.map(({ end }) => end)]
     void reportLate(ends.filter(({ outcome }) => outcome === 'completed'))
     // A failure follows the end of the lease, because that decides whether the job is dead. Any outcome ends a reservation.
     const others = ends.filter((end) => (this.mayBlock ? end.outcome !== 'completed' : isFailure(end)))
@@ -197,11 +197,11 @@ export class WorkerSession {
 
   /** @param hasSlot An early take may bring more jobs than a retired session has asked for. */
   #start(job: TakenJob, turn: string, hasSlot: boolean): void {
-    const attempt = new Attempt(this.#world, job, turn, this.lease, this.#sender, this.#ended)
+    const attempt = new Attempt(this.#deps, job, turn, this.lease, this.#sender, this.#ended)
     this.#running.add(attempt)
     this.#checkRevoked(attempt)
     if (this.#isClosing || !hasSlot || job[5] === 0) attempt.withdraw()
-    else this.#world.starter.add({ attempt, roundTrip: this.#roundTrip })
+    else this.#deps.starter.add({ attempt, roundTrip: this.#roundTrip })
   }
 
   #checkRevoked(attempt: Attempt): void {
@@ -232,7 +232,7 @@ export class WorkerSession {
   }
 
   readonly #roundTrip = (): Promise<unknown> => {
-    const { caller, clock, random, queue } = this.#world
+    const { caller, clock, random, queue } = this.#deps
     const ask = async () => await caller.call('queues.get', { queue }, { requestId: makeId(random), deadlineMs: roundTripMs })
     return settlesWithin(ask(), clock, roundTripMs)
   }

@@ -15,14 +15,14 @@ import type { HeldLease } from '../coordination/held-lease.js'
 import type { Holder } from '../coordination/holder.js'
 import { reportLateSuccess } from '../coordination/late-success.js'
 import type { LeaseTerms } from '../coordination/lease-pool.js'
-import { type AttemptWorld, graceMs, newScope } from './attempt.js'
-import { Failures, type FailureWorld } from './failures.js'
+import { type AttemptDeps, graceMs, newScope } from './attempt.js'
+import { type FailureDeps, Failures } from './failures.js'
 import { type Choice, LeaseChoice } from './lease-choice.js'
 import { starterOf } from './starter.js'
 import type { Job } from './types.js'
-import { type End, type SessionWorld, WorkerSession } from './worker-session.js'
+import { type End, WorkerSession, type WorkerSessionDeps } from './worker-session.js'
 
-export interface WorkerTerms extends Pick<AttemptWorld, 'queue' | 'handler'>, Pick<FailureWorld, 'onFailed'> {
+export interface WorkerTerms extends Pick<AttemptDeps, 'queue' | 'handler'>, Pick<FailureDeps, 'onFailed'> {
   readonly concurrency: number
   readonly lease: LeaseTerms
   readonly stopMs: number
@@ -43,7 +43,7 @@ export class Worker {
   readonly #stopping = new AbortController()
   readonly #gracefulStop: GracefulStop
   readonly #choice: LeaseChoice
-  readonly #world: SessionWorld
+  readonly #deps: WorkerSessionDeps
   /** By kind: the last warning, and how many were left out since. */
   readonly #warned = new Map<string, { readonly atMs: number; leftOut: number }>()
   readonly #sessions = new Set<WorkerSession>()
@@ -54,24 +54,24 @@ export class Worker {
   constructor(holder: Holder, terms: WorkerTerms) {
     this.#holder = holder
     this.#terms = terms
-    this.#gracefulStop = new GracefulStop(holder.world.clock)
-    this.#choice = new LeaseChoice(terms.lease, { hasThread: holder.world.openLease !== undefined })
+    this.#gracefulStop = new GracefulStop(holder.deps.clock)
+    this.#choice = new LeaseChoice(terms.lease, { hasThread: holder.deps.openLease !== undefined })
     const { queue, handler, onFailed, concurrency } = terms
     const { run } = this.handlers
-    const world = {
-      ...holder.world,
+    const deps = {
+      ...holder.deps,
       locks: holder.locks,
       queue,
       handler: (job: Job<never>) => run(() => refuseGenerator('the handler', handler(job))),
       onFailed: onFailed && ((...args: Parameters<typeof onFailed>) => run(() => onFailed(...args))),
       concurrency,
-      worker: makeId(holder.world.random),
+      worker: makeId(holder.deps.random),
       sessions: this.#sessions,
       scope: newScope(),
-      starter: starterOf(holder.world.clock),
+      starter: starterOf(holder.deps.clock),
       warn: this.#warn.bind(this),
     }
-    this.#world = { ...world, failures: new Failures(world), reportLate: this.#reportLate.bind(this) }
+    this.#deps = { ...deps, failures: new Failures(deps), reportLate: this.#reportLate.bind(this) }
   }
 
   /** @throws {SkeinError} ERR_SKEIN_STOPPED */
@@ -89,7 +89,7 @@ export class Worker {
 
   /** Never rejects. Of several calls, the one whose time ends first aborts the jobs. */
   async stop(withinMs: number): Promise<void> {
-    const { clock, worker } = this.#world
+    const { clock, worker } = this.#deps
     this.#stopping.abort()
     for (const session of this.#sessions) void session.close()
     const running = [...this.#sessions].flatMap(({ size, lease }) => (size === 0 ? [] : { lease, work: worker }))
@@ -100,9 +100,9 @@ export class Worker {
   }
 
   async #run(): Promise<void> {
-    const [{ world, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
+    const [{ deps, lease: leaseOf }, { signal }] = [this.#holder, this.#stopping]
     for (let failures = 0; !signal.aborted; ) {
-      const choice = this.#choice.next(world.clock.now())
+      const choice = this.#choice.next(deps.clock.now())
       try {
         const lease = await abortable(leaseOf(choice.terms, this.#isUsing), signal, 'lease')
         // Otherwise this worker would take the jobs again that it has just completed.
@@ -112,28 +112,28 @@ export class Worker {
       } catch (error) {
         if (signal.aborted) return
         const isPassing = retryClassOf(error) !== undefined
-        if (!isPassing && choice.terms !== this.#terms.lease) this.#choice.refused(world.clock.now())
+        if (!isPassing && choice.terms !== this.#terms.lease) this.#choice.refused(deps.clock.now())
         else if (!isPassing) this.#warn('refused', undefined, `the worker gets no jobs, and keeps trying: ${messageOf(error)}`)
-        await pause(world.clock, backoffMs(failures++, { firstMs: 100, maxMs: isPassing ? 1_000 : 30_000 }, world.random), signal)
+        await pause(deps.clock, backoffMs(failures++, { firstMs: 100, maxMs: isPassing ? 1_000 : 30_000 }, deps.random), signal)
       }
     }
   }
 
   async #reportLate(ends: readonly End[], after = Promise.resolve()): Promise<void> {
     if (ends.length === 0) return
-    const [{ world, stopped }, { queue }, earlier] = [this.#holder, this.#terms, this.#lateReports]
-    const report = after.then(() => reportLateSuccess(world, 'queues.endLate', { queue, ends }, stopped))
+    const [{ deps, stopped }, { queue }, earlier] = [this.#holder, this.#terms, this.#lateReports]
+    const report = after.then(() => reportLateSuccess(deps, 'queues.endLate', { queue, ends }, stopped))
     this.#lateReports = report.then(() => earlier)
     await report
   }
 
   async #finishReports(): Promise<void> {
-    await Promise.all([settlesWithin(this.#lateReports, this.#world.clock, farewellMs), this.#world.failures.settled()])
+    await Promise.all([settlesWithin(this.#lateReports, this.#deps.clock, farewellMs), this.#deps.failures.settled()])
   }
 
   /** Resolves when the worker needs another lease, or when this one has ended or the worker stops, and its attempts are over. */
   async #serve(lease: HeldLease, choice: Choice): Promise<void> {
-    const [{ clock }, session, retired] = [this.#world, new WorkerSession(this.#world, lease, choice), deferred()]
+    const [{ clock }, session, retired] = [this.#deps, new WorkerSession(this.#deps, lease, choice), deferred()]
     const retire = (): void => {
       session.retire()
       retired.resolve()
@@ -153,13 +153,13 @@ export class Worker {
 
   /** Passes the leader's notices on until the session is done. */
   async #follow(session: WorkerSession, { wasBlocked }: Choice, receive: (notice: WorkerNotice) => void): Promise<void> {
-    const [{ world }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#terms, session, new AbortController()]
+    const [{ deps }, { queue, concurrency }, { lease }, done] = [this.#holder, this.#terms, session, new AbortController()]
     this.#sessions.add(session)
     // A worker that stops follows the leader until its jobs have ended, because they can still be cancelled.
     void session.done.then(() => done.abort())
     if (this.#stopping.signal.aborted) void session.close()
     const unlisten = whenAborted(lease.signal, () => {
-      if (session.size > 0 && lease.overdueMs > blockedMs) this.#choice.blocked(lease.ttlMs, world.clock.now())
+      if (session.size > 0 && lease.overdueMs > blockedMs) this.#choice.blocked(lease.ttlMs, deps.clock.now())
     })
     const request = {
       queue,
@@ -169,7 +169,7 @@ export class Worker {
       ...(wasBlocked && lease.hasHandBack && marked({ wasBlocked })),
     }
     // A cluster below level 6 refuses this, and then takes the worker for idle.
-    if (world.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: world.task }).catch(() => undefined)
+    if (deps.task !== undefined) lease.call('leases.setTask', { lease: lease.id, task: deps.task }).catch(() => undefined)
     try {
       await lease.follow('queues.follow', request, done.signal, receive)
       if (!this.#stopping.signal.aborted && lease.signal.aborted)
@@ -182,7 +182,7 @@ export class Worker {
   }
 
   #warn(kind: string, id: string | undefined, words: string, stack?: string): void {
-    const [{ clock, logger }, { queue }] = [this.#holder.world, this.#terms]
+    const [{ clock, logger }, { queue }] = [this.#holder.deps, this.#terms]
     const last = this.#warned.get(kind)
     // The level stays the same for days, so one warning about it is enough.
     if (last !== undefined && (kind === 'level' || clock.now() < last.atMs + warnEveryMs)) return void last.leftOut++

@@ -1,7 +1,7 @@
 import type { Handlers } from '../../control/manager/api/handlers.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
@@ -19,8 +19,8 @@ import { type Machine, planRebuild } from './placement.js'
 const surveyWithinMs = 50_000
 
 /** The placement of a rebuild's volumes, and rehearsals. */
-export function rebuildManager(world: FeatureWorld) {
-  const { store, writer } = world
+export function rebuildManager(deps: FeatureDeps) {
+  const { store, writer } = deps
   const handlers: Handlers<keyof typeof rebuildVerbs> = {
     'rebuild.status': async () => {
       const view = store.view()
@@ -30,7 +30,7 @@ export function rebuildManager(world: FeatureWorld) {
       return run === undefined ? null : { run, waiting, isRehearsal: isRehearsal(view), ...(warning && { warning }) }
     },
     'rebuild.plan': async ({ archives }) => {
-      const machines = await machinesOf(world)
+      const machines = await machinesOf(deps)
       return planRebuild(store.view(), archives, machines)
     },
     'rebuild.start': ({ service: ref }, context) =>
@@ -42,7 +42,7 @@ export function rebuildManager(world: FeatureWorld) {
   return managerFeature({ handlers, problems: { finders: [findRebuild], endings: { rebuild: () => recovered } } })
 }
 
-async function machinesOf({ store, engines }: FeatureWorld): Promise<ReadonlyMap<string, Machine>> {
+async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<string, Machine>> {
   const sources = [...new Set(lostBindings(store.view()).map(({ name }) => sourceOf(name)))]
   const nodes = sources.length === 0 ? [] : engines.nodes()
   const [looks, surveys] = await Promise.all([

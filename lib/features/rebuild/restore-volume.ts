@@ -1,7 +1,7 @@
 /** Imports one volume of a run. Loaded on first use. */
 
 import { isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { isCalled, namedSourceOf, sourceOf, unscopedData } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -15,12 +15,12 @@ import { archiveOf, importedAs, openSource, passedOverWords } from './open-sourc
 import { restoreFiles } from './restore-files.js'
 
 export async function restoreVolume(
-  world: ClientWorld & { readonly namespace?: string | undefined },
+  deps: ClientDeps & { readonly namespace?: string | undefined },
   name: string,
   source: RunSource,
   o: ImportCall = {},
 ): Promise<VolumeTransfer> {
-  const { cluster, call, clock, namespace: named } = world
+  const { cluster, call, clock, namespace: named } = deps
   const signal = o.signal ?? source.signal
   const namespace = named ?? (await call('access.self', {}, { signal })).key?.namespace ?? defaultNamespace
   const filesIn = ({ files = [] }: Manifest) => files.filter((each) => namespaceOf(each) === namespace)
@@ -43,7 +43,7 @@ export async function restoreVolume(
     openNewestWith(target, opener, wanted),
   )
   const files = filesIn(run.manifest).find(({ path }) => path === name)
-  if (files !== undefined) return await restorePath(world, run, files, { ...o, signal })
+  if (files !== undefined) return await restorePath(deps, run, files, { ...o, signal })
   const { volumes, misplaced = [] } = run.manifest
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
@@ -51,16 +51,16 @@ export async function restoreVolume(
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
-    await restoreAwaited(world, run, each, { ...o, signal })
+    await restoreAwaited(deps, run, each, { ...o, signal })
   const archive = archiveOf(run, holder, signal, warn)
   // The tasks made these links themselves.
   return await cluster.volumes.import(importedAs(volume), archive, { ...o, signal, outsideLinks: true })
 }
 
 /** The project files that the volume's stack waits for. They never keep the volume from being restored. */
-async function restoreAwaited(world: ClientWorld, run: OpenRun, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
+async function restoreAwaited(deps: ClientDeps, run: OpenRun, files: SavedFiles, { to, signal, onWarning }: ImportCall) {
   try {
-    await restoreFiles(world, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
+    await restoreFiles(deps, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
   } catch (error) {
     // The volume may go into a cluster that lacks the stack, or that has no verbs for project files.
     const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
@@ -71,10 +71,10 @@ async function restoreAwaited(world: ClientWorld, run: OpenRun, files: SavedFile
 }
 
 /** No transfer is recorded for project files, so the result only describes what was done. */
-async function restorePath(world: ClientWorld, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
-  const [{ path, archive }, startedAt] = [files, new Date(world.clock.wallMs())]
+async function restorePath(deps: ClientDeps, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
+  const [{ path, archive }, startedAt] = [files, new Date(deps.clock.wallMs())]
   passedOverWords(run).forEach(warnerOf(o, 'backup'))
-  const { node, isWritten } = await restoreFiles(world, run, files, {
+  const { node, isWritten } = await restoreFiles(deps, run, files, {
     to: o.to,
     isNamed: true,
     signal: o.signal,

@@ -2,7 +2,7 @@
 
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import { type ClientWorld, checkLongDeadline } from '../../control/client/calls.js'
+import { type ClientDeps, checkLongDeadline } from '../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { listOf } from '../../model/nodes/host-measures.js'
@@ -37,13 +37,13 @@ interface Step {
   restore(flow: Workflow<RebuildEvent>, run: OpenRun, volume: VolumePlacement): Promise<boolean>
 }
 
-export async function restoreVolumes(world: ClientWorld, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
+export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions): Promise<readonly VolumePlacement[]> {
   const { wait = false, nodes = 1, onProgress, onWarning, deadlineMs, ...source } = o
   const { signal } = source
   refuseNonFlags('rebuild.restoreVolumes', { wait })
   checkLongDeadline('rebuild.restoreVolumes', deadlineMs)
   if (!Number.isInteger(nodes) || nodes < 1) throw invalidOption('nodes', 'expected a whole number from 1', nodes)
-  const flow = new Workflow<RebuildEvent>(world, 'rebuild.restoreVolumes', { signal, onWarning, onProgress: onProgress as never })
+  const flow = new Workflow<RebuildEvent>(deps, 'rebuild.restoreVolumes', { signal, onWarning, onProgress: onProgress as never })
   const endMs = flow.clock.now() + (deadlineMs ?? Number.POSITIVE_INFINITY)
   const rest = async (ms: number): Promise<void> => {
     const leftMs = Math.max(0, endMs - flow.clock.now())

@@ -4,7 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Next } from '../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Next } from '../../control/manager/keepers/keeper.js'
 import { listProblems, type Proxies } from '../../control/manager/proxies.js'
 import { type AcmeOptions, acmeSecretName, isWildcard } from '../../model/traffic/http-route.js'
 import type { Op } from '../../protocol/store/command.js'
@@ -13,13 +13,13 @@ import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import { allRoutes } from '../../protocol/store/nouns/service/http-routes.js'
 import { type ServedRoute, servedRoutes } from '../../protocol/store/nouns/service/served-routes.js'
 import { judgeChallenge } from './acme-challenge.js'
-import { newKey, type OrderWorld, orderCertificate } from './acme-order.js'
+import { newKey, type OrderDeps, orderCertificate } from './acme-order.js'
 import { pauseAfter, retryAfterMs } from './acme-retry.js'
 import { readValidity, renewalMs } from './certificates.js'
 import { challengeRecord, type DnsRecord, runDnsCommand } from './dns-command.js'
 import { OrderBudget } from './order-budget.js'
 
-export interface AcmeWorld extends KeeperWorld {
+export interface AcmeDeps extends ControllerDeps {
   readonly acme?: AcmeOptions | undefined
   /** This manager's id. */
   readonly node: string
@@ -54,7 +54,7 @@ const directoryLabel = 'skein.acme-directory'
 /** Orders and renews certificates, and stores them as secrets. Only the leader runs it, so each name is ordered once. */
 export class AcmeKeeper {
   readonly loop: KeeperLoop
-  readonly #world: AcmeWorld
+  readonly #deps: AcmeDeps
   readonly #failures = new Map<string, Failure>()
   /** The hosts that are due but wait for their namespace's budget, with that namespace. */
   readonly #spentOf = new Map<string, string>()
@@ -65,9 +65,9 @@ export class AcmeKeeper {
   #ordering: string | undefined
   readonly #budget = new OrderBudget()
 
-  constructor(world: AcmeWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: AcmeDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'acme',
       wakeOn: (change) =>
         change.kind === 'cluster' ||
@@ -90,12 +90,12 @@ export class AcmeKeeper {
   /** Orders the host's certificate in the next round, even if it is not due. Returns the reason if that is not possible. */
   renew(host: string): string | undefined {
     if (this.isRenewing(host)) return undefined
-    if (isRehearsal(this.#world.store.view())) return 'ACME is paused during the test restore'
-    const [nowMs, namespace] = [this.#world.clock.wallMs(), this.#hosts().get(host)]
+    if (isRehearsal(this.#deps.store.view())) return 'ACME is paused during the test restore'
+    const [nowMs, namespace] = [this.#deps.clock.wallMs(), this.#hosts().get(host)]
     const { notBeforeMs = 0 } = this.#failures.get(host) ?? {}
     if (notBeforeMs > nowMs) return `the certificate authority accepts no orders before ${new Date(notBeforeMs).toISOString()}`
     if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaWords(namespace)
-    const lack = lackOf(this.#world.acme, host)
+    const lack = lackOf(this.#deps.acme, host)
     if (lack !== undefined) return lack
     this.#asked.add(host)
     this.loop.wake()
@@ -103,7 +103,7 @@ export class AcmeKeeper {
   }
 
   async #round(): Promise<Next> {
-    const { clock, store } = this.#world
+    const { clock, store } = this.#deps
     if (isRehearsal(store.view())) return undefined
     await this.loop.submit(this.#interimEnds())
     const hosts = this.#hosts()
@@ -129,7 +129,7 @@ export class AcmeKeeper {
 
   /** Browsers reject a staging authority's certificate, which would stay for two months. */
   #warnOfOtherAuthority(host: string): void {
-    const { store, acme, clock, logger } = this.#world
+    const { store, acme, clock, logger } = this.#deps
     if (acme === undefined || this.#checked.has(host)) return
     this.#checked.add(host)
     const issuer = store.view().secretByName(acmeSecretName(host))?.labels[directoryLabel]
@@ -143,18 +143,18 @@ export class AcmeKeeper {
   /** A host that returns to ACME may still have a certificate from before, and then needs no order. */
   #interimEnds(): readonly Op[] {
     return [...this.#interimHosts()]
-      .filter((host) => (readValidity(this.#read(host))?.toMs ?? 0) > this.#world.clock.wallMs())
+      .filter((host) => (readValidity(this.#read(host))?.toMs ?? 0) > this.#deps.clock.wallMs())
       .map((host) => ({ op: 'routes.certified', host }))
   }
 
   #interimHosts(): ReadonlySet<string> {
-    const services = [...this.#world.store.view().services()]
+    const services = [...this.#deps.store.view().services()]
     return new Set(services.flatMap(({ served }) => served?.certificates?.map(({ host }) => host) ?? []))
   }
 
   /** Returns when the next order can begin, at the latest in an hour, and notes which hosts wait for a budget. */
   #planNext(): number {
-    const nowMs = this.#world.clock.wallMs()
+    const nowMs = this.#deps.clock.wallMs()
     let nextMs = nowMs + hourMs
     this.#spentOf.clear()
     for (const [host, namespace] of this.#hosts()) {
@@ -167,13 +167,13 @@ export class AcmeKeeper {
   }
 
   #allowedMs(namespace: string | undefined): number {
-    const limit = quotaOf(this.#world.store.view(), namespace, 'acmeOrders')
+    const limit = quotaOf(this.#deps.store.view(), namespace, 'acmeOrders')
     return namespace === undefined || limit === undefined ? 0 : this.#budget.nextMs(namespace, limit)
   }
 
   /** Each with its namespace, which is undefined for `default`. */
   #hosts(): ReadonlyMap<string, string | undefined> {
-    const routes = allRoutes(this.#world.store.view()).filter(({ tls }) => tls === 'acme')
+    const routes = allRoutes(this.#deps.store.view()).filter(({ tls }) => tls === 'acme')
     return new Map(routes.map(({ host, service }) => [host, service.namespace]))
   }
 
@@ -186,12 +186,12 @@ export class AcmeKeeper {
   }
 
   #versionsOf(host: string): string {
-    const routes = allRoutes(this.#world.store.view()).filter((route) => route.host === host && route.tls === 'acme')
+    const routes = allRoutes(this.#deps.store.view()).filter((route) => route.host === host && route.tls === 'acme')
     return routes.map(({ service }) => `${service.id} ${service.specVersion}`).join()
   }
 
   async #renew(host: string): Promise<void> {
-    const { clock, logger, acme } = this.#world
+    const { clock, logger, acme } = this.#deps
     const { dnsTimeoutMs = dnsDefaults.timeoutMs, dnsWaitMs = dnsDefaults.waitMs } = acme ?? {}
     const limitMs = orderMs + (isWildcard(host) ? dnsTimeoutMs + dnsWaitMs : 0)
     const overdue = new AbortController()
@@ -215,14 +215,14 @@ export class AcmeKeeper {
       this.#failures.set(host, { count, why, retryAtMs, notBeforeMs, versions })
       if (this.loop.signal.aborted) return
       logger.warn({ host, retryAt: new Date(retryAtMs).toISOString(), error: why }, 'could not get a certificate')
-      this.#world.failed()
+      this.#deps.failed()
     } finally {
       cancel()
     }
   }
 
-  async #order(host: string, signal: AbortSignal, limited: OrderWorld['limited']): Promise<string> {
-    const { acme, clock, proxies } = this.#world
+  async #order(host: string, signal: AbortSignal, limited: OrderDeps['limited']): Promise<string> {
+    const { acme, clock, proxies } = this.#deps
     const lack = lackOf(acme, host)
     if (acme === undefined || lack !== undefined) throw new Error(lack)
     const stored = this.#read(acme.directory)
@@ -235,7 +235,7 @@ export class AcmeKeeper {
       if (isWildcard(host)) return await this.#addRecord(challengeRecord(host, answer), signal)
       for (let round = 1; ; round++, await wait()) {
         const answers = await proxies.askAll({ type: 'challenge', host, token, answer })
-        const verdict = judgeChallenge(answers, this.#world.node, round)
+        const verdict = judgeChallenge(answers, this.#deps.node, round)
         if (verdict === 'published') return
         if (verdict === 'failed') throw new Error(`no node can answer the challenge: ${listProblems(answers)}`)
       }
@@ -246,13 +246,13 @@ export class AcmeKeeper {
   async #addRecord(record: DnsRecord, signal: AbortSignal): Promise<void> {
     await this.#write(recordSubject, `${record.name} ${record.value}`)
     await this.#runDnsCommand('present', record, signal)
-    await pause(this.#world.clock, this.#world.acme?.dnsWaitMs ?? dnsDefaults.waitMs, signal)
+    await pause(this.#deps.clock, this.#deps.acme?.dnsWaitMs ?? dnsDefaults.waitMs, signal)
     signal.throwIfAborted()
   }
 
   /** A leader that stops leaves the record to the next leader, whose order may need the same value. */
   async #removeRecord(): Promise<void> {
-    const { store, acme, logger } = this.#world
+    const { store, acme, logger } = this.#deps
     const { signal } = this.loop
     const secret = store.view().secretByName(acmeSecretName(recordSubject))
     if (secret === undefined || acme?.dnsCommand === undefined) return
@@ -268,19 +268,19 @@ export class AcmeKeeper {
   }
 
   #runDnsCommand(action: 'present' | 'cleanup', record: DnsRecord, signal: AbortSignal): Promise<void> {
-    const { acme, clock, logger } = this.#world
+    const { acme, clock, logger } = this.#deps
     const { dnsCommand: command = [], dnsTimeoutMs: timeoutMs = dnsDefaults.timeoutMs } = acme ?? {}
     return runDnsCommand(action, record, { command, timeoutMs, clock, logger, signal })
   }
 
   #read(subject: string): string | undefined {
-    const secret = this.#world.store.view().secretByName(acmeSecretName(subject))
-    const value = secret && this.#world.open(secret.id)
+    const secret = this.#deps.store.view().secretByName(acmeSecretName(subject))
+    const value = secret && this.#deps.open(secret.id)
     return value && new TextDecoder().decode(value)
   }
 
   async #write(subject: string, pem: string): Promise<void> {
-    const { store, random, seal, acme } = this.#world
+    const { store, random, seal, acme } = this.#deps
     const [id, name, labels] = [makeId(random), acmeSecretName(subject), { [directoryLabel]: acme?.directory ?? '' }]
     const old = store.view().secretByName(name)
     const routes: readonly ServedRoute[] = [...allRoutes(store.view()), ...servedRoutes(store.view())]

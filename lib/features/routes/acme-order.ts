@@ -3,7 +3,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import type { Client, Order } from 'acme-client'
 import { type AcmeOptions, isWildcard } from '../../model/traffic/http-route.js'
 
-export interface OrderWorld extends AcmeOptions {
+export interface OrderDeps extends AcmeOptions {
   /** PEM. */
   readonly accountKey: string
   readonly signal: AbortSignal
@@ -20,11 +20,11 @@ export function newKey(): string {
 }
 
 /** Returns the chain and its key as PEM. */
-export async function orderCertificate(host: string, world: OrderWorld): Promise<string> {
+export async function orderCertificate(host: string, deps: OrderDeps): Promise<string> {
   const acme = await load()
-  const { origin } = new URL(world.directory)
+  const { origin } = new URL(deps.directory)
   // The library would repeat failed requests on timers that cannot be cancelled. The keeper repeats the whole order instead.
-  const settings = { signal: world.signal, retryAttempt: Number.POSITIVE_INFINITY }
+  const settings = { signal: deps.signal, retryAttempt: Number.POSITIVE_INFINITY }
   const { request, response } = acme.axios.interceptors
   let limit: Error | undefined
   const hook = request.use((config) => {
@@ -33,32 +33,32 @@ export async function orderCertificate(host: string, world: OrderWorld): Promise
     return Object.assign(config, settings)
   })
   const listener = response.use((answer) => {
-    if (answer.config.signal === world.signal && (answer.status === 429 || answer.status === 503)) {
-      world.limited(answer.headers['retry-after'])
+    if (answer.config.signal === deps.signal && (answer.status === 429 || answer.status === 503)) {
+      deps.limited(answer.headers['retry-after'])
       const detail: unknown = answer.data?.detail
       limit = new Error(`the authority responded with status ${answer.status}${typeof detail === 'string' ? `: ${detail}` : ''}`)
     }
     return answer
   })
   try {
-    return await placeOrder(acme, host, world)
+    return await placeOrder(acme, host, deps)
   } catch (cause) {
     if (limit !== undefined) throw limit
     if (!(cause instanceof TypeError)) throw cause
     // acme-client 5 fails like this when no response arrives.
-    throw new Error(`${world.directory} cannot be reached, or its TLS certificate is not trusted`, { cause })
+    throw new Error(`${deps.directory} cannot be reached, or its TLS certificate is not trusted`, { cause })
   } finally {
     request.eject(hook)
     response.eject(listener)
   }
 }
 
-async function placeOrder(acme: typeof import('acme-client'), host: string, world: OrderWorld): Promise<string> {
-  const { directory: directoryUrl, accountKey, externalAccount: external } = world
+async function placeOrder(acme: typeof import('acme-client'), host: string, deps: OrderDeps): Promise<string> {
+  const { directory: directoryUrl, accountKey, externalAccount: external } = deps
   const binding = external && { externalAccountBinding: { kid: external.keyId, hmacKey: external.hmacKey } }
   const client = new acme.Client({ directoryUrl, accountKey, ...binding })
   const wanted = isWildcard(host) ? 'dns-01' : 'http-01'
-  const account = { termsOfServiceAgreed: true, ...(world.email && { contact: [`mailto:${world.email}`] }) }
+  const account = { termsOfServiceAgreed: true, ...(deps.email && { contact: [`mailto:${deps.email}`] }) }
   // For a known key the library would send an update of the account, and an authority may refuse an empty update.
   await client.createAccount({ onlyReturnExisting: true }).catch(() => client.createAccount(account))
   const order = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] })
@@ -66,12 +66,12 @@ async function placeOrder(acme: typeof import('acme-client'), host: string, worl
     if (status === 'valid') continue
     const challenge = challenges.find(({ type }) => type === wanted)
     if (challenge === undefined) throw new Error(`the authority offers no ${wanted} challenge`)
-    await world.publish(challenge.token, await client.getChallengeKeyAuthorization(challenge))
+    await deps.publish(challenge.token, await client.getChallengeKeyAuthorization(challenge))
     await client.completeChallenge(challenge)
   }
   const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKey())
-  await client.finalizeOrder(await reached('ready', client, order, world), request)
-  return `${await client.getCertificate(await reached('valid', client, order, world))}\n${String(key)}`
+  await client.finalizeOrder(await reached('ready', client, order, deps), request)
+  return `${await client.getCertificate(await reached('valid', client, order, deps))}\n${String(key)}`
 }
 
 async function load(): Promise<typeof import('acme-client')> {
@@ -84,8 +84,8 @@ async function load(): Promise<typeof import('acme-client')> {
 }
 
 /** The library's own polling cannot be cancelled, and would keep a stopped peer's process alive. */
-async function reached(status: Order['status'], client: Client, order: Order, world: OrderWorld): Promise<Order> {
-  for (; ; await world.pause()) {
+async function reached(status: Order['status'], client: Client, order: Order, deps: OrderDeps): Promise<Order> {
+  for (; ; await deps.pause()) {
     const latest = await client.getOrder(order)
     if (latest.status === status) return latest
     if (latest.status !== 'invalid') continue

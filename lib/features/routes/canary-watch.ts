@@ -1,5 +1,5 @@
 import { abortable } from '../../base/async/abort.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from '../../control/manager/keepers/keeper.js'
 import type { Proxies } from '../../control/manager/proxies.js'
 import type { Traffic } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
@@ -15,8 +15,8 @@ import { trafficFault } from '../../model/tasks/canary-traffic.js'
 import { isUnderWay } from '../../model/tasks/rollout.js'
 import type { Store } from '../../protocol/store/store.js'
 
-interface CanaryWatchWorld extends KeeperWorld {
-  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
+interface CanaryWatchDeps extends ControllerDeps {
+  readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'askAll'>
   /** Called after each round whose counts may end a canary. */
   replan(): void
@@ -34,13 +34,13 @@ const roundMs = 1_000
 /** Collects the proxies' counts of requests while any service has a canary. The planner judges them. */
 export class CanaryWatch {
   readonly loop: KeeperLoop
-  readonly #world: CanaryWatchWorld
+  readonly #deps: CanaryWatchDeps
   /** By service id. */
   #counted = new Map<string, Counted>()
 
-  constructor(world: CanaryWatchWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: CanaryWatchDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'canaries',
       wakeOn: (change) => change.kind === 'service' && change.type === 'set' && isCounted(change.object),
       round: (round) => this.#round(round),
@@ -54,13 +54,13 @@ export class CanaryWatch {
   async #round({ view, signal }: Round): Promise<Next> {
     const services = [...view.services()].filter(isCounted)
     this.#counted = services.length === 0 ? new Map() : await abortable(this.#count(services), signal, 'canaries')
-    if (services.some((service) => isDecisive(service, this.trafficOf(service.id)))) this.#world.replan()
+    if (services.some((service) => isDecisive(service, this.trafficOf(service.id)))) this.#deps.replan()
     return services.length === 0 ? undefined : { restMs: roundMs }
   }
 
   /** A node that does not answer keeps its last counts. */
   async #count(services: readonly Service[]): Promise<Map<string, Counted>> {
-    const { store, proxies } = this.#world
+    const { store, proxies } = this.#deps
     const askedAtMs = store.time.now()
     const answers = (await proxies.askAll({ type: 'canaries' })).map(({ node, canaries = [] }) => ({
       node,

@@ -2,22 +2,22 @@
 
 import { X509Certificate } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import { sees } from '../../model/tenants/namespace.js'
 import { plainHost } from '../../model/traffic/http-route.js'
 import type { Certificate, certificateVerbs } from '../../protocol/contract/routes.js'
 import type { AcmeKeeper } from './acme-keeper.js'
-import { certificateWorld, renewalMs } from './certificates.js'
+import { certificateDeps, renewalMs } from './certificates.js'
 import { judgeRouteCertificates } from './route-certificates.js'
 
 export function certificateHandlers(
-  world: ControlWorld,
+  deps: ControlDeps,
   acmeKeeper: () => AcmeKeeper | undefined,
 ): Handlers<keyof typeof certificateVerbs> {
   const list = (context: CallContext): readonly Certificate[] => {
     const keeper = acmeKeeper()
-    return judgeRouteCertificates(certificateWorld(world), (host) => keeper?.failureOf(host))
+    return judgeRouteCertificates(certificateDeps(deps), (host) => keeper?.failureOf(host))
       .filter((each) => sees(context, each))
       .map(({ changesAtMs: _, pem, ...each }) => ({
         ...each,
@@ -29,7 +29,7 @@ export function certificateHandlers(
   return {
     'certificates.list': async (_params, context) => ({
       items: list(context),
-      version: world.store.view().version,
+      version: deps.store.view().version,
       stale: false,
     }),
     'certificates.renew': async ({ host: given }, context) => {

@@ -12,23 +12,23 @@ import type { Sealed } from '../../protocol/store/backup-rule.js'
 import { pemOf } from '../../protocol/store/nouns/service/http-routes.js'
 import type { View } from '../../protocol/store/view.js'
 
-export interface CertificateWorld {
+export interface CertificateDeps {
   readonly view: View
   readonly wallMs: number
   open(secret: string): Uint8Array | undefined
 }
 
-export function certificateWorld(world: {
+export function certificateDeps(deps: {
   readonly store: { view(): View }
   readonly clock: Clock
   openSecret(secret: Sealed): Uint8Array
-}): CertificateWorld {
-  const view = world.store.view()
+}): CertificateDeps {
+  const view = deps.store.view()
   const open = (id: string): Uint8Array | undefined => {
     const secret = view.secret(id)
-    return secret && world.openSecret(secret)
+    return secret && deps.openSecret(secret)
   }
-  return { view, wallMs: world.clock.wallMs(), open }
+  return { view, wallMs: deps.clock.wallMs(), open }
 }
 
 /** Why the PEM text cannot serve the host, as the rest of a sentence about the certificate. */
@@ -80,7 +80,7 @@ export function renewalMs(pem = ''): number {
  * @throws {SkeinError} ERR_SKEIN_INVALID_SPEC
  */
 export function refuseBadCertificates(
-  { view, wallMs, open }: CertificateWorld,
+  { view, wallMs, open }: CertificateDeps,
   service: string,
   spec: ServiceSpec,
   namespace: string,

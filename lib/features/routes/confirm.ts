@@ -1,7 +1,7 @@
 /** Waits until the proxies serve the routes that the leader has sent them. No request reaches a task, and no certificate is awaited. */
 
 import { pause, settlesWithin } from '../../base/pause.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { isRetired } from '../../control/manager/problem-answer.js'
 import { listProblems, type NodeAnswer } from '../../control/manager/proxies.js'
 import { engineDriverOf } from '../../model/nodes/driver-status.js'
@@ -9,8 +9,8 @@ import type { Node } from '../../model/nodes/node.js'
 import { hasNodeReason } from '../../model/nodes/node-status.js'
 import { routesDigest } from '../../model/traffic/routes-digest.js'
 
-export type ConfirmWorld = Pick<ControlWorld, 'clock' | 'catalogEntry'> & {
-  readonly proxies: Pick<ControlWorld['proxies'], 'ask'>
+export type ConfirmDeps = Pick<ControlDeps, 'clock' | 'catalogEntry'> & {
+  readonly proxies: Pick<ControlDeps['proxies'], 'ask'>
   node(id: string): Node | undefined
 }
 
@@ -19,7 +19,7 @@ const retry = { firstMs: 25, maxMs: 400 }
 
 /** Resolves with the problems of the nodes that have not confirmed in time. Empty if there are none. */
 export async function confirmRoutes(
-  world: ConfirmWorld,
+  deps: ConfirmDeps,
   nodes: readonly Node[],
   { services, withinMs }: { readonly services: readonly string[]; readonly withinMs: number },
 ): Promise<string> {
@@ -27,20 +27,20 @@ export async function confirmRoutes(
   const over = new AbortController()
   const confirm = async (id: string): Promise<void> => {
     for (let pauseMs = retry.firstMs; !over.signal.aborted; pauseMs = Math.min(2 * pauseMs, retry.maxMs)) {
-      const node = world.node(id)
+      const node = deps.node(id)
       if (node === undefined || !canConfirm(node)) break
       // Another deploy may change the routes meanwhile, and no proxy would ever confirm the old ones.
-      const wanted = services.map((service) => ({ id: service, digest: routesDigest(world.catalogEntry(service)) }))
-      const answer = await world.proxies.ask(node, { type: 'routes', services: wanted })
+      const wanted = services.map((service) => ({ id: service, digest: routesDigest(deps.catalogEntry(service)) }))
+      const answer = await deps.proxies.ask(node, { type: 'routes', services: wanted })
       if (answer.problem === undefined) break
       open.set(id, answer)
-      await pause(world.clock, pauseMs, over.signal)
+      await pause(deps.clock, pauseMs, over.signal)
     }
     open.delete(id)
   }
   try {
     const confirmed = Promise.all([...open.keys()].map(confirm))
-    if (await settlesWithin(confirmed, world.clock, withinMs)) await confirmed
+    if (await settlesWithin(confirmed, deps.clock, withinMs)) await confirmed
     return listProblems([...open.values()])
   } finally {
     over.abort()

@@ -10,7 +10,7 @@ export interface DnsRecord {
   readonly value: string
 }
 
-export interface DnsCommandWorld {
+export interface DnsCommandDeps {
   readonly command: readonly string[]
   readonly timeoutMs: number
   readonly clock: Clock
@@ -26,8 +26,8 @@ export function challengeRecord(wildcard: string, value: string): DnsRecord {
 }
 
 /** Tenants read the error, and the command's output may hold the provider's token. So the output goes only to the log. */
-export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRecord, world: DnsCommandWorld): Promise<void> {
-  const { command, timeoutMs, clock, logger, signal } = world
+export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRecord, deps: DnsCommandDeps): Promise<void> {
+  const { command, timeoutMs, clock, logger, signal } = deps
   signal.throwIfAborted()
   const [program = '', ...args] = command
   const { SKEIN_JOIN: _join, SKEIN_PASSPHRASE: _passphrase, SKEIN_ACME_EAB_HMAC_KEY: _key, ...env } = process.env

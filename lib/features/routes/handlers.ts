@@ -1,28 +1,28 @@
 /** The verbs that ask the nodes' proxies. They write nothing to the log. */
 
 import { SkeinError } from '../../base/errors.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { taskHandlers } from '../../control/manager/api/tasks.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import { isReachable } from '../../model/traffic/port.js'
 import { targetOf } from '../../model/traffic/url-target.js'
 import type { routeVerbs } from '../../protocol/contract/routes.js'
 import { findService } from '../../protocol/store/index.js'
 import { within } from '../../protocol/store/within.js'
-import { certificateWorld } from './certificates.js'
+import { certificateDeps } from './certificates.js'
 import { confirmRoutes, mayServeWithoutPeer } from './confirm.js'
 
 export function routeHandlers(
-  world: ControlWorld,
+  deps: ControlDeps,
   acmeFailure: (host: string) => string | undefined,
 ): Handlers<keyof typeof routeVerbs> {
-  const { store, proxies } = world
+  const { store, proxies } = deps
   const errorsOf = (service: string): string | undefined => {
-    const problem = world.features().offers.openProblem(`route/${service}`)
+    const problem = deps.features().offers.openProblem(`route/${service}`)
     return problem && `${problem.unknown ? 'last known: ' : ''}${problem.detail || problem.title}`
   }
-  const tasks = taskHandlers(world)
+  const tasks = taskHandlers(deps)
   return {
     'routes.hold': async ({ ref, forMs }, context) => {
       const { id, spec, specVersion } = findService(within(store.view(), context), ref)
@@ -37,10 +37,10 @@ export function routeHandlers(
     'routes.confirm': async ({ services, withinMs }, context) => {
       const view = store.view()
       // A service that was removed meanwhile has no routes to confirm.
-      const routed = services.filter((id) => within(view, context).service(id) !== undefined && world.catalogEntry(id)?.routes)
+      const routed = services.filter((id) => within(view, context).service(id) !== undefined && deps.catalogEntry(id)?.routes)
       const nodes = routed.length === 0 ? [] : [...view.nodes()]
       const node = (id: string) => store.view().node(id)
-      const problems = await confirmRoutes({ ...world, node }, nodes, { services: routed, withinMs })
+      const problems = await confirmRoutes({ ...deps, node }, nodes, { services: routed, withinMs })
       const withoutPeer = [...view.nodes()].filter(mayServeWithoutPeer).map(({ name }) => name)
       return { problems, ...(withoutPeer.length > 0 && { withoutPeer }) }
     },
@@ -51,12 +51,12 @@ export function routeHandlers(
       const explain = async (task: Task): Promise<string> => (await tasks['tasks.why']({ ref: taskId(task) }, context)).text
       const steps = await walkUrl(
         {
-          ...certificateWorld(world),
+          ...certificateDeps(deps),
           visibility: context,
           proxies,
-          isUndiallable: (node) => world.survey.book.isUndiallable(node),
-          load: (node) => world.load(node),
-          hasLeader: world.leaderNode() !== undefined,
+          isUndiallable: (node) => deps.survey.book.isUndiallable(node),
+          load: (node) => deps.load(node),
+          hasLeader: deps.leaderNode() !== undefined,
           acmeFailure,
           explain,
           errorsOf,

@@ -1,30 +1,30 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import { type FeatureWorld, termSlot } from '../../control/manager/feature-list.js'
+import { type FeatureDeps, termSlot } from '../../control/manager/feature-list.js'
 import type { KeeperLoop } from '../../control/manager/keepers/keeper.js'
-import { AcmeKeeper, type AcmeWorld } from './acme-keeper.js'
+import { type AcmeDeps, AcmeKeeper } from './acme-keeper.js'
 import { CanaryWatch } from './canary-watch.js'
 import { certificateHandlers } from './certificate-handlers.js'
 import { certificateWatch } from './certificate-watch.js'
-import { certificateWorld, refuseBadCertificates } from './certificates.js'
+import { certificateDeps, refuseBadCertificates } from './certificates.js'
 import { routeHandlers } from './handlers.js'
 import { routeProblems } from './problems.js'
 import { judgeRouteCertificates } from './route-certificates.js'
 import { refuseBadUsers } from './users.js'
 
 /** HTTP routes: their certificates, their users, and the requests of canaries. */
-export function routesManager(world: FeatureWorld & Pick<AcmeWorld, 'acme'>) {
-  const canaries = termSlot<CanaryWatch>(world)
-  const watch = termSlot<KeeperLoop>(world)
-  const acme = termSlot<AcmeKeeper>(world)
+export function routesManager(deps: FeatureDeps & Pick<AcmeDeps, 'acme'>) {
+  const canaries = termSlot<CanaryWatch>(deps)
+  const watch = termSlot<KeeperLoop>(deps)
+  const acme = termSlot<AcmeKeeper>(deps)
   const failureOf = (host: string) => acme.peek()?.failureOf(host)
-  const judgeCertificates = () => judgeRouteCertificates({ ...certificateWorld(world), open: world.readSecret }, failureOf)
-  const secrets = { seal: world.sealSecret, open: world.readSecret }
+  const judgeCertificates = () => judgeRouteCertificates({ ...certificateDeps(deps), open: deps.readSecret }, failureOf)
+  const secrets = { seal: deps.sealSecret, open: deps.readSecret }
   return managerFeature({
-    handlers: { ...routeHandlers(world, failureOf), ...certificateHandlers(world, acme.peek) },
+    handlers: { ...routeHandlers(deps, failureOf), ...certificateHandlers(deps, acme.peek) },
     keepers: [
-      ({ replan }) => canaries.hold(new CanaryWatch({ ...world, replan })).loop,
-      () => watch.hold(certificateWatch(world, judgeCertificates)),
-      () => acme.hold(new AcmeKeeper({ ...world, ...secrets, failed: () => watch.peek()?.wake() })).loop,
+      ({ replan }) => canaries.hold(new CanaryWatch({ ...deps, replan })).loop,
+      () => watch.hold(certificateWatch(deps, judgeCertificates)),
+      () => acme.hold(new AcmeKeeper({ ...deps, ...secrets, failed: () => watch.peek()?.wake() })).loop,
     ],
     problems: routeProblems,
     offers: {
@@ -34,8 +34,8 @@ export function routesManager(world: FeatureWorld & Pick<AcmeWorld, 'acme'>) {
     },
     checkSpec({ service, spec, context }) {
       if (spec.routes === undefined) return
-      refuseBadCertificates(certificateWorld(world), service, spec, context.namespace)
-      refuseBadUsers(certificateWorld(world), spec.routes, context.namespace)
+      refuseBadCertificates(certificateDeps(deps), service, spec, context.namespace)
+      refuseBadUsers(certificateDeps(deps), spec.routes, context.namespace)
     },
   })
 }

@@ -3,7 +3,7 @@
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import { allRoutes, pemOf } from '../../protocol/store/nouns/service/http-routes.js'
-import { type CertificateWorld, readValidity, type Validity } from './certificates.js'
+import { type CertificateDeps, readValidity, type Validity } from './certificates.js'
 
 /** Somebody has to renew a certificate from a secret, which may take days. */
 const secretWarningMs = 14 * 86_400_000
@@ -17,7 +17,7 @@ export interface Judged extends RouteCertificate {
 
 /** One for each host and source. @param failureOf Why the last ACME order for a host failed. */
 export function judgeRouteCertificates(
-  { view, open, wallMs }: CertificateWorld,
+  { view, open, wallMs }: CertificateDeps,
   failureOf: (host: string) => string | undefined,
 ): readonly Judged[] {
   const judged = new Map<string, Judged>()

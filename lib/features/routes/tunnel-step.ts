@@ -9,7 +9,7 @@ import { isLagging, type Load, overloadRemedy } from '../../model/nodes/overload
 import type { TaskPort } from '../../model/traffic/port.js'
 import type { PathStep } from '../../protocol/contract/routes.js'
 
-export interface TunnelWorld {
+export interface TunnelDeps {
   readonly proxies: Pick<Proxies, 'ask'>
   /** True if a dial of the node has failed. */
   isUndiallable(node: string): boolean
@@ -21,7 +21,7 @@ const nodesMax = 4
 
 /** Empty if every connection passes. @param tasks Those that accept a connection from their own node. */
 export async function tunnelSteps(
-  { proxies, isUndiallable, load }: TunnelWorld,
+  { proxies, isUndiallable, load }: TunnelDeps,
   entries: readonly Node[],
   tasks: readonly { readonly task: string; readonly node: Node }[],
   port: TaskPort,

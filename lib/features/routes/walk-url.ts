@@ -20,12 +20,12 @@ import { allRoutes, type OwnedRoute } from '../../protocol/store/nouns/service/h
 import { type ServedRoute, servedPemOf, servedRoutes, servedSpecOf } from '../../protocol/store/nouns/service/served-routes.js'
 import type { View } from '../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../protocol/store/within.js'
-import { type CertificateWorld, certificateFault, validityOf } from './certificates.js'
+import { type CertificateDeps, certificateFault, validityOf } from './certificates.js'
 import { isAt, judgeName } from './name-step.js'
 import { optionSteps } from './option-steps.js'
-import { type TunnelWorld, tunnelSteps } from './tunnel-step.js'
+import { type TunnelDeps, tunnelSteps } from './tunnel-step.js'
 
-export interface WalkWorld extends CertificateWorld, TunnelWorld {
+export interface WalkDeps extends CertificateDeps, TunnelDeps {
   /** Routes, ports and services that the caller may not see count as missing. */
   readonly visibility: Visibility
   readonly proxies: Pick<Proxies, 'ask' | 'askAll'>
@@ -48,8 +48,8 @@ function found(step: PathStep['step'], state: PathStep['state'], what: string | 
   return typeof what === 'string' ? { step, state, text: what } : { step, state, text: legacyPathStepText(what), reason: what }
 }
 
-export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
-  const { view, proxies, visibility } = world
+export async function walkUrl(deps: WalkDeps, target: UrlTarget, addresses: readonly string[]): Promise<readonly PathStep[]> {
+  const { view, proxies, visibility } = deps
   const served = servedRoutes(view)
   const [seen, routes] = [within(view, visibility), served.filter(({ service }) => sees(visibility, service))]
   const { scheme, host, port, path } = target
@@ -61,7 +61,7 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
     return [
       found('name', 'ok', `${host} names service ${inner.service.spec.name}, for tasks and apps only`),
       ...(await walkTasks(
-        world,
+        deps,
         inner,
         [...view.nodes()].filter(({ state }) => state === 'ready'),
       )),
@@ -76,9 +76,9 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
   const steps = [judgeName(host, addresses, reached), markUnknown(judgeListeners(port, doors), doors)]
   if (published !== undefined) {
     steps.push(found('route', 'ok', { code: 'published-port', port, service: published.service.spec.name }))
-    return [...steps, ...(await walkTasks(world, published, published.port.mode === 'host' ? [] : entries))]
+    return [...steps, ...(await walkTasks(deps, published, published.port.mode === 'host' ? [] : entries))]
   }
-  const pending = pendingRoute(world, target)
+  const pending = pendingRoute(deps, target)
   if (route === undefined)
     return [
       ...steps,
@@ -103,14 +103,14 @@ export async function walkUrl(world: WalkWorld, target: UrlTarget, addresses: re
       `${route.host}${route.path} goes to service ${service.spec.name}${isRedirected ? ', after a redirect to HTTPS' : ''}${pending ? `; ${pending}` : ''}`,
     ),
   )
-  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(world, host, whole.ofHost(host)))
+  if (scheme === 'https' || isRedirected) steps.push(judgeCertificate(deps, host, whole.ofHost(host)))
   steps.push(...optionSteps(view, route))
   if (route.redirectTo !== undefined && route.redirectTo !== host) return steps
-  return [...steps, ...(await walkTasks(world, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]
+  return [...steps, ...(await walkTasks(deps, { service, port: portsOf(view, service)[portIndex] as TaskPort }, entries))]
 }
 
 /** Says which service will take the request once it is ready. */
-function pendingRoute({ view, visibility }: WalkWorld, { host, path }: UrlTarget): string | undefined {
+function pendingRoute({ view, visibility }: WalkDeps, { host, path }: UrlTarget): string | undefined {
   const waits = (route: OwnedRoute): boolean =>
     route.service.served?.waiting?.some(({ address }) => address === routeKey(route)) === true
   const routes = allRoutes(view).filter(({ service }) => sees(visibility, service))
@@ -159,7 +159,7 @@ function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRou
 }
 
 function judgeCertificate(
-  { view, open, wallMs, acmeFailure, visibility }: WalkWorld,
+  { view, open, wallMs, acmeFailure, visibility }: WalkDeps,
   host: string,
   routes: readonly ServedRoute[],
 ): PathStep {
@@ -187,8 +187,8 @@ function judgeCertificate(
 }
 
 /** @param entries The nodes that take the request. */
-async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: readonly Node[]): Promise<readonly PathStep[]> {
-  const { view, proxies, explain, hasLeader } = world
+async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: readonly Node[]): Promise<readonly PathStep[]> {
+  const { view, proxies, explain, hasLeader } = deps
   const { name } = service.spec
   if (service.stopped)
     return [found('healthy task', 'broken', `service ${name} is stopped; start it with skein service start ${name}`)]
@@ -216,14 +216,14 @@ async function walkTasks(world: WalkWorld, { service, port }: Backend, entries: 
   const accepting = healthy.filter((_, at) => answers[at]?.problem === undefined)
   // After a wait for a silent node, a third round of questions would miss the call's deadline.
   const asked = answers.some(({ isUnknown }) => isUnknown) ? [] : entries
-  const errors = accepting.length === 0 ? undefined : world.errorsOf(service.id)
+  const errors = accepting.length === 0 ? undefined : deps.errorsOf(service.id)
   const has = `service ${service.spec.name} has ${healthy.length}`
   return [
     unready === undefined
       ? found('healthy task', 'ok', has)
       : found('healthy task', 'warning', `${has}, and ${alsoUnready.length + 1} not ready: ${await explain(unready)}`),
     markUnknown(judgeProbes(answers), answers),
-    ...(await tunnelSteps(world, asked, accepting, port)),
+    ...(await tunnelSteps(deps, asked, accepting, port)),
     ...(errors === undefined ? [] : [found('answer', 'warning', `${errors}; see skein status`)]),
   ]
 }

@@ -1,6 +1,6 @@
 /** The public `stacks`. */
 
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { iterableRun } from '../../control/client/jobs.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { moveStack } from './move.js'
@@ -16,29 +16,29 @@ export function loadDeploys(): NonNullable<typeof deploys> {
   return deploys
 }
 
-export function stacksClient(world: ClientWorld): Pick<Cluster, 'stacks'> {
+export function stacksClient(deps: ClientDeps): Pick<Cluster, 'stacks'> {
   return {
     stacks: {
-      deploy: async (source, o) => await (await loadDeploys()).deployStack(world, source, o),
-      plan: async (source, o) => await (await loadDeploys()).planStack(world, source, o),
-      pull: async (source, o) => await (await loadDeploys()).pullStack(world, source, o),
-      build: async (source, o) => await (await loadDeploys()).buildStack(world, source, o),
-      follow: async (name, o) => await (await loadDeploys()).followStack(world, name, o),
-      history: releasesOver(world).history,
-      rollback: async (name, o) => await (await loadDeploys()).rollBackStack(world, name, o),
-      planRollback: async (name, o) => await (await loadDeploys()).planRollback(world, name, o),
-      stop: async (name, o) => await (await import('./stop.js')).stopStack(world, name, o),
-      start: async (name, o) => await (await import('./stop.js')).startStack(world, name, o),
-      restart: async (name, o) => await (await import('./stop.js')).restartStack(world, name, o),
-      move: (name, node, o) => moveStack(world, name, node, o),
+      deploy: async (source, o) => await (await loadDeploys()).deployStack(deps, source, o),
+      plan: async (source, o) => await (await loadDeploys()).planStack(deps, source, o),
+      pull: async (source, o) => await (await loadDeploys()).pullStack(deps, source, o),
+      build: async (source, o) => await (await loadDeploys()).buildStack(deps, source, o),
+      follow: async (name, o) => await (await loadDeploys()).followStack(deps, name, o),
+      history: releasesOver(deps).history,
+      rollback: async (name, o) => await (await loadDeploys()).rollBackStack(deps, name, o),
+      planRollback: async (name, o) => await (await loadDeploys()).planRollback(deps, name, o),
+      stop: async (name, o) => await (await import('./stop.js')).stopStack(deps, name, o),
+      start: async (name, o) => await (await import('./stop.js')).startStack(deps, name, o),
+      restart: async (name, o) => await (await import('./stop.js')).restartStack(deps, name, o),
+      move: (name, node, o) => moveStack(deps, name, node, o),
       async *logs(name, o) {
-        yield* (await import('./logs.js')).stackLogs(world, name, o)
+        yield* (await import('./logs.js')).stackLogs(deps, name, o)
       },
       run: (source, service, command, o) =>
-        iterableRun(import('./one-off/run.js').then(({ runFromFiles }) => runFromFiles(world, source, service, command, o))),
-      list: (o) => listStacks(world.cluster, o),
-      get: (name, o) => getStack(world.cluster, name, o),
-      remove: (name, o) => removeStacks(world, name, o),
+        iterableRun(import('./one-off/run.js').then(({ runFromFiles }) => runFromFiles(deps, source, service, command, o))),
+      list: (o) => listStacks(deps.cluster, o),
+      get: (name, o) => getStack(deps.cluster, name, o),
+      remove: (name, o) => removeStacks(deps, name, o),
     },
   }
 }

@@ -3,10 +3,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
 import { forecastOf } from '../../control/manager/api/present/end-state.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import { callerName, type Writer } from '../../control/manager/api/writer.js'
 import { clipped } from '../../model/event.js'
 import { levelOf } from '../../model/level.js'
@@ -42,7 +42,7 @@ import { haveSucceeded, lastVerdictOn, verdictOn, verdictOnFound } from './relea
 /** How often a deploy that waits for another looks again. Most deploys write for less than a second. */
 const claimPollMs = 50
 
-export function releaseHandlers({ store, clock }: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof releaseVerbs> {
+export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof releaseVerbs> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_FOUND */

@@ -7,7 +7,7 @@ import { limited } from '../../base/async/limited.js'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import { retryClassOf } from '../../base/retry.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { preDeployNameOf } from '../../model/spec/one-off.js'
 import { membersNamed } from '../../model/stacks/members.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
@@ -17,7 +17,7 @@ import { invalidOption, refuseUnknown, sharedOptions } from '../../protocol/cont
 import type { StackLogLine, StackLogOptions } from '../../protocol/contract/insight/stack-logs.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 
-type LogWorld = Pick<ClientWorld, 'cluster' | 'clock'>
+type LogDeps = Pick<ClientDeps, 'cluster' | 'clock'>
 
 /** How often a follower looks for new services and new pre-deploy output. */
 const pollMs = 1_000
@@ -25,13 +25,13 @@ const pollMs = 1_000
 const readsAtOnceMax = 4
 const waitingLinesMax = 1_000
 
-export async function* stackLogs(world: LogWorld, stack: string, o: StackLogOptions = {}): AsyncGenerator<StackLogLine, void> {
+export async function* stackLogs(deps: LogDeps, stack: string, o: StackLogOptions = {}): AsyncGenerator<StackLogLine, void> {
   refuseUnknown('stacks.logs', o, ['services', 'follow', 'tail', 'since', 'streams', 'signal'], sharedOptions)
   const { services: refs, ...options } = o
   if (refs !== undefined && !(Array.isArray(refs) && refs.length > 0))
     throw invalidOption('services', 'stacks.logs: services: expected a list with the name of at least one service', undefined)
   const list = async (signal: AbortSignal | undefined): Promise<readonly Service[]> =>
-    (await world.cluster.services.list({ labels: { [stackLabel]: stack } }, { signal })).items
+    (await deps.cluster.services.list({ labels: { [stackLabel]: stack } }, { signal })).items
   const all = await list(o.signal)
   if (all.length === 0)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no stack "${stack}"; skein stack ls lists what there is`, {
@@ -41,16 +41,16 @@ export async function* stackLogs(world: LogWorld, stack: string, o: StackLogOpti
   const known = all.map(({ name }) => name)
   const names = refs && membersNamed(stack, refs, known)
   const chosen = (services: readonly Service[]) => services.filter(({ name }) => names?.includes(name) ?? true)
-  if (o.follow) return yield* follow(world, async (signal) => chosen(await list(signal)), options)
+  if (o.follow) return yield* follow(deps, async (signal) => chosen(await list(signal)), options)
   const inTurn = limited(readsAtOnceMax)
-  const sources = chosen(all).flatMap((service) => [preDeployLines(world, service, options), linesOf(world, service, options)])
+  const sources = chosen(all).flatMap((service) => [preDeployLines(deps, service, options), linesOf(deps, service, options)])
   const lines = (await Promise.all(sources.map((source) => inTurn(() => gathered(source))))).flat()
   yield* lines.filter(({ notice }) => notice === undefined).sort((a, b) => a.at.getTime() - b.at.getTime())
   yield* lines.filter(({ notice }) => notice !== undefined)
 }
 
 async function* follow(
-  world: LogWorld,
+  deps: LogDeps,
   list: (signal: AbortSignal) => Promise<readonly Service[]>,
   options: LogOptions,
 ): AsyncGenerator<StackLogLine, void> {
@@ -66,7 +66,7 @@ async function* follow(
       try {
         const services = await list(signal)
         for (const service of services) {
-          const follower = followers.get(service.id) ?? new Follower(world, { ...options, tail, signal }, lines, fail)
+          const follower = followers.get(service.id) ?? new Follower(deps, { ...options, tail, signal }, lines, fail)
           followers.set(service.id, follower)
           await follower.update(service)
         }
@@ -75,7 +75,7 @@ async function* follow(
       } catch (error) {
         if (followers.size === 0 || retryClassOf(error) === undefined) throw error
       }
-      await pause(world.clock, pollMs, signal)
+      await pause(deps.clock, pollMs, signal)
     }
   }
   void watch()
@@ -95,7 +95,7 @@ const retiredPollsMax = 30
 
 /** Follows one service. Its pre-deploy jobs come and go, so their output is read again whenever there may be more. */
 class Follower {
-  readonly #world: LogWorld
+  readonly #deps: LogDeps
   readonly #options: LogOptions
   readonly #lines: Channel<StackLogLine>
   readonly #fail: (error: unknown) => void
@@ -105,9 +105,9 @@ class Follower {
   #hasJob = false
   #retiredPolls = 0
 
-  constructor(world: LogWorld, options: LogOptions, lines: Channel<StackLogLine>, fail: (error: unknown) => void) {
+  constructor(deps: LogDeps, options: LogOptions, lines: Channel<StackLogLine>, fail: (error: unknown) => void) {
     const { tail, since, signal } = options
-    this.#world = world
+    this.#deps = deps
     this.#options = { ...options, signal: anySignal([this.#retired.signal, ...(signal ? [signal] : [])]) }
     this.#lines = lines
     this.#fail = fail
@@ -128,23 +128,23 @@ class Follower {
   }
 
   async #follow(service: Service): Promise<void> {
-    for await (const line of linesOf(this.#world, service, this.#options)) await this.#lines.push(line)
+    for await (const line of linesOf(this.#deps, service, this.#options)) await this.#lines.push(line)
   }
 
   async #readPreDeploy(service: Service): Promise<void> {
     const hadJob = this.#hasJob
-    const jobs = await this.#world.cluster.services.list({ name: preDeployNameOf(service) }, { signal: this.#options.signal })
+    const jobs = await this.#deps.cluster.services.list({ name: preDeployNameOf(service) }, { signal: this.#options.signal })
     this.#hasJob = jobs.items.length > 0
     if (!hadJob && !this.#hasJob && service.version === this.#version) return
     const { tail, sinceMs } = this.#position.request()
     const options = { ...this.#options, follow: false, tail, since: sinceMs === undefined ? undefined : new Date(sinceMs) }
-    for await (const line of preDeployLines(this.#world, service, options))
+    for await (const line of preDeployLines(this.#deps, service, options))
       if (line.notice === undefined && this.#position.isNew(line)) await this.#lines.push(line)
   }
 }
 
 async function* linesOf(
-  { cluster }: LogWorld,
+  { cluster }: LogDeps,
   { id, name }: Service,
   options: LogOptions,
   ref = id,
@@ -158,9 +158,9 @@ async function* linesOf(
 }
 
 /** The leader finds the job that runs or has failed, or else the last one that succeeded. */
-async function* preDeployLines(world: LogWorld, service: Service, options: LogOptions): AsyncGenerator<StackLogLine> {
+async function* preDeployLines(deps: LogDeps, service: Service, options: LogOptions): AsyncGenerator<StackLogLine> {
   if (service.spec.preDeploy === undefined) return
-  for await (const line of linesOf(world, service, options, preDeployNameOf(service))) yield { ...line, isPreDeploy: true }
+  for await (const line of linesOf(deps, service, options, preDeployNameOf(service))) yield { ...line, isPreDeploy: true }
 }
 
 async function gathered<T>(items: AsyncIterable<T>): Promise<readonly T[]> {

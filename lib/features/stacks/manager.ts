@@ -1,5 +1,5 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { releaseHandlers, restorationOps } from './handlers.js'
 import { memoryHandlers } from './memory-handlers.js'
 import { releaseRunHandlers } from './run/handlers.js'
@@ -9,15 +9,15 @@ import { surveyHandlers } from './survey-handler.js'
 import { verdictKeeper } from './verdict-keeper.js'
 
 /** Records the releases of stacks, and executes those that clients submit. */
-export function stacksManager(world: FeatureWorld) {
+export function stacksManager(deps: FeatureDeps) {
   return managerFeature({
     handlers: {
-      ...releaseHandlers(world, world.writer),
-      ...releaseRunHandlers(world),
-      ...surveyHandlers(world),
-      ...memoryHandlers(world),
+      ...releaseHandlers(deps, deps.writer),
+      ...releaseRunHandlers(deps),
+      ...surveyHandlers(deps),
+      ...memoryHandlers(deps),
     },
-    keepers: [() => releaseKeeper(world), () => verdictKeeper(world), () => takeoverKeeper(world)],
+    keepers: [() => releaseKeeper(deps), () => verdictKeeper(deps), () => takeoverKeeper(deps)],
     offers: { opsAfterWrite: restorationOps },
   })
 }

@@ -2,7 +2,7 @@
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { callerName } from '../../control/manager/api/writer.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { imageText, type KeptService, pinOf } from '../../model/stacks/kept-service.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
@@ -16,7 +16,7 @@ import { anonymousTemplateOf } from '../volumes/slots/choice.js'
 import { lastGoodImagesOf, rejectedImagesOf } from './rejected-images.js'
 import { lastVerdictOn } from './release-verdict.js'
 
-export function memoryHandlers({ store, writer: { submit, once } }: FeatureWorld): Handlers<keyof typeof stackMemoryVerbs> {
+export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps): Handlers<keyof typeof stackMemoryVerbs> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   return {

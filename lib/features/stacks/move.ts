@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { refuseNonFlags } from '../../control/client/workflow.js'
 import { warnerOf } from '../../model/call-warnings.js'
 import { isTerminal } from '../../model/tasks/task.js'
@@ -14,8 +14,8 @@ import { awaitTransfer } from '../volumes/transfers.js'
 const beginWithinMs = 600_000
 const pollMs = 200
 
-export async function moveStack(world: ClientWorld, stack: string, node: string, o: StackMoveOptions = {}): Promise<StackMove> {
-  const { call, clock, cluster } = world
+export async function moveStack(deps: ClientDeps, stack: string, node: string, o: StackMoveOptions = {}): Promise<StackMove> {
+  const { call, clock, cluster } = deps
   const { requestId } = headOf('stacks.move', o, ['force', 'wait', 'onProgress'])
   const { force = false, wait = true, deadlineMs } = o
   refuseNonFlags('stacks.move', { force, wait })
@@ -29,8 +29,8 @@ export async function moveStack(world: ClientWorld, stack: string, node: string,
   move.warnings.forEach(warnerOf(o, 'volume'))
   const first = id === undefined ? undefined : await call('volumes.transfer', { id }, signalOf(o))
   if (!wait) return { ...move, ...(first && { transfer: first }) }
-  const transfer = first && (await awaitTransfer(world, first, { ...rest(), onProgress: o.onProgress }))
-  while (await hasTasksElsewhere(world, begun, o)) {
+  const transfer = first && (await awaitTransfer(deps, first, { ...rest(), onProgress: o.onProgress }))
+  while (await hasTasksElsewhere(deps, begun, o)) {
     const words = `stack ${stack} is still leaving ${move.from}, and continues in the background`
     if (clock.now() >= endMs) throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'move', timeoutMs: deadlineMs ?? 0 })
     await pause(clock, pollMs, o.signal)
@@ -41,7 +41,7 @@ export async function moveStack(world: ClientWorld, stack: string, node: string,
 }
 
 /** Until the leader has noticed the change, a task on the old node would make its service look converged. */
-async function hasTasksElsewhere({ cluster }: ClientWorld, { services, to }: BegunStackMove, o: StackMoveOptions) {
+async function hasTasksElsewhere({ cluster }: ClientDeps, { services, to }: BegunStackMove, o: StackMoveOptions) {
   if (services.length === 0) return false
   const { id: node } = await cluster.nodes.get(to, signalOf(o))
   const lists = await Promise.all(services.map(({ id }) => cluster.tasks.list({ service: id }, signalOf(o))))

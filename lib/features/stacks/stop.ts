@@ -1,6 +1,6 @@
 /** `stacks.stop`, `stacks.start` and `stacks.restart`. */
 
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { type ChangeKind, goalAfter } from '../../control/client/follow/goals.js'
 import { isUnconfirmedStop } from '../../control/client/follow/stop-wait.js'
 import { followAll, throwGravest } from '../../control/client/waiting/goals.js'
@@ -24,8 +24,8 @@ import { requestOf } from './releases.js'
 
 type Options = StackServicesOptions | undefined
 
-export async function stopStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
-  const { flow, wait, read, callFor } = begin(world, 'stacks.stop', stack, o)
+export async function stopStack(deps: ClientDeps, stack: string, o: Options): Promise<StackServicesResult> {
+  const { flow, wait, read, callFor } = begin(deps, 'stacks.stop', stack, o)
   const [changed, done, outcomes] = [[] as string[], new Set<string>(), [] as GoalOutcome[]]
   // The stack is read for each wave, because a release may create services until the first stop cancels it.
   for (;;) {
@@ -51,8 +51,8 @@ export async function stopStack(world: ClientWorld, stack: string, o: Options): 
 }
 
 /** All starts are written at once. The leader lets each service wait for its dependencies. */
-export async function startStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
-  const { flow, wait, read, callFor } = begin(world, 'stacks.start', stack, o)
+export async function startStack(deps: ClientDeps, stack: string, o: Options): Promise<StackServicesResult> {
+  const { flow, wait, read, callFor } = begin(deps, 'stacks.start', stack, o)
   const { all, chosen } = await read()
   const needed = new Set(chosen)
   for (const { spec } of needed) for (const other of all) if (dependenciesOf(spec).includes(other.name)) needed.add(other)
@@ -83,8 +83,8 @@ export async function startStack(world: ClientWorld, stack: string, o: Options):
   return { stack, changed, services: wait ? await awaitServices(flow, written, kindOf) : written }
 }
 
-export async function restartStack(world: ClientWorld, stack: string, o: Options): Promise<StackServicesResult> {
-  const { flow, wait, read, callFor } = begin(world, 'stacks.restart', stack, o)
+export async function restartStack(deps: ClientDeps, stack: string, o: Options): Promise<StackServicesResult> {
+  const { flow, wait, read, callFor } = begin(deps, 'stacks.restart', stack, o)
   const { all, chosen } = await read()
   await warnOfLocalCopies(flow, stack, chosen)
   const isSkipped = ({ name, job }: Service): boolean =>
@@ -101,8 +101,8 @@ export async function restartStack(world: ClientWorld, stack: string, o: Options
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-function begin(world: ClientWorld, method: string, stack: string, o: Options) {
-  const flow = new Workflow<ServiceWaitEvent>(world, method, o, ['services', 'wait'])
+function begin(deps: ClientDeps, method: string, stack: string, o: Options) {
+  const flow = new Workflow<ServiceWaitEvent>(deps, method, o, ['services', 'wait'])
   const { services: refs = [], wait = true } = o ?? {}
   refuseNonFlags(method, { wait })
   if (!Array.isArray(refs) || refs.some((ref) => typeof ref !== 'string'))

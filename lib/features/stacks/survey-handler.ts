@@ -1,7 +1,7 @@
 /** `stacks.survey`. A namespace learns only about the parts of a host that it may use. */
 
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { isPath } from '../../model/data/volume.js'
 import type { Service } from '../../model/spec/service.js'
@@ -15,7 +15,7 @@ import { homeOf, lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume
 import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 
-export function surveyHandlers({ store, engines }: ControlWorld): Handlers<keyof typeof surveyVerbs> {
+export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof typeof surveyVerbs> {
   return {
     'stacks.survey': async (asked, { namespace }) => {
       const isDefault = namespace === defaultNamespace

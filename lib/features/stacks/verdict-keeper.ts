@@ -1,6 +1,6 @@
 /** Stores the success of a release that no client has waited for. A later change of its services then leaves the history alone. */
 
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../control/manager/keepers/keeper.js'
 import { levelOf } from '../../model/level.js'
 import { verdictsLevel } from '../../model/stacks/release.js'
@@ -10,9 +10,9 @@ import { verdictOn } from './release-verdict.js'
 /** A waiting client reports within this time, which saves the command. */
 const gatherMs = 1_000
 
-export function verdictKeeper(world: FeatureWorld): KeeperLoop {
-  const { store } = world
-  return keeper(world, {
+export function verdictKeeper(deps: FeatureDeps): KeeperLoop {
+  const { store } = deps
+  return keeper(deps, {
     name: 'verdicts',
     gatherMs,
     subscribe: (wake) => [store.onWrite(['release', 'service'], () => wake())],

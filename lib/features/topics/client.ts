@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import { SkeinError } from '../../base/errors.js'
 import { packData } from '../../base/wire/app-data.js'
-import type { ClientWorld } from '../../control/client/calls.js'
+import type { ClientDeps } from '../../control/client/calls.js'
 import { messageBytesMax } from '../../model/apps/topic.js'
 import type { SubscribeOptions, Subscription, Topics } from '../../protocol/contract/apps/topics.js'
 import { topicSchema } from '../../protocol/contract/apps/topics.js'
@@ -11,7 +11,7 @@ import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../proto
 import { Receiver } from './receiver.js'
 import { Sender } from './sender.js'
 
-export function topicsClient({ caller, clock, busy = new Set() }: Pick<ClientWorld, 'caller' | 'clock' | 'busy'>): Topics {
+export function topicsClient({ caller, clock, busy = new Set() }: Pick<ClientDeps, 'caller' | 'clock' | 'busy'>): Topics {
   const receiver = new Receiver(caller, clock)
   const sender = new Sender(caller, clock, busy, () => receiver.subscribed())
   return {

@@ -4,8 +4,8 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import { fairCap } from '../../base/fair-cap.js'
 import { scan } from '../../base/wire/scan.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { LabelledBacklog } from '../../model/apps/backlog-pages.js'
 import {
   isLarge,
@@ -25,17 +25,17 @@ import { quotaOf } from '../../protocol/store/nouns/namespace/quotas.js'
 import type { Store } from '../../protocol/store/store.js'
 import type { Backlogs, Handover } from './handover.js'
 
-interface TopicWorld extends Pick<ControlWorld, 'clock' | 'term'> {
+interface TopicDeps extends Pick<ControlDeps, 'clock' | 'term'> {
   readonly store: Pick<Store, 'view' | 'onWrite' | 'onChange'>
 }
 
 export function topicHandlers(
-  world: TopicWorld,
+  deps: TopicDeps,
   relays: Pick<Handover<Relays>, 'ready' | 'page'>,
 ): Handlers<keyof typeof topicVerbs> {
   return {
     'topics.send': async (params, { namespace, deadlineMs }) => {
-      if (params.messages.some(isLarge)) await levelReached(world.store, [largeMessages], world.clock, { deadlineMs })
+      if (params.messages.some(isLarge)) await levelReached(deps.store, [largeMessages], deps.clock, { deadlineMs })
       return (await relays.ready()).send(namespace, params)
     },
     'topics.poll': async (params, { namespace, signal }) =>
@@ -60,22 +60,22 @@ interface RelayLabel {
 
 /** The relays of one term, one for each namespace that has used a topic. */
 export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
-  readonly #world: TopicWorld
+  readonly #deps: TopicDeps
   readonly #term: number
   #ofDefault: TopicRelay | undefined
   readonly #ofTenants = new Map<string, { readonly namespace: NamespaceRef; readonly relay: TopicRelay }>()
   #tenantsBytes = 0
   #unwatch: (() => void) | undefined
 
-  constructor(world: TopicWorld, term: number) {
-    this.#world = world
+  constructor(deps: TopicDeps, term: number) {
+    this.#deps = deps
     this.#term = term
-    world.term().addEventListener('abort', () => this.#wakeAll())
+    deps.term().addEventListener('abort', () => this.#wakeAll())
   }
 
   inherit(backlogs: readonly LabelledBacklog<RelayLabel, RelayedMessage>[]): void {
     for (const { label, backlog } of backlogs) {
-      const [{ namespace }, relay] = [label, new TopicRelay(this.#world.clock, label.term, backlog)]
+      const [{ namespace }, relay] = [label, new TopicRelay(this.#deps.clock, label.term, backlog)]
       if (namespace === undefined) this.#ofDefault = relay
       else {
         this.#ofTenants.set(namespace.name, { namespace, relay })
@@ -92,7 +92,7 @@ export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
 
   send(namespace: string, params: Params<'topics.send'>): null {
     if (namespace === defaultNamespace) return this.#default().send(params)
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const { relay } = this.#of(namespace)
     const before = relay.recent.heldBytes
     // A poll fetches a batch only after this call, so older messages make room, and the batch itself stays whole.
@@ -122,12 +122,12 @@ export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
   }
 
   #default(): TopicRelay {
-    this.#ofDefault ??= new TopicRelay(this.#world.clock, this.#term)
+    this.#ofDefault ??= new TopicRelay(this.#deps.clock, this.#term)
     return this.#ofDefault
   }
 
   #of(name: string) {
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     const { id } = findNamespace(store.view(), name)
     this.#unwatch ??= store.onWrite(['namespace'], () => this.#dropRemoved())
     const known = this.#ofTenants.get(name)
@@ -139,7 +139,7 @@ export class Relays implements Backlogs<RelayLabel, RelayedMessage> {
   }
 
   #isRemoved({ id, name }: NamespaceRef): boolean {
-    return this.#world.store.view().namespace(name)?.id !== id
+    return this.#deps.store.view().namespace(name)?.id !== id
   }
 
   #dropRemoved(): void {

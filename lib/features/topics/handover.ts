@@ -5,7 +5,7 @@
  * This follows Raft directly, because a stopping manager runs no keepers, and may still receive leadership and pass it on.
  */
 import { pause } from '../../base/pause.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { type BacklogPage, fromPages, type LabelledBacklog, toPages } from '../../model/apps/backlog-pages.js'
 import { handoverLevel } from '../../model/apps/topic.js'
 import type { Sized } from '../../model/apps/topic-backlog.js'
@@ -41,21 +41,21 @@ const keepMs = 3_000
 const checkEveryMs = 5
 
 export class Handover<State extends Backlogs> {
-  readonly #world: FeatureWorld
+  readonly #deps: FeatureDeps
   readonly #verb: HandoverVerb
   readonly #create: (term: number) => State
   /** By term. Leadership can return before the successor has fetched everything. */
   readonly #terms = new Map<number, OwnTerm<State>>()
   #predecessor: string | undefined
 
-  constructor(world: FeatureWorld, verb: HandoverVerb, create: (term: number) => State) {
-    this.#world = world
+  constructor(deps: FeatureDeps, verb: HandoverVerb, create: (term: number) => State) {
+    this.#deps = deps
     this.#verb = verb
     this.#create = create
   }
 
   start(): void {
-    const { raft, leaderNode } = this.#world
+    const { raft, leaderNode } = this.#deps
     raft.observe((event) => {
       if (event.type !== 'role') return
       const { role, term } = event
@@ -78,13 +78,13 @@ export class Handover<State extends Backlogs> {
   async ready(): Promise<State> {
     const own = this.#current()
     await own.inherited
-    if (own !== this.#current() || !this.#world.leading()) throw this.#world.notLeader()
+    if (own !== this.#current() || !this.#deps.leading()) throw this.#deps.notLeader()
     return own.state
   }
 
   /** Serves only the very next term. After any other, a third leader may have relayed messages. */
   async page({ term, version, page }: Params<HandoverVerb>): Promise<BacklogPage | null> {
-    const [{ store }, own] = [this.#world, this.#terms.get(term - 1)]
+    const [{ store }, own] = [this.#deps, this.#terms.get(term - 1)]
     if (own === undefined) return null
     await own.inherited
     const isComplete = await this.#until(() => own.cancelExpiry !== undefined && store.appliedIndex >= version)
@@ -97,7 +97,7 @@ export class Handover<State extends Backlogs> {
 
   /** Resolves when no successor needs this manager any more. */
   async finished(): Promise<void> {
-    const { raft, pool } = this.#world
+    const { raft, pool } = this.#deps
     for (const own of this.#terms.values()) {
       if (!this.#hasLevel || raft.status().term === own.term) continue
       await own.inherited
@@ -107,12 +107,12 @@ export class Handover<State extends Backlogs> {
   }
 
   get #hasLevel(): boolean {
-    return levelOf(this.#world.store.view().cluster) >= handoverLevel
+    return levelOf(this.#deps.store.view().cluster) >= handoverLevel
   }
 
   #current(): OwnTerm<State> {
     for (const own of this.#terms.values()) if (own.cancelExpiry === undefined) return own
-    throw this.#world.notLeader()
+    throw this.#deps.notLeader()
   }
 
   #begin(term: number): void {
@@ -124,7 +124,7 @@ export class Handover<State extends Backlogs> {
   }
 
   async #fetch(term: number): Promise<readonly BacklogPage[]> {
-    const { clock, store, forward } = this.#world
+    const { clock, store, forward } = this.#deps
     const [from, version, endMs] = [this.#predecessor, store.appliedIndex, clock.now() + fetchMs]
     const pages: BacklogPage[] = []
     if (from === undefined || !this.#hasLevel) return pages
@@ -139,8 +139,8 @@ export class Handover<State extends Backlogs> {
   }
 
   #retire(own: OwnTerm<State>): void {
-    own.successor ??= this.#world.leaderNode()
-    own.cancelExpiry ??= this.#world.clock.after(keepMs, () => this.#drop(own))
+    own.successor ??= this.#deps.leaderNode()
+    own.cancelExpiry ??= this.#deps.clock.after(keepMs, () => this.#drop(own))
   }
 
   #drop({ term, state, cancelExpiry }: OwnTerm<State>): void {
@@ -150,7 +150,7 @@ export class Handover<State extends Backlogs> {
   }
 
   async #until(holds: () => boolean): Promise<boolean> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     for (const endMs = clock.now() + keepMs; !holds() && clock.now() < endMs; ) await pause(clock, checkEveryMs)
     return holds()
   }

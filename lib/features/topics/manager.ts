@@ -1,13 +1,13 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { Relays, topicHandlers } from './handlers.js'
 import { Handover } from './handover.js'
 
 /** Broadcasts, which the leader relays. */
-export function topicsManager(world: FeatureWorld) {
-  const handover = new Handover(world, 'topics.handover', (term) => new Relays(world, term))
+export function topicsManager(deps: FeatureDeps) {
+  const handover = new Handover(deps, 'topics.handover', (term) => new Relays(deps, term))
   return managerFeature({
-    handlers: topicHandlers(world, handover),
+    handlers: topicHandlers(deps, handover),
     start: () => handover.start(),
     handedOver: () => handover.finished(),
   })

@@ -3,10 +3,10 @@
 import { limited } from '../../base/async/limited.js'
 import { SkeinError } from '../../base/errors.js'
 import { read } from '../../base/wire/decode.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { byName } from '../../control/manager/api/filter.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { reservationsOf } from '../../control/manager/api/present/present.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import { isNodeAway } from '../../control/orchestrator/index.js'
 import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
@@ -22,7 +22,7 @@ import { hostFigures, isProxied, liveFigures, ownerOf, rounded, trafficFigures }
 import { stepMs } from './hour.js'
 import type { HourEntry, UsageWatch } from './usage-watch.js'
 
-type World = Pick<ControlWorld, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
+type Deps = Pick<ControlDeps, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
 type UsageHandlers = Handlers<keyof typeof usageVerbs>
 
 /** A node that takes longer is named as unreported. */
@@ -31,23 +31,23 @@ const nodesAtOnce = 128
 /** The answer travels in one message. */
 const tasksMax = 10_000
 
-export function usageHandlers(world: World): UsageHandlers {
+export function usageHandlers(deps: Deps): UsageHandlers {
   return {
     'usage.get': async (_, context) => ({
-      services: servicesOf(world, context),
-      nodes: nodesOf(world, context),
-      unreported: world.usage
+      services: servicesOf(deps, context),
+      nodes: nodesOf(deps, context),
+      unreported: deps.usage
         .unreported()
         .map(({ name }) => name)
         .sort(),
       stale: false,
     }),
-    'usage.tasks': (filter, context) => tasksOf(world, filter, context),
-    'usage.history': (of, context) => historyOf(world, of, context),
+    'usage.tasks': (filter, context) => tasksOf(deps, filter, context),
+    'usage.history': (of, context) => historyOf(deps, of, context),
   }
 }
 
-function servicesOf({ store, usage }: World, context: CallContext): readonly ServiceUsage[] {
+function servicesOf({ store, usage }: Deps, context: CallContext): readonly ServiceUsage[] {
   const view = store.view()
   const present = (service: Service): ServiceUsage => {
     const sums = usage.of(service.id)
@@ -67,26 +67,26 @@ function servicesOf({ store, usage }: World, context: CallContext): readonly Ser
 }
 
 /** A key of one namespace learns nothing of what the others use. */
-function nodesOf(world: World, { principal }: CallContext): readonly NodeUsage[] {
-  const [view, only] = [world.store.view(), principal.key?.namespace]
+function nodesOf(deps: Deps, { principal }: CallContext): readonly NodeUsage[] {
+  const [view, only] = [deps.store.view(), principal.key?.namespace]
   const counts = (id: string): boolean => only === undefined || namespaceOf(view.service(id) ?? { namespace: '' }) === only
   const sums = new Map<string, UsageRow>()
-  for (const { node, service, row } of world.usage.rows()) if (counts(service)) sums.set(node, addRows(sums.get(node) ?? {}, row))
+  for (const { node, service, row } of deps.usage.rows()) if (counts(service)) sums.set(node, addRows(sums.get(node) ?? {}, row))
   return [...view.nodes()].sort(byName).map((node) => {
     const [sum = {}, resources] = [sums.get(node.id), node.description?.resources]
     return rounded({
       id: node.id,
       name: node.name,
       tasks: reservationsOf(view, node.id, counts).tasks,
-      ...liveFigures(sum, sum.traffic ?? (node.state !== 'down' && world.usage.isReported(node.id) ? noTraffic : undefined)),
-      ...(only === undefined && hostFigures(node, world.load(node.id))),
+      ...liveFigures(sum, sum.traffic ?? (node.state !== 'down' && deps.usage.isReported(node.id) ? noTraffic : undefined)),
+      ...(only === undefined && hostFigures(node, deps.load(node.id))),
       ...(resources && { capacity: { cpus: resources.cpuNanos / 1e9, memoryBytes: resources.memoryBytes } }),
     })
   })
 }
 
-async function tasksOf(world: World, filter: { service?: string; node?: string }, context: CallContext) {
-  const view = world.store.view()
+async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, context: CallContext) {
+  const view = deps.store.view()
   const seen = within(view, context)
   const node = filter.node === undefined ? undefined : findNode(view, filter.node).id
   const service = filter.service === undefined ? undefined : findService(seen, filter.service).id
@@ -98,14 +98,14 @@ async function tasksOf(world: World, filter: { service?: string; node?: string }
     const words = `usage.tasks: ${tasks.length} tasks are more than ${tasksMax}; name a service or a node`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'service' })
   }
-  const unreported = world.usage.unreported().map(({ id }) => id)
+  const unreported = deps.usage.unreported().map(({ id }) => id)
   const items = tasks.map((task) => {
     const record = view.service(task.service)
     const [id, name, on] = [taskId(task), taskName(view, task), task.node ?? '']
     const names = { id, name, ...inNamespace(task.namespace), service: task.service, node: on }
     return { names: { ...names, nodeName: view.node(on)?.name ?? on }, isCounted: record && isProxied(view, record) }
   })
-  const answers = await askNodes(world, new Set(tasks.map((task) => task.service)), items)
+  const answers = await askNodes(deps, new Set(tasks.map((task) => task.service)), items)
   const [own, traffic] = [new Map<string, TaskUsageRow>(), new Map<string, Traffic>()]
   for (const [from, rows] of answers) {
     if (rows === undefined) unreported.push(from)
@@ -121,7 +121,7 @@ async function tasksOf(world: World, filter: { service?: string; node?: string }
   }
   return {
     items: items.map(present).sort(byTaskName),
-    unreported: [...new Set(unreported)].map((id) => world.store.view().node(id)?.name ?? id).sort(),
+    unreported: [...new Set(unreported)].map((id) => deps.store.view().node(id)?.name ?? id).sort(),
     version: view.version,
     stale: false,
   }
@@ -129,7 +129,7 @@ async function tasksOf(world: World, filter: { service?: string; node?: string }
 
 /** Asks the nodes that run the tasks, and those that pass requests to their services. */
 async function askNodes(
-  { usage, store, clock }: World,
+  { usage, store, clock }: Deps,
   services: ReadonlySet<string>,
   tasks: readonly { readonly names: Pick<TaskUsage, 'node' | 'service'> }[],
 ): Promise<readonly (readonly [node: string, rows: readonly TaskUsageRow[] | undefined])[]> {
@@ -151,13 +151,13 @@ function byTaskName(a: TaskUsage, b: TaskUsage): number {
   return compare(a.name, b.name)
 }
 
-async function historyOf(world: World, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
-  const { usage, store } = world
-  const request = { type: 'hour', ...subjectOf(world, of, context) } as const
+async function historyOf(deps: Deps, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
+  const { usage, store } = deps
+  const request = { type: 'hour', ...subjectOf(deps, of, context) } as const
   const [steps, own] = [usage.steps(), usage.hour(request)]
   // This manager may have started within the hour, or was cut off. The other managers are trusted, so their answers have no schema.
   const others = managersOf(store.view()).filter(
-    ({ id }) => own.length < steps.length && id !== world.node && usage.isReported(id),
+    ({ id }) => own.length < steps.length && id !== deps.node && usage.isReported(id),
   )
   const theirs = await Promise.all(
     others.map(({ id }) => usage.ask(id, request, answerMs / 2, (answer) => answer as readonly HourEntry[])),
@@ -166,7 +166,7 @@ async function historyOf(world: World, of: { service?: string; stack?: string; n
   return { stepMs, points: steps.map((step) => ({ at: new Date(step * stepMs), ...figures.get(step) })), stale: false }
 }
 
-function subjectOf({ store }: World, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
+function subjectOf({ store }: Deps, of: { service?: string; stack?: string; node?: string }, context: CallContext) {
   const [seen, { stack }] = [within(store.view(), context), of]
   if (of.service !== undefined) return { services: [findService(seen, of.service).id] }
   if (of.node !== undefined) {

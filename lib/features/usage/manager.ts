@@ -1,16 +1,16 @@
 import { managerFeature } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { usageHandlers } from './handlers.js'
 import { Restarts } from './restarts.js'
 import { type UsageSources, UsageWatch } from './usage-watch.js'
 
 /** The figures of services and nodes. Every manager follows them. */
-export function usageManager(world: FeatureWorld & { readonly usageSources?: UsageSources }) {
-  const { store } = world
-  const usage = new UsageWatch({ ...world, usage: world.usageSources, view: () => store.view() })
+export function usageManager(deps: FeatureDeps & { readonly usageSources?: UsageSources }) {
+  const { store } = deps
+  const usage = new UsageWatch({ ...deps, usage: deps.usageSources, view: () => store.view() })
   const restarts = new Restarts()
   return managerFeature({
-    handlers: usageHandlers({ ...world, usage }),
+    handlers: usageHandlers({ ...deps, usage }),
     offers: { usage, restarts },
     start() {
       // The store drops its listeners when the manager stops.

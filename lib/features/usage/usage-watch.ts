@@ -20,7 +20,7 @@ export interface UsageSources {
   readonly chores: Pick<Clock, 'every'>
 }
 
-export interface UsageWatchWorld {
+export interface UsageWatchDeps {
   readonly clock: Clock
   view(): View
   load(node: string): NodeLoad | undefined
@@ -46,10 +46,10 @@ const unreportedHoldsMs = 100
 const quiet: Figures = { requestsPerSecond: 0, errorsPerSecond: 0 }
 
 export class UsageWatch {
-  readonly #world: UsageWatchWorld
+  readonly #deps: UsageWatchDeps
   readonly #last = new Map<string, LastRequests>()
   readonly #table = new UsageTable((service, traffic, heldMs) =>
-    this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#world.clock.wallMs())),
+    this.#last.set(service, withTraffic(this.#last.get(service), traffic, heldMs / 1_000, this.#deps.clock.wallMs())),
   )
   readonly #services = new SeriesTable(seriesMax.services)
   /** Has the services of `#services`. */
@@ -62,12 +62,12 @@ export class UsageWatch {
   #unreported: { readonly atMs: number; readonly nodes: readonly Node[] } | undefined
   #undo: (() => void)[] = []
 
-  constructor(world: UsageWatchWorld) {
-    this.#world = world
+  constructor(deps: UsageWatchDeps) {
+    this.#deps = deps
   }
 
   start(): void {
-    const { clock, usage } = this.#world
+    const { clock, usage } = this.#deps
     if (usage === undefined) return
     const sawMeter = ({ owner }: { readonly owner: string }): void =>
       this.#table.setMeter(owner, usage.meters.get(owner, ''), clock.now())
@@ -87,7 +87,7 @@ export class UsageWatch {
 
   /** For planners and keepers. The cost follows the number of nodes that have figures of the service. */
   readonly of: UsageOf = (service) => {
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     const rows = this.#table.rowsOf(service, nowMs)
     return {
       traffic: noTraffic,
@@ -100,7 +100,7 @@ export class UsageWatch {
   /** A service's requests and errors in the last complete step and since, so within the last 10 to 20 s. */
   lately(service: string): { readonly requests: number; readonly errors: number } {
     const last = this.#services.get(service)?.get(this.#open.step - 1)
-    const since = this.#table.trafficSoFar(service, this.#world.clock.now())
+    const since = this.#table.trafficSoFar(service, this.#deps.clock.now())
     const count = (rate: 'requestsPerSecond' | 'errorsPerSecond'): number => ((last?.[rate] ?? 0) * stepMs + since[rate]) / 1_000
     return { requests: count('requestsPerSecond'), errors: count('errorsPerSecond') }
   }
@@ -116,16 +116,16 @@ export class UsageWatch {
   }
 
   rows(): readonly FreshRow[] {
-    return this.#table.rows(this.#world.clock.now())
+    return this.#table.rows(this.#deps.clock.now())
   }
 
   isReported(node: string): boolean {
-    return this.#table.isReported(node, this.#world.clock.now())
+    return this.#table.isReported(node, this.#deps.clock.now())
   }
 
   /** The nodes that are not down and have no fresh figures. */
   unreported(): readonly Node[] {
-    const { clock, view } = this.#world
+    const { clock, view } = this.#deps
     const atMs = clock.now()
     if (this.#unreported === undefined || atMs - this.#unreported.atMs >= unreportedHoldsMs) {
       const nodes = [...view().nodes()].filter(({ id, state }) => state !== 'down' && !this.#table.isReported(id, atMs))
@@ -137,7 +137,7 @@ export class UsageWatch {
   /** Resolves with undefined if the node does not answer. */
   async ask<T>(node: string, request: UsageRequest, deadlineMs: number, read: (answer: unknown) => T): Promise<T | undefined> {
     try {
-      return read(await this.#world.usage?.ask(node, request, deadlineMs))
+      return read(await this.#deps.usage?.ask(node, request, deadlineMs))
     } catch {
       return undefined // callers name such a node, or do without it
     }
@@ -151,7 +151,7 @@ export class UsageWatch {
   }
 
   hour({ services, node, removed }: Extract<UsageRequest, { type: 'hour' }>): readonly HourEntry[] {
-    const view = this.#world.view()
+    const view = this.#deps.view()
     const parts = services
       .flatMap((id) => view.service(id) ?? [])
       .map((service) => ({
@@ -175,13 +175,13 @@ export class UsageWatch {
   }
 
   #step(): number {
-    return Math.floor(this.#world.clock.wallMs() / stepMs)
+    return Math.floor(this.#deps.clock.wallMs() / stepMs)
   }
 
   #look(): void {
     const { step, sinceMs } = this.#open
     if (this.#step() === step) return
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     this.#open = { step: this.#step(), sinceMs: nowMs }
     // A manager that was stalled has received nothing meanwhile, and leaves a gap.
     if (nowMs > sinceMs && nowMs - sinceMs < 2 * stepMs) this.#record(step, nowMs - sinceMs, nowMs)
@@ -199,7 +199,7 @@ export class UsageWatch {
 
   /** Processor use and requests are means over the step. Memory is the value at its end. */
   #record(step: number, spanMs: number, nowMs: number): void {
-    const [view, { services, nodes }] = [this.#world.view(), this.#table.takeIntegrals(nowMs)]
+    const [view, { services, nodes }] = [this.#deps.view(), this.#table.takeIntegrals(nowMs)]
     const memory = { services: new Map<string, number | undefined>(), nodes: new Map<string, number | undefined>() }
     for (const { node, service, row } of this.#table.rows(nowMs)) {
       memory.services.set(service, addKnown(memory.services.get(service), totalOf(row, 'memoryBytes')))
@@ -227,7 +227,7 @@ export class UsageWatch {
       this.#nodes.set(node.id, step, {
         ...(this.#table.isReported(node.id, nowMs) && quiet),
         ...figuresOf(nodes.get(node.id), memory.nodes.get(node.id)),
-        ...hostFigures(node, this.#world.load(node.id)),
+        ...hostFigures(node, this.#deps.load(node.id)),
       })
     }
   }

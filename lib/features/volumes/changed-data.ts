@@ -1,6 +1,6 @@
 /** Finds the data that a user has deleted or emptied while its service was stopped or removed. */
 
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { dataOf, sourceOf } from '../../model/data/volume.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
@@ -13,7 +13,7 @@ import { judgeData } from './transfers/verdict.js'
 
 /** The names of the bindings for whose data the first tasks of these specs would wait. A silent node's data counts as unchanged. */
 export async function changedData(
-  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   specs: readonly ServiceSpec[],
   namespace: string,
 ): Promise<readonly string[]> {

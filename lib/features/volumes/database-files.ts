@@ -1,11 +1,11 @@
 import { posix } from 'node:path'
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { databaseMarkers } from '../../model/data/database-markers.js'
 import { isPath, sourceOf } from '../../model/data/volume.js'
 import { nodeLevelOf } from '../../model/level.js'
 import { homeOf } from '../../protocol/store/nouns/volume/queries.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 /** The top of the volume, and the subdirectories that the images of databases recommend. */
 const folders = ['', 'data', 'pgdata', 'db', '18/docker', '19/docker']
@@ -15,12 +15,12 @@ const foldersLevel = 7
 const lookWithinMs = 8_000
 
 /** Looks for a database's marker file in a binding's data. False if its node does not say. */
-export function holdsDatabase(world: World, name: string): Promise<boolean> {
-  return hasDatabaseFiles(world, homeOf(world.store.view(), name)?.node ?? '', sourceOf(name))
+export function holdsDatabase(deps: Deps, name: string): Promise<boolean> {
+  return hasDatabaseFiles(deps, homeOf(deps.store.view(), name)?.node ?? '', sourceOf(name))
 }
 
 /** @param source A volume's name in the engine, or a path. */
-export async function hasDatabaseFiles({ store, engines }: World, nodeId: string, source: string): Promise<boolean> {
+export async function hasDatabaseFiles({ store, engines }: Deps, nodeId: string, source: string): Promise<boolean> {
   const node = store.view().node(nodeId)
   if (node?.state !== 'ready' || nodeLevelOf(node) < foldersLevel) return false
   const places = folders.flatMap((each) => databaseMarkers.map((file) => ({ source, folder: posix.join(each, file) })))

@@ -1,9 +1,9 @@
 /** The steps that precede the deletion of a volume's data. */
 
 import { SkeinError } from '../../base/errors.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext } from '../../control/manager/api/handlers.js'
 import { idFrom } from '../../control/manager/api/object-id.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import { unfenced, type Writer } from '../../control/manager/api/writer.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { unscopedData } from '../../model/data/volume.js'
@@ -18,7 +18,7 @@ import type { BindOp } from './transfers/rebind.js'
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 export async function refuseOfflineNodes(
-  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   bindings: readonly string[],
   isEverywhere: boolean,
 ): Promise<void> {

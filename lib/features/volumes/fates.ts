@@ -1,6 +1,6 @@
 /** Says what an operation would do to the data of running services, by the table of fates. */
 
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { fateWords, idleJobWords, isReported, shortRetirementWords } from '../../model/data/fate-words.js'
 import { type DataFate, type DataOperation, type Fate, fateOf } from '../../model/data/fates.js'
@@ -31,7 +31,7 @@ const measureWithinMs = 2 * lookUpMs
 
 /** Leaves out the data that is kept, and empty volumes. @param on Only the data on the node with this id counts. */
 export async function fatesOf(
-  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   services: readonly Service[],
   operation: DataOperation,
   on?: string,

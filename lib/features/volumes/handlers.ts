@@ -1,8 +1,8 @@
 /** The verbs about volumes. They combine the replicated bindings with what the engines have. */
 
 import { SkeinError } from '../../base/errors.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
-import type { ControlWorld } from '../../control/manager/api/world.js'
 import type { Writer } from '../../control/manager/api/writer.js'
 import { figuresOfData } from '../../control/orchestrator/volumes/figures.js'
 import { holdsCopy } from '../../model/data/copy-volume.js'
@@ -60,36 +60,36 @@ import { mayBeSame } from './transfers/verdict.js'
 /** An engine that takes longer is left out of the list. */
 export const listWithinMs = 5_000
 
-type VolumeWorld = Pick<ControlWorld, 'store' | 'engines' | 'clock'>
+type VolumeDeps = Pick<ControlDeps, 'store' | 'engines' | 'clock'>
 
-export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
-  const view = () => world.store.view()
+export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
+  const view = () => deps.store.view()
   return {
     'volumes.list': async ({ loose }, context) => {
-      const all = (await listVolumes(world)).filter((volume) => sees(context, volume) && (loose || volume.binding !== 'loose'))
+      const all = (await listVolumes(deps)).filter((volume) => sees(context, volume) && (loose || volume.binding !== 'loose'))
       return { items: all.map(shown), version: view().version, stale: false }
     },
     'volumes.plan': async ({ operation, services: refs, node }, context) => {
       const named = refs?.map((ref) => findService(within(view(), context), ref))
       const services = named ?? [...view().services()].filter((service) => sees(context, service))
-      return { items: await fatesOf(world, services, operation, node === undefined ? undefined : findNode(view(), node).id) }
+      return { items: await fatesOf(deps, services, operation, node === undefined ? undefined : findNode(view(), node).id) }
     },
     'volumes.get': async ({ name }, context) => {
-      const volume = await findVolume(world, bindingNamed(view(), context, name))
+      const volume = await findVolume(deps, bindingNamed(view(), context, name))
       const restorePoints = restorePointsOf(view(), volume.name)
       return { ...shown(volume), ...(restorePoints.length > 0 && { restorePoints }) }
     },
     'volumes.remove': async ({ name: given, force }, context) => {
       let nodes: readonly string[] = []
       await once(context, async () => {
-        const volume = await findVolume(world, bindingNamed(view(), context, given))
+        const volume = await findVolume(deps, bindingNamed(view(), context, given))
         const { name } = volume
         if (isRelative(given)) {
           const words = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
           throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
         }
         refuseBusy(view(), [name])
-        const isReached = !(await isLost(world, volume))
+        const isReached = !(await isLost(deps, volume))
         // The fence would refuse the last write, but by then the data would be gone.
         const overtaking = context.deploy && overtakingOfRemoval(view(), { ...context.deploy, ...inNamespace(context.namespace) })
         if (overtaking) throw overtaking
@@ -97,7 +97,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         const sources = [...view().spares()].filter(
           ({ kind, names }) => isReached && kind === 'source' && names.every((each) => each === name),
         )
-        if (isReached) await deleteData(world, submit, volume, context)
+        if (isReached) await deleteData(deps, submit, volume, context)
         else if (!force) {
           throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), {
             what: 'node is down',
@@ -110,9 +110,9 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       return nodes.length > 1 ? { nodes } : null
     },
     'volumes.acceptEmpty': async ({ specs }, context) => {
-      const names = await changedData(world, specs, context.namespace)
+      const names = await changedData(deps, specs, context.namespace)
       const binds = await Promise.all(
-        names.map((name) => bindingFor(world, name, homeOf(view(), name)?.node ?? '', { empty: true })),
+        names.map((name) => bindingFor(deps, name, homeOf(view(), name)?.node ?? '', { empty: true })),
       )
       if (binds.length > 0) await submit(binds, context)
       return { items: names.map((name) => dataWords(unscopedData(name))) }
@@ -121,7 +121,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       const bindings = names.map((given) => bindingNamed(view(), context, given))
       const transfer = activeTransferOf(view(), bindings)
       if (transfer !== undefined) throw busy(transfer)
-      await refuseOfflineNodes(world, bindings, isEverywhere)
+      await refuseOfflineNodes(deps, bindings, isEverywhere)
       return null
     },
     'volumes.bind': async ({ name: given, node, empty }, context) => {
@@ -129,13 +129,13 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
       await once(context, async () => {
         const isCounted = view().volume(name) !== undefined || unboundVolumesIn(view(), context.namespace).has(name)
         refuseOverQuota(view(), context.namespace, 'volumes', { subject: dataWords(name), more: Number(!isCounted) })
-        const bind = await bindingFor(world, name, node, { empty })
+        const bind = await bindingFor(deps, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })
-      return shown(await findVolume(world, name))
+      return shown(await findVolume(deps, name))
     },
     'volumes.reserve': async ({ specs }, context) => {
-      const ops = await bindingsFor(world, specs, context.namespace)
+      const ops = await bindingsFor(deps, specs, context.namespace)
       if (ops.length > 0) await submit(ops, context)
       return null
     },
@@ -144,7 +144,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
         namespaceOfData(view(), binding) === context.namespace &&
         names.some((given) => unscopedData(binding) === given || isCalled(binding, given))
       const bindings = Array.from(view().volumes(), ({ name }) => name).filter(meant)
-      return (await Promise.all(bindings.map((name) => holdsDatabase(world, name)))).includes(true)
+      return (await Promise.all(bindings.map((name) => holdsDatabase(deps, name)))).includes(true)
     },
     'files.report': async ({ ref, task: id, report }, context) => {
       const [task, node] = [view().taskById(id), view().node(ref)]
@@ -158,11 +158,11 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
             : keptOps(view(), task, node, report)
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       // A copy that stays behind does no harm.
-      if (released !== undefined) await world.engines.askAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
+      if (released !== undefined) await deps.engines.askAll([node], 'removeVolume', { name: released.volume }, listWithinMs)
       return null
     },
     'volumes.admit': async (params, context) => {
-      const { admission, ops } = await admitTask(world, params)
+      const { admission, ops } = await admitTask(deps, params)
       if (ops.length > 0) await submit(ops, { ...context, principal: { ...context.principal, name: '' } })
       return admission
     },
@@ -171,7 +171,7 @@ export function volumeHandlers(world: VolumeWorld, { submit, once }: Writer): Ha
 
 /** The operations that bind the data of these services before the first of them is placed. */
 export async function bindingsFor(
-  { store, engines }: VolumeWorld,
+  { store, engines }: VolumeDeps,
   specs: readonly ServiceSpec[],
   namespace: string,
 ): Promise<readonly Op[]> {
@@ -215,8 +215,8 @@ function shown(volume: Volume): Volume {
  * The tables do not know the volumes of global services, so the engines are asked.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
-export async function refuseUnboundVolumes(world: VolumeWorld, namespace: string): Promise<void> {
-  const left = (await listVolumes(world))
+export async function refuseUnboundVolumes(deps: VolumeDeps, namespace: string): Promise<void> {
+  const left = (await listVolumes(deps))
     .filter((volume) => volume.namespace === namespace && !volume.binding)
     .map((volume) => shown(volume).name)
   if (left.length === 0) return
@@ -232,7 +232,7 @@ function lostWords(view: View, { name, node = '', nodeName }: Volume): string {
 }
 
 /** A node without tasks may stay `degraded` for long, so what counts is whether its engine answers. */
-async function isLost({ store, engines }: VolumeWorld, { name, node, services, copies }: Volume): Promise<boolean> {
+async function isLost({ store, engines }: VolumeDeps, { name, node, services, copies }: Volume): Promise<boolean> {
   if (node === undefined || copies.some((copy) => copy.node === node)) return false
   const view = store.view()
   const record = view.node(node)
@@ -246,7 +246,7 @@ async function isLost({ store, engines }: VolumeWorld, { name, node, services, c
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
 async function bindingFor(
-  { store, engines }: VolumeWorld,
+  { store, engines }: VolumeDeps,
   name: string,
   ref: string,
   { empty }: { readonly empty: boolean },
@@ -275,7 +275,7 @@ async function bindingFor(
 
 /** A bound volume is deleted only on its own node. A volume of the same name elsewhere holds other data. A directory stays. */
 async function deleteData(
-  { store, engines }: VolumeWorld,
+  { store, engines }: VolumeDeps,
   submit: Writer['submit'],
   { name, node, services, copies }: Volume,
   context: CallContext,
@@ -299,8 +299,8 @@ async function deleteData(
   )
 }
 
-async function findVolume(world: VolumeWorld, name: string): Promise<Volume> {
-  const volume = (await listVolumes(world)).find((each) => each.name === name)
+async function findVolume(deps: VolumeDeps, name: string): Promise<Volume> {
+  const volume = (await listVolumes(deps)).find((each) => each.name === name)
   if (volume !== undefined) return volume
   throw noSuchVolume(name)
 }
@@ -310,7 +310,7 @@ function noSuchVolume(binding: string, ref = unscopedData(binding)): SkeinError<
 }
 
 /** Leaves out the engines' volumes that neither the cluster nor one that it was restored from has created or adopted. */
-async function listVolumes({ store, engines, clock }: VolumeWorld): Promise<readonly Volume[]> {
+async function listVolumes({ store, engines, clock }: VolumeDeps): Promise<readonly Volume[]> {
   const knownBefore = knownCopies(store.view())
   const answers = await engines.askAll(engines.nodes(), 'listVolumes', {}, listWithinMs)
   const view = store.view()

@@ -1,4 +1,4 @@
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
 import { keeper } from '../../control/manager/keepers/keeper.js'
 import type { Keeper } from '../../control/manager/keepers/leadership.js'
@@ -28,19 +28,19 @@ interface Told {
 
 /** Tells each node which volumes belong to stopped services, so that its engine does not count them as unused. */
 export class VolumeHolds {
-  readonly #world: ControlWorld
+  readonly #deps: ControlDeps
   readonly #told = new Map<string, Told>()
   /** By node, the last request. Requests take turns, so that an older list cannot overtake a newer one. */
   readonly #turns = new Map<string, Promise<void>>()
 
-  constructor(world: ControlWorld) {
-    this.#world = world
+  constructor(deps: ControlDeps) {
+    this.#deps = deps
   }
 
   keeper(): Keeper {
-    const { store } = this.#world
+    const { store } = this.#deps
     this.#told.clear()
-    return keeper(this.#world, {
+    return keeper(this.#deps, {
       name: 'volume holds',
       wakeOn: (change) =>
         change.kind === 'service'
@@ -58,7 +58,7 @@ export class VolumeHolds {
 
   /** Resolves once the nodes hold the volumes of this stopped service, or have failed to. */
   async secure(service: string): Promise<void> {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const held = [view.service(service) ?? []].flat().flatMap((each) => heldFor(view, each))
     if (held.length > 0) await this.#tell(this.#nodes().filter((node) => namesOn(held, node).length > 0))
   }
@@ -68,12 +68,12 @@ export class VolumeHolds {
   }
 
   #nodes(): readonly Node[] {
-    return this.#world.engines.nodes().filter((node) => recordsSlotVolumes(this.#world.store.view(), node))
+    return this.#deps.engines.nodes().filter((node) => recordsSlotVolumes(this.#deps.store.view(), node))
   }
 
   async #tell(nodes: readonly Node[], signal?: AbortSignal): Promise<void> {
     if (nodes.length === 0) return
-    const { store, engines, clock } = this.#world
+    const { store, engines, clock } = this.#deps
     const view = store.view()
     const held = [...view.services()].flatMap((service) => heldFor(view, service))
     const turns = nodes.map(async (node) => {

@@ -1,5 +1,5 @@
 import { managerFeature, type SpecWrite } from '../../control/manager/feature.js'
-import type { FeatureWorld } from '../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
 import type { Bulk } from '../../protocol/contract/peers/bulk.js'
@@ -22,26 +22,26 @@ import { volumeKeeper } from './volume-keeper.js'
 import { DatabaseWriters } from './writers/database-writers.js'
 
 /** Bound data: its marks, sizes, moves, copies and restores. */
-export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
-  const { store, writer } = world
-  const finished = new FinishedTransfers(store, world.clock)
-  const holds = new VolumeHolds(world)
-  const writers = new DatabaseWriters(world)
+export function volumesManager(deps: FeatureDeps & { readonly bulk: Bulk }) {
+  const { store, writer } = deps
+  const finished = new FinishedTransfers(store, deps.clock)
+  const holds = new VolumeHolds(deps)
+  const writers = new DatabaseWriters(deps)
   return managerFeature({
     start: () => finished.start(),
     stop: () => finished.stop(),
     handlers: {
-      ...volumeHandlers(world, writer),
-      ...transferHandlers(world, writer, finished),
-      ...stackMoveHandlers(world, writer),
+      ...volumeHandlers(deps, writer),
+      ...transferHandlers(deps, writer, finished),
+      ...stackMoveHandlers(deps, writer),
     },
     keepers: [
-      () => volumeKeeper(world),
-      () => new SlotVolumeKeeper(world).loop,
+      () => volumeKeeper(deps),
+      () => new SlotVolumeKeeper(deps).loop,
       () => holds.keeper(),
-      () => new DiskKeeper(world).loop,
-      () => new TransferKeeper(world).loop,
-      () => projectFilesKeeper(world),
+      () => new DiskKeeper(deps).loop,
+      () => new TransferKeeper(deps).loop,
+      () => projectFilesKeeper(deps),
       () => writers.keeper(),
     ],
     problems: {
@@ -51,26 +51,26 @@ export function volumesManager(world: FeatureWorld & { readonly bulk: Bulk }) {
     offers: {
       bindingsFor: (specs: readonly ServiceSpec[], namespace: string) =>
         bindingsFor(
-          world,
+          deps,
           specs.filter(({ task }) => task.mounts !== undefined),
           namespace,
         ),
       holdVolumes: (service: string) => holds.secure(service),
-      dataFates: (services: readonly Service[], node: string) => fatesOf(world, services, 'drain', node),
+      dataFates: (services: readonly Service[], node: string) => fatesOf(deps, services, 'drain', node),
       dataNote: (task: Task, reason: string) =>
         homesNote(store.view(), task, reason) + copyNote(store.view(), task, store.time.peek()),
     },
     prepareSpec({ service, spec, context }) {
-      return spec.task.image === undefined ? undefined : prepareData(world, { service, spec, context })
+      return spec.task.image === undefined ? undefined : prepareData(deps, { service, spec, context })
     },
   })
 }
 
-async function prepareData(world: FeatureWorld, { service, spec, context }: SpecWrite) {
-  const { store, engines } = world
-  await refuseDroppedDatabase(world, store.view().service(service), spec)
+async function prepareData(deps: FeatureDeps, { service, spec, context }: SpecWrite) {
+  const { store, engines } = deps
+  await refuseDroppedDatabase(deps, store.view().service(service), spec)
   if (spec.task.mounts === undefined) return {}
   const planned = plannedIn(store.view(), context.namespace, service, spec)
-  await refuseHiddenDatabase(world, store.view().service(service), spec)
+  await refuseHiddenDatabase(deps, store.view().service(service), spec)
   return { ops: await adoptVolumes(store.view(), engines, [planned]) }
 }

@@ -1,4 +1,4 @@
-import type { ControlWorld } from '../../control/manager/api/world.js'
+import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
 import { isOrdinary } from '../../control/manager/keepers/health.js'
 import { keeper, type Round } from '../../control/manager/keepers/keeper.js'
@@ -14,9 +14,9 @@ const firstPauseMs = 100
 const pauseMaxMs = 600_000
 
 /** Records the marks of bound data. */
-export function volumeKeeper(world: ControlWorld): Keeper {
-  const { store, engines } = world
-  return keeper(world, {
+export function volumeKeeper(deps: ControlDeps): Keeper {
+  const { store, engines } = deps
+  return keeper(deps, {
     name: 'volumes',
     wakeOn(change) {
       if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node'

@@ -40,19 +40,19 @@ import { addStackCommands } from './commands/stacks/stack.js'
 import { addTopCommand } from './commands/top.js'
 import { addUpCommand } from './commands/up.js'
 import { addWebhookCommands } from './commands/webhook.js'
+import type { CliDeps } from './deps.js'
 import { addCompletionCommand } from './help/completion.js'
-import type { CliWorld } from './world.js'
 
 /**
  * A new command also gets a place in `help/overview`, and a line in `help/examples`.
  * @param only Declares just this command and those of its file, which saves a tenth of a short run. An unknown word declares all.
  */
-export function addAllCommands(program: Command, world: CliWorld, finish: (code: number) => void, only?: string): void {
-  const act = actIn(world, finish)
+export function addAllCommands(program: Command, deps: CliDeps, finish: (code: number) => void, only?: string): void {
+  const act = actIn(deps, finish)
   const isWanted = (...names: readonly string[]): boolean => only === undefined || names.includes(only)
-  if (isWanted('demo')) addDemoCommand(program, world, finish)
-  if (isWanted('lab')) addLabCommand(program, world, finish)
-  if (isWanted('up', 'server')) addUpCommand(program, world, finish)
+  if (isWanted('demo')) addDemoCommand(program, deps, finish)
+  if (isWanted('lab')) addLabCommand(program, deps, finish)
+  if (isWanted('up', 'server')) addUpCommand(program, deps, finish)
   if (isWanted('down')) addDownCommand(program, act)
   if (isWanted('server')) addServerCommands(program, act)
   if (isWanted('server')) addUpgradeCommand(program, act)
@@ -63,7 +63,7 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   if (isWanted('fence')) addFenceCommand(program, act)
   if (isWanted('node')) addNodeCommands(program, act)
   if (isWanted('namespace')) addNamespaceCommands(program, act)
-  if (isWanted('service', 'run')) addServiceCommands(program, act, world)
+  if (isWanted('service', 'run')) addServiceCommands(program, act, deps)
   if (isWanted('rollout')) addRolloutCommands(program, act)
   if (isWanted('job')) addJobCommands(program, act)
   if (isWanted('stack', 'deploy')) addStackCommands(program, act)
@@ -90,8 +90,8 @@ export function addAllCommands(program: Command, world: CliWorld, finish: (code:
   if (isWanted('backup', 'backups', 'restore')) addBackupCommands(program, act)
   if (isWanted('rehearsal')) addRehearsalCommands(program, act)
   if (isWanted('raft')) addRaftCommands(program, act)
-  if (only === undefined) addCompletionCommand(program, world) // it lists all the others
-  if (program.commands.length === 0) addAllCommands(program, world, finish)
+  if (only === undefined) addCompletionCommand(program, deps) // it lists all the others
+  if (program.commands.length === 0) addAllCommands(program, deps, finish)
   else acceptDockerSpellings(program)
 }
 

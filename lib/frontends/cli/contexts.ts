@@ -11,7 +11,7 @@ import { retryWhileBusy } from '../../base/storage/busy-files.js'
 import { writeWhole } from '../../base/storage/whole-file.js'
 import { decodeText } from '../../base/text/decode-text.js'
 import { namespaceForm } from '../../model/tenants/namespace.js'
-import type { CliWorld } from './world.js'
+import type { CliDeps } from './deps.js'
 
 export interface Context {
   readonly name: string
@@ -34,7 +34,7 @@ export interface Contexts {
   readonly contexts: readonly Context[]
 }
 
-type Place = Pick<CliWorld, 'env'>
+type Place = Pick<CliDeps, 'env'>
 
 /** A change takes milliseconds, so a lock that lasts this long was left by a command that has died. */
 const lockAbandonedMs = 10_000
@@ -82,14 +82,11 @@ export function readContexts(place: Place): Contexts {
 }
 
 /** Reads and writes under a lock, so that two commands at once lose no change. Returns and throws as `writeContexts` does. */
-export async function changeContexts(
-  world: Pick<CliWorld, 'env' | 'clock'>,
-  change: (all: Contexts) => Contexts,
-): Promise<string> {
-  const lock = `${requiredFile(world)}.lock`
-  await takeLock(lock, world.clock)
+export async function changeContexts(deps: Pick<CliDeps, 'env' | 'clock'>, change: (all: Contexts) => Contexts): Promise<string> {
+  const lock = `${requiredFile(deps)}.lock`
+  await takeLock(lock, deps.clock)
   try {
-    return await writeContexts(world, change(readContexts(world)))
+    return await writeContexts(deps, change(readContexts(deps)))
   } finally {
     await rm(lock, { force: true })
   }

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { SkeinError } from '../../base/errors.js'
 import { needsWsl } from '../../base/windows.js'
 import type { PeerOptions } from '../../peer/options.js'
-import type { CliWorld } from './world.js'
+import type { CliDeps } from './deps.js'
 
 export interface EngineFlags {
   readonly docker?: string | false
@@ -39,17 +39,17 @@ export function addEngineFlags(command: Command): Command {
 }
 
 /** Adds the docker driver to the default drivers if this host has an engine. */
-export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: string): Promise<Pick<PeerOptions, 'drivers'>> {
+export async function engineOptions(deps: CliDeps, flags: EngineFlags, dir: string): Promise<Pick<PeerOptions, 'drivers'>> {
   const { allowPrivileged = false, addressPool: addressPools, credentialHelper } = flags
-  const socket = flags.docker ?? world.findEngine?.()
+  const socket = flags.docker ?? deps.findEngine?.()
   if (socket === undefined || socket === false) {
-    if (process.platform === 'win32') world.stderr.write(`note: ${needsWsl('running containers and processes')}\n`)
+    if (process.platform === 'win32') deps.stderr.write(`note: ${needsWsl('running containers and processes')}\n`)
     if (!allowPrivileged && addressPools === undefined && credentialHelper === undefined) return {}
     const option = allowPrivileged ? '--allow-privileged' : addressPools ? '--address-pool' : '--credential-helper'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} needs a Docker engine; name its socket with --docker`, { option })
   }
   const helpers = credentialHelper?.map(helperOf)
-  for (const helper of helpers ?? []) warnOfMissingHelper(world, helper)
+  for (const helper of helpers ?? []) warnOfMissingHelper(deps, helper)
   const [{ dockerDriver }, { defaultDrivers }] = await Promise.all([
     import('../../runtime/drivers/index.js'),
     import('../../peer/options.js'),
@@ -68,19 +68,19 @@ export async function engineOptions(world: CliWorld, flags: EngineFlags, dir: st
 }
 
 /** `--no-docker` silences this. Windows has a note of its own, because it runs no processes either. */
-export function sayIfNoEngine(world: CliWorld, flags: EngineFlags): void {
-  if (process.platform === 'win32' || (flags.docker ?? world.findEngine?.()) !== undefined) return
-  world.stdout.write('  found no Docker, so this node runs processes but no containers; --docker SOCKET names an engine\n')
+export function sayIfNoEngine(deps: CliDeps, flags: EngineFlags): void {
+  if (process.platform === 'win32' || (flags.docker ?? deps.findEngine?.()) !== undefined) return
+  deps.stdout.write('  found no Docker, so this node runs processes but no containers; --docker SOCKET names an engine\n')
 }
 
 /** `skein down` needs the socket to remove the kept containers. */
-export async function rememberEngine(world: CliWorld, flags: EngineFlags, dir: string): Promise<void> {
-  const socket = flags.docker ?? world.findEngine?.()
+export async function rememberEngine(deps: CliDeps, flags: EngineFlags, dir: string): Promise<void> {
+  const socket = flags.docker ?? deps.findEngine?.()
   if (typeof socket === 'string') await (await import('../../peer/offline/down.js')).noteEngine(dir, socket)
 }
 
 /** Otherwise the mistake would first show in a failover. */
-function warnOfMissingHelper({ env, stderr }: CliWorld, [registry, name]: readonly [string, string]): void {
+function warnOfMissingHelper({ env, stderr }: CliDeps, [registry, name]: readonly [string, string]): void {
   const program = `docker-credential-${name}`
   if (!(env.PATH ?? '').split(delimiter).some((dir) => existsSync(join(dir, program))))
     stderr.write(`warning: ${program} is not on the PATH; this node cannot pull from ${registry} until you install it\n`)

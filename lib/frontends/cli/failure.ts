@@ -2,7 +2,7 @@ import { reasonsByCode } from '../../base/error-advice.js'
 import { messageOf, SkeinError } from '../../base/errors.js'
 import { visibleJson, visibleMessage } from '../../base/text/visible.js'
 import { withNamespaceFlag } from '../../model/tenants/namespace-flag.js'
-import type { CliWorld } from './world.js'
+import type { CliDeps } from './deps.js'
 
 /** The error's code (see `base/errors`), or UNEXPECTED if it has none. */
 export function codeOf(error: unknown): string {
@@ -19,12 +19,11 @@ export class FailureInJson extends Error {
 }
 
 /** Prints the failure on stderr. In JSON format, also prints it as the single value on stdout. */
-export function sayFailure(world: CliWorld, error: unknown, format: 'text' | 'json', namespace?: string): void {
-  world.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${withNamespaceFlag(messageOf(error), namespace)}`)}\n`)
-  const stack =
-    error instanceof Error && !(error instanceof SkeinError) && world.env.DEBUG !== undefined ? error.stack : undefined
-  if (stack !== undefined) world.stderr.write(`${visibleMessage(stack)}\n`)
-  if (format === 'json') writeJsonFailure(world, jsonFailure(error))
+export function sayFailure(deps: CliDeps, error: unknown, format: 'text' | 'json', namespace?: string): void {
+  deps.stderr.write(`✖ ${visibleMessage(`${codeOf(error)}: ${withNamespaceFlag(messageOf(error), namespace)}`)}\n`)
+  const stack = error instanceof Error && !(error instanceof SkeinError) && deps.env.DEBUG !== undefined ? error.stack : undefined
+  if (stack !== undefined) deps.stderr.write(`${visibleMessage(stack)}\n`)
+  if (format === 'json') writeJsonFailure(deps, jsonFailure(error))
 }
 
 interface JsonFailure {
@@ -37,6 +36,6 @@ export function jsonFailure(error: unknown): JsonFailure {
   return { error: { code: codeOf(error), ...(reason !== undefined && { reason }), message: messageOf(error) } }
 }
 
-export function writeJsonFailure(world: CliWorld, failure: JsonFailure): void {
-  world.stdout.write(`${visibleJson(JSON.stringify(failure))}\n`)
+export function writeJsonFailure(deps: CliDeps, failure: JsonFailure): void {
+  deps.stdout.write(`${visibleJson(JSON.stringify(failure))}\n`)
 }

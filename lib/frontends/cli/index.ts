@@ -5,6 +5,7 @@
  * Only `main.ts` and the demo's `peer-process.ts` exit the process. What is heavy (links, disk, YAML) is imported by the command that needs it, so that `--help` is quick.
  * @module
  */
+
+export type { CliDeps, DemoOptions, PeerHandle } from './deps.js'
 export { exitCodes } from './exit-codes.js'
 export { runCli } from './run.js'
-export type { CliWorld, DemoOptions, PeerHandle } from './world.js'

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { runCli } from './run.js'
-import { exitWith, systemCliWorld } from './system.js'
+import { exitWith, systemCliDeps } from './system.js'
 
 // Most commands have ended by then. The import fails if an upgrade has just replaced the files.
 setTimeout(
@@ -11,4 +11,4 @@ setTimeout(
     ),
   1_000,
 ).unref()
-await exitWith(await runCli(process.argv.slice(2), systemCliWorld()))
+await exitWith(await runCli(process.argv.slice(2), systemCliDeps()))

@@ -2,23 +2,23 @@ import { Command } from 'commander'
 import { visible } from '../../base/text/visible.js'
 import { addSharedOptions, ownFlagsFirst } from './command.js'
 import { addUpCommand } from './commands/up.js'
+import type { CliDeps } from './deps.js'
 import { exitCodeHelp } from './exit-codes.js'
 import { exampleHelp } from './help/examples.js'
 import { overviewOf } from './help/overview.js'
 import { hintFor, unknownHelpTopic } from './hints.js'
-import type { CliWorld } from './world.js'
 
 /**
  * Builds the command-line parser. `finish` receives the exit code of the command that ran.
  * @param first The first word of the command line, if known.
  */
-export async function buildProgram(world: CliWorld, finish: (code: number) => void, first?: string): Promise<Command> {
+export async function buildProgram(deps: CliDeps, finish: (code: number) => void, first?: string): Promise<Command> {
   const program: Command = new Command('skein')
-    .version(world.version)
+    .version(deps.version)
     .exitOverride()
     .configureOutput({
-      writeOut: (text) => world.stdout.write(text),
-      writeErr: (text) => world.stderr.write(text),
+      writeOut: (text) => deps.stdout.write(text),
+      writeErr: (text) => deps.stderr.write(text),
       // The message quotes the wrong word. Only the suggestion stands on a line of its own.
       outputError: (text, write) => {
         const [message = '', ...spelling] = text.trimEnd().split(/\n(?=\(Did you mean [^\n]*$)/)
@@ -39,8 +39,8 @@ export async function buildProgram(world: CliWorld, finish: (code: number) => vo
   program.enablePositionalOptions()
   addSharedOptions(program)
   // A peer's start is part of every outage, and needs no other command.
-  if (first === 'up') addUpCommand(program, world, finish)
-  else (await import('./all-commands.js')).addAllCommands(program, world, finish, first)
+  if (first === 'up') addUpCommand(program, deps, finish)
+  else (await import('./all-commands.js')).addAllCommands(program, deps, finish, first)
   // This comes last, because subcommands would inherit it.
   return program.configureHelp({ formatHelp: overviewOf })
 }

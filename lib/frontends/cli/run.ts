@@ -1,25 +1,25 @@
 import { CommanderError } from 'commander'
 import { deferred } from '../../base/async/deferred.js'
 import { allOptions } from './command.js'
+import type { CliDeps } from './deps.js'
 import { type ExitCode, exitCodeOf, exitCodes } from './exit-codes.js'
 import { FailureInJson, sayFailure, writeJsonFailure } from './failure.js'
 import { buildProgram } from './program.js'
-import type { CliWorld } from './world.js'
 
 /**
  * Runs one command line (without node and script) and resolves with its exit code; never rejects, never exits the process.
  * A second SIGINT or SIGTERM resolves at once, whatever the command still does.
  */
-export async function runCli(argv: readonly string[], world: CliWorld): Promise<number> {
+export async function runCli(argv: readonly string[], deps: CliDeps): Promise<number> {
   const forced = deferred<ExitCode>()
   /** Whether stdout is closed or unwritable. */
   let isUnread = false
-  const forget = world.onSignal((signal, count) => {
+  const forget = deps.onSignal((signal, count) => {
     isUnread ||= signal === 'SIGPIPE' || signal === 'unwritable'
     if (count > 1 && signal !== 'unwritable') forced.resolve(exitCodes.interrupted)
   })
   try {
-    const code = await Promise.race([runCommand(argv, world, () => isUnread), forced.promise])
+    const code = await Promise.race([runCommand(argv, deps, () => isUnread), forced.promise])
     // A closed pipe is not a failure. Other write errors have already been reported and have set the process's exit code.
     return isUnread && code === exitCodes.interrupted ? exitCodes.done : code
   } finally {
@@ -27,7 +27,7 @@ export async function runCli(argv: readonly string[], world: CliWorld): Promise<
   }
 }
 
-async function runCommand(argv: readonly string[], world: CliWorld, isUnread: () => boolean): Promise<number> {
+async function runCommand(argv: readonly string[], deps: CliDeps, isUnread: () => boolean): Promise<number> {
   let code: number = exitCodes.done
   const finish = (given: number): void => {
     code = given
@@ -35,7 +35,7 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
   let isJson = wantsJson(argv)
   let namespace: string | undefined
   try {
-    const program = await buildProgram(world, finish, argv[0])
+    const program = await buildProgram(deps, finish, argv[0])
     // Once the flags are parsed, a `--format` among the words of a user's command no longer counts.
     program.hook('preAction', (_program, command) => {
       isJson = (allOptions(command).format ?? 'table') !== 'table'
@@ -49,13 +49,13 @@ async function runCommand(argv: readonly string[], world: CliWorld, isUnread: ()
     if (!(error instanceof CommanderError)) {
       const code = exitCodeOf(error)
       const format = isJson && !isInJson ? 'json' : 'text'
-      if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(world, error, format, namespace)
+      if (!(isUnread() && code === exitCodes.interrupted)) sayFailure(deps, error, format, namespace)
       return code
     }
     if (error.exitCode === 0) return exitCodes.done // help that was asked for, or the version
     // commander has already printed its message on stderr.
     const words = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
-    if (isJson) writeJsonFailure(world, { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: words } })
+    if (isJson) writeJsonFailure(deps, { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: words } })
     return exitCodes.usage
   }
 }

@@ -9,10 +9,10 @@ import type { Call } from '../../protocol/contract/call.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { chosenContext } from './contexts.js'
+import type { CliDeps } from './deps.js'
 import { FailureInJson } from './failure.js'
 import { type Format, Output } from './print/output.js'
 import { privateAddressHint } from './private-addresses.js'
-import type { CliWorld } from './world.js'
 
 /** The flags of every command that contacts a cluster. */
 export interface SharedOptions {
@@ -42,7 +42,7 @@ const stopGraceMs = 1_000
 export class Session implements AsyncDisposable {
   /** Set once the leader has this stack's release, which may then go live after a timeout. */
   submittedStack: string | undefined
-  readonly world: CliWorld
+  readonly deps: CliDeps
   readonly options: SharedOptions
   readonly output: Output
   readonly #startMs: number
@@ -53,13 +53,13 @@ export class Session implements AsyncDisposable {
   #connected: Promise<Cluster & AsyncDisposable> | undefined
   #dir: string | undefined
 
-  constructor(world: CliWorld, options: SharedOptions) {
-    this.world = world
-    this.#startMs = world.clock.now()
+  constructor(deps: CliDeps, options: SharedOptions) {
+    this.deps = deps
+    this.#startMs = deps.clock.now()
     this.options = options
     // Hide the token from the process list, as `skein up --join` does. A command may follow logs for days.
-    if (options.connect !== undefined) world.setTitle('skein')
-    this.output = new Output(world, {
+    if (options.connect !== undefined) deps.setTitle('skein')
+    this.output = new Output(deps, {
       format: options.format ?? 'table',
       quiet: options.quiet ?? false,
       wide: options.wide ?? false,
@@ -75,8 +75,8 @@ export class Session implements AsyncDisposable {
           : new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: this.submittedStack, running: 0, desired: 0 }),
       )
     this.#cancelTimer =
-      timeoutMs === undefined ? () => undefined : world.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)
-    this.#forgetSignals = world.onSignal((signal) =>
+      timeoutMs === undefined ? () => undefined : deps.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)
+    this.#forgetSignals = deps.onSignal((signal) =>
       this.#stopping.abort(new SkeinError('ERR_SKEIN_ABORTED', `interrupted by ${signal}`, { what: 'command' })),
     )
   }
@@ -89,7 +89,7 @@ export class Session implements AsyncDisposable {
   /** Milliseconds left of the time limit, at least 1; undefined when there is none. */
   get remainingMs(): number | undefined {
     const { timeout } = this.options
-    return timeout === undefined ? undefined : Math.max(1, timeout - Math.round(this.world.clock.now() - this.#startMs))
+    return timeout === undefined ? undefined : Math.max(1, timeout - Math.round(this.deps.clock.now() - this.#startMs))
   }
 
   /** The options for one API call. The deadline is capped, because `--timeout` may exceed the limit for a call. */
@@ -115,26 +115,26 @@ export class Session implements AsyncDisposable {
   get namespace(): string | undefined {
     return this.options.allNamespaces
       ? allNamespaces
-      : (this.options.namespace ?? namespaceIn(this.world) ?? chosenContext(this.world, this.options)?.namespace)
+      : (this.options.namespace ?? namespaceIn(this.deps) ?? chosenContext(this.deps, this.options)?.namespace)
   }
 
   /** Connects with any key on the way that the context prescribes. The caller stops the client. */
-  async connect(url: string, o: Parameters<CliWorld['connect']>[1]): Promise<Cluster & AsyncDisposable> {
-    const ssh = chosenContext(this.world, this.options)?.ssh
-    if (ssh === undefined) return await this.world.connect(url, o)
+  async connect(url: string, o: Parameters<CliDeps['connect']>[1]): Promise<Cluster & AsyncDisposable> {
+    const ssh = chosenContext(this.deps, this.options)?.ssh
+    if (ssh === undefined) return await this.deps.connect(url, o)
     const { connectThroughSsh } = await import('../servers/tunnel.js')
-    const [{ targets, config: sshConfig }, mayPrompt] = [ssh, this.world.isTyped]
+    const [{ targets, config: sshConfig }, mayPrompt] = [ssh, this.deps.isTyped]
     return await connectThroughSsh({ connect: url, targets, sshConfig, mayPrompt, signal: o.signal })
   }
 
   async #connect(o: { readonly discover?: boolean }): Promise<Cluster & AsyncDisposable> {
-    const context = chosenContext(this.world, this.options)
-    if (context?.isImplied && existsSync(join(dataDir(this.world, {}), controlFile)))
+    const context = chosenContext(this.deps, this.options)
+    if (context?.isImplied && existsSync(join(dataDir(this.deps, {}), controlFile)))
       this.output.say(`(using context ${context.name}; pass --dir .skein to use the peer in this directory)`)
-    const { url, dir } = context === undefined ? await controlUrl(this.world, this.options) : { url: context.connect }
+    const { url, dir } = context === undefined ? await controlUrl(this.deps, this.options) : { url: context.connect }
     this.#dir = dir
     // A peer writes a new key into its control file at each start, and before the last one expires.
-    const renewal = dir === undefined ? {} : { reread: async () => (await controlUrl(this.world, { dir })).url }
+    const renewal = dir === undefined ? {} : { reread: async () => (await controlUrl(this.deps, { dir })).url }
     // An abort ends only the attempt to connect. An aborted command still needs its connection to clean up.
     const connecting = new AbortController()
     const giveUp = (): void => connecting.abort(this.signal.reason)
@@ -159,7 +159,7 @@ export class Session implements AsyncDisposable {
   async untilStopped<T>(work: Promise<T>): Promise<T> {
     const stopped = deferred<never>()
     const giveUpSoon = (): void =>
-      void this.world.clock.after(stopGraceMs, () => {
+      void this.deps.clock.after(stopGraceMs, () => {
         if (this.#repair === undefined) stopped.reject(this.signal.reason)
         else void this.#repair.then(giveUpSoon, giveUpSoon)
       })
@@ -191,11 +191,11 @@ export class Session implements AsyncDisposable {
 }
 
 /** The data directory the flags and the environment name, absolute. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function dataDir(world: CliWorld, options: Pick<SharedOptions, 'dir'>): string {
+export function dataDir(deps: CliDeps, options: Pick<SharedOptions, 'dir'>): string {
   // An empty value usually comes from an unset variable. The peer would found a cluster in the current directory.
   if (options.dir === '')
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'dir: expected a path, got ""', { option: 'dir', got: '' })
-  return resolve(world.cwd, options.dir ?? nonEmpty(world.env.SKEIN_DIR) ?? '.skein')
+  return resolve(deps.cwd, options.dir ?? nonEmpty(deps.env.SKEIN_DIR) ?? '.skein')
 }
 
 /**
@@ -203,7 +203,7 @@ export function dataDir(world: CliWorld, options: Pick<SharedOptions, 'dir'>): s
  * and would leave the keys unencrypted by accident.
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION
  */
-export function passphraseIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
+export function passphraseIn({ env }: Pick<CliDeps, 'env'>): string | undefined {
   const { SKEIN_PASSPHRASE: passphrase } = env
   if (passphrase !== '') return passphrase
   const words = 'passphrase: SKEIN_PASSPHRASE is set and empty; give a passphrase, or unset it'
@@ -211,7 +211,7 @@ export function passphraseIn({ env }: Pick<CliWorld, 'env'>): string | undefined
 }
 
 /** An empty value is refused: it usually comes from an unset variable, and would send a team's changes to `default`. */
-function namespaceIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
+function namespaceIn({ env }: Pick<CliDeps, 'env'>): string | undefined {
   const { SKEIN_NAMESPACE: name } = env
   if (name === undefined || namespaceForm.test(name)) return name
   const words = `SKEIN_NAMESPACE is ${JSON.stringify(name)}: expected ${namespaceWords}; correct it, or unset it`
@@ -219,10 +219,10 @@ function namespaceIn({ env }: Pick<CliWorld, 'env'>): string | undefined {
 }
 
 /** Finds the cluster's URL where no context is chosen, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
-async function controlUrl(world: CliWorld, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
-  const given = options.connect ?? (options.dir === undefined ? nonEmpty(world.env.SKEIN_CONNECT) : undefined)
+async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ readonly url: string; readonly dir?: string }> {
+  const given = options.connect ?? (options.dir === undefined ? nonEmpty(deps.env.SKEIN_CONNECT) : undefined)
   if (given !== undefined) return { url: given }
-  const dir = dataDir(world, options)
+  const dir = dataDir(deps, options)
   const file = join(dir, controlFile)
   let text: string
   try {

@@ -5,21 +5,21 @@ import { readStreamAtMost } from '../../base/async/read-stream.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { isHostStopping, ownStopTimeoutMs } from '../../base/systemd.js'
 import { findEngineSocket } from '../../runtime/drivers/docker/socket.js'
+import type { CliDeps, CliSignal, TextSink } from './deps.js'
 import { exitCodes } from './exit-codes.js'
 import { outlivesTerminal, tracesOfThisProcess } from './hangup.js'
 import { packageFile } from './package-files.js'
 import { isRedirected, openInput } from './typed-input.js'
-import type { CliSignal, CliWorld, TextSink } from './world.js'
 
-type Heard = Parameters<CliWorld['onSignal']>[0]
+type Heard = Parameters<CliDeps['onSignal']>[0]
 
 /** Signals within this time count as one, because npm forwards a Ctrl-C that the terminal has already delivered. */
 const sameSignalMs = 250
 /** Bounds the read of an endless stdin. No command needs nearly this much. */
 const stdinMaxBytes = 16 * 1024 * 1024
 
-/** The real `CliWorld`. Heavy modules are imported when a command first needs them. */
-export function systemCliWorld(): CliWorld {
+/** The real `CliDeps`. Heavy modules are imported when a command first needs them. */
+export function systemCliDeps(): CliDeps {
   const listeners = new Set<Heard>()
   let count = 0
   let lastMs = Number.NEGATIVE_INFINITY

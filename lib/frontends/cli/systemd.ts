@@ -1,12 +1,12 @@
 /** Reports a finished start to a unit of `Type=notify` (sd_notify(3)). */
 import { execFile } from 'node:child_process'
-import type { CliWorld } from './world.js'
+import type { CliDeps } from './deps.js'
 
 /**
  * Returns a function that reports at its first call, if systemd asked for that. Node has no Unix datagrams, so `systemd-notify`
  * sends the message, and the unit needs `NotifyAccess=all`.
  */
-export function readyNotifier({ env, stderr }: Pick<CliWorld, 'env' | 'stderr'>): () => void {
+export function readyNotifier({ env, stderr }: Pick<CliDeps, 'env' | 'stderr'>): () => void {
   let socket = env.NOTIFY_SOCKET
   // No child may inherit the socket, or its own reports would count as the peer's.
   Reflect.deleteProperty(env, 'NOTIFY_SOCKET')

@@ -12,24 +12,24 @@ import type { Kind } from '../../protocol/contract/watch.js'
 import { containerEventsOf } from './containers/events.js'
 import { badRequest } from './errors.js'
 import { type DockerEvent, eventLine, eventOfHistory, eventsOfChange, eventTerms, isWanted } from './event-json.js'
-import { type ApiRequest, type ApiWorld, type Route, route, stream } from './route.js'
+import { type ApiRequest, type DockerApiDeps, type Route, route, stream } from './route.js'
 
 /** In a cluster that never rests, the last try stands, and an event at the seam may come twice. */
 const seamTries = 3
 const retryEveryMs = 500
 
-export function eventRoutes(world: ApiWorld): readonly Route[] {
-  return [route('GET /events', (request) => openEvents(world, request))]
+export function eventRoutes(deps: DockerApiDeps): readonly Route[] {
+  return [route('GET /events', (request) => openEvents(deps, request))]
 }
 
-async function openEvents(world: ApiWorld, { query, signal, call }: ApiRequest) {
-  const { cluster, clock } = world
+async function openEvents(deps: DockerApiDeps, { query, signal, call }: ApiRequest) {
+  const { cluster, clock } = deps
   const filters = query.filters(eventTerms)
   const [since, until] = [query.time('since'), query.time('until')]
   if (since && until && until < since)
     throw badRequest(`\`since\` time (${query.text('since')}) cannot be after \`until\` time (${query.text('until')})`)
   const wants = (...types: string[]): boolean => filters.exact('type', ...types)
-  const ids = new KnownIds(world, call)
+  const ids = new KnownIds(deps, call)
   // All this precedes the headers, so that a client gets every change that it makes after them.
   const { history, version } = await readSeam(cluster, call)
   await Promise.all((['secret', 'config'] as const).filter((kind) => wants(kind)).map((kind) => ids.read(kind)))
@@ -52,7 +52,7 @@ async function openEvents(world: ApiWorld, { query, signal, call }: ApiRequest) 
   async function* watched(over: AbortSignal): AsyncGenerator<DockerEvent> {
     const kinds: Kind[] = ['service', 'node', 'network']
     if (wants('container')) kinds.push('task')
-    const ofContainers = containerEventsOf(world)
+    const ofContainers = containerEventsOf(deps)
     for await (const change of cluster.watch({ kinds, since: version, signal: over })) {
       if (change.type !== 'set' && change.type !== 'removed') continue
       const at = new Date(clock.wallMs())
@@ -103,11 +103,11 @@ async function readSeam(cluster: Cluster, call: Call) {
 /** Gives the history's events their ids. An object that was gone before it could be listed keeps its name as its id. */
 class KnownIds {
   readonly #cluster: Cluster
-  readonly #rights: ApiWorld['rights']
+  readonly #rights: DockerApiDeps['rights']
   readonly #call: Call
   readonly #known = new Map<string, { readonly id: string; readonly createdAt: Date }>()
 
-  constructor({ cluster, rights }: ApiWorld, call: Call) {
+  constructor({ cluster, rights }: DockerApiDeps, call: Call) {
     this.#cluster = cluster
     this.#rights = rights
     this.#call = call

@@ -7,18 +7,18 @@ import type { Call } from '../../protocol/contract/call.js'
 import type { Service } from '../../protocol/contract/service-state.js'
 import { DockerError } from './errors.js'
 import { compilePattern } from './pattern.js'
-import { type ApiWorld, json, type Route, route } from './route.js'
+import { type DockerApiDeps, json, type Route, route } from './route.js'
 
-export function inventoryRoutes(world: ApiWorld): readonly Route[] {
+export function inventoryRoutes(deps: DockerApiDeps): readonly Route[] {
   return [
     route('GET /images/json', async ({ query, call }) => {
       const filters = query.filters(['reference', 'dangling', 'label'])
-      const images = filters.flag('dangling') || !filters.labels('label', {}) ? [] : await imagesOf(world, call)
+      const images = filters.flag('dangling') || !filters.labels('label', {}) ? [] : await imagesOf(deps, call)
       return json(images.filter(({ RepoTags }) => filters.some('reference', (glob) => RepoTags.some((tag) => fits(glob, tag)))))
     }),
     route('GET /volumes', async ({ query, call }) => {
       const filters = query.filters(['name', 'driver', 'label', 'dangling'])
-      const found = (await volumesOf(world, call)).filter(
+      const found = (await volumesOf(deps, call)).filter(
         ({ isUsed, volume: { Name, Driver, Labels } }) =>
           filters.flag('dangling') !== isUsed &&
           filters.pattern('name', Name) &&
@@ -28,7 +28,7 @@ export function inventoryRoutes(world: ApiWorld): readonly Route[] {
       return json({ Volumes: found.map(({ volume }) => volume), Warnings: [] })
     }),
     route('GET /volumes/{name}', async ({ ref, call }) => {
-      const found = (await volumesOf(world, call)).find(({ volume }) => volume.Name === ref)
+      const found = (await volumesOf(deps, call)).find(({ volume }) => volume.Name === ref)
       if (found === undefined) throw new DockerError(404, `get ${ref}: no such volume`)
       return json(found.volume)
     }),
@@ -36,8 +36,8 @@ export function inventoryRoutes(world: ApiWorld): readonly Route[] {
 }
 
 /** The images of the built-in registry, and those that services run. The cluster knows the size only of the former. */
-async function imagesOf(world: ApiWorld, call: Call) {
-  const [services, stored] = await Promise.all([servicesOf(world), world.cluster.images.list(call).catch(unlessRefused)])
+async function imagesOf(deps: DockerApiDeps, call: Call) {
+  const [services, stored] = await Promise.all([servicesOf(deps), deps.cluster.images.list(call).catch(unlessRefused)])
   const own = stored?.items ?? []
   const pulled = services.flatMap(({ name: service, updatedAt: at, spec: { task } }) => {
     if (task.image === undefined || own.some((image) => image.services.includes(service))) return []
@@ -66,13 +66,13 @@ function fits(glob: string, tag: string): boolean {
   return matches(tag) || matches(tag.replace(/:[^/]*$/, ''))
 }
 
-async function volumesOf(world: ApiWorld, call: Call) {
-  const listed = (await world.rights()).seesValues ? await world.cluster.volumes.list(call).catch(unlessRefused) : undefined
+async function volumesOf(deps: DockerApiDeps, call: Call) {
+  const listed = (await deps.rights()).seesValues ? await deps.cluster.volumes.list(call).catch(unlessRefused) : undefined
   if (listed !== undefined)
     return listed.items.flatMap(({ name, services, copies }) =>
       isPath(name) ? [] : { isUsed: services.length > 0, volume: dockerVolume(name, copies[0]) },
     )
-  const mounts = (await servicesOf(world)).flatMap(({ spec }) => spec.task.mounts ?? []).filter((each) => each.type === 'volume')
+  const mounts = (await servicesOf(deps)).flatMap(({ spec }) => spec.task.mounts ?? []).filter((each) => each.type === 'volume')
   return [...new Map(mounts.map((mount) => [mount.source, mount]))].flatMap(([name, mount]) =>
     name === undefined || hasTemplate(name) ? [] : { isUsed: true, volume: dockerVolume(name, mount) },
   )
@@ -82,7 +82,7 @@ function dockerVolume(Name: string, { driver = 'local', mountpoint = '', labels 
   return { Name, Driver: driver, Mountpoint: mountpoint, Labels: labels, Scope: 'local', Options: {} }
 }
 
-async function servicesOf({ reads, cluster }: ApiWorld): Promise<readonly Service[]> {
+async function servicesOf({ reads, cluster }: DockerApiDeps): Promise<readonly Service[]> {
   return (await reads.get('services', () => cluster.services.list())).items
 }
 

@@ -16,11 +16,11 @@ import {
   predefinedNetworks,
 } from './network-json.js'
 import { Query } from './query.js'
-import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
+import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
 
 const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000 }
 
-export function networkRoutes({ cluster, clock, reads }: ApiWorld): readonly Route[] {
+export function networkRoutes({ cluster, clock, reads }: DockerApiDeps): readonly Route[] {
   /** A network of the cluster hides a predefined one of the same name. */
   async function all(): Promise<readonly DockerNetwork[]> {
     const { items } = await reads.get('networks', () => cluster.networks.list())

@@ -11,7 +11,7 @@ import { notFound, outOfSequence, rpcError, unsupported } from './errors.js'
 import { labelsForData } from './generations.js'
 import { usersIn } from './in-use.js'
 import { metaOf } from './meta.js'
-import { type ApiRequest, type ApiWorld, empty, json, type Route, route } from './route.js'
+import { type ApiRequest, type DockerApiDeps, empty, json, type Route, route } from './route.js'
 import { noteFor, sentIn } from './services/sent-note.js'
 import { labelChange, UpdateTurns } from './services/updates.js'
 
@@ -24,11 +24,11 @@ type Payload = Secret & { readonly data?: Uint8Array }
 const listedBytesMax = 16 * 1024 ** 2
 const readsAtOnce = 16
 
-export function payloadRoutes(world: ApiWorld): readonly Route[] {
-  return [...routesOf(world, 'secret', world.cluster.secrets), ...routesOf(world, 'config', world.cluster.configs)]
+export function payloadRoutes(deps: DockerApiDeps): readonly Route[] {
+  return [...routesOf(deps, 'secret', deps.cluster.secrets), ...routesOf(deps, 'config', deps.cluster.configs)]
 }
 
-function routesOf({ cluster, rights, logger }: ApiWorld, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
+function routesOf({ cluster, rights, logger }: DockerApiDeps, kind: PayloadKind, payloads: Secrets | Configs): readonly Route[] {
   const turns = new UpdateTurns()
 
   /** A viewer may list configs, but not get one, because that returns the data. */
@@ -124,7 +124,7 @@ function routesOf({ cluster, rights, logger }: ApiWorld, kind: PayloadKind, payl
  * @throws {DockerError} 400 for a new use of a template that would stand in for a secret, because its text would be the password
  */
 export async function templateWarnings(
-  { cluster }: ApiWorld,
+  { cluster }: DockerApiDeps,
   { call }: ApiRequest,
   spec: ServiceSpec,
   was?: ServiceSpec,

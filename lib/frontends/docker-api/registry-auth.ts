@@ -4,13 +4,13 @@ import { type Credentials, readImage, tokenUser } from '../../model/data/image.j
 import { resolveServiceSpec } from '../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { string, struct } from './decode.js'
-import type { ApiRequest, ApiWorld } from './route.js'
+import type { ApiRequest, DockerApiDeps } from './route.js'
 
 const readAuth = struct({ username: string, password: string, identitytoken: string })
 
 /** Stores the request's login for the image's registry. Resolves with a warning if the login is not stored. */
 export async function storeLogin(
-  { cluster }: ApiWorld,
+  { cluster }: DockerApiDeps,
   { header, call }: ApiRequest,
   spec: ServiceSpec,
 ): Promise<readonly string[]> {

@@ -1,4 +1,4 @@
-/** What a noun's file needs to serve its paths: the world, the request, and the kinds of answer. */
+/** What a noun's file needs to serve its paths: the dependencies, the request, and the kinds of answer. */
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/logger.js'
@@ -10,7 +10,7 @@ import type { TaskAddresses } from './services/task-addresses.js'
 import type { SharedReads } from './shared-reads.js'
 
 /** What all routes of one server share. */
-export interface ApiWorld {
+export interface DockerApiDeps {
   /** Has the rights and the namespace of the server. The object stays the same across restarts of peers. */
   readonly cluster: Cluster
   /** The id of the node on whose host the server runs. Undefined on a laptop. */

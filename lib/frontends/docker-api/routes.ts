@@ -7,14 +7,14 @@ import { inventoryRoutes } from './inventory.js'
 import { networkRoutes } from './networks.js'
 import { nodeRoutes } from './nodes.js'
 import { payloadRoutes } from './payloads.js'
-import type { ApiWorld, Route } from './route.js'
+import type { DockerApiDeps, Route } from './route.js'
 import { serviceRoutes } from './services/services.js'
 import { taskRoutes } from './services/tasks.js'
 import { swarmRoutes } from './swarm.js'
 import { systemRoutes } from './system.js'
 import { unsupportedRoutes } from './unsupported.js'
 
-const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [
+const nouns: readonly ((deps: DockerApiDeps) => readonly Route[])[] = [
   systemRoutes,
   swarmRoutes,
   nodeRoutes,
@@ -30,6 +30,6 @@ const nouns: readonly ((world: ApiWorld) => readonly Route[])[] = [
   unsupportedRoutes,
 ]
 
-export function allRoutes(world: ApiWorld): readonly Route[] {
-  return nouns.flatMap((routesOf) => routesOf(world))
+export function allRoutes(deps: DockerApiDeps): readonly Route[] {
+  return nouns.flatMap((routesOf) => routesOf(deps))
 }

@@ -11,7 +11,7 @@ import type { Cluster } from '../../protocol/contract/cluster.js'
 import { answerRequests } from './http/exchange.js'
 import { type DockerApiTls, type Listener, listenOnPort, listenOnSocket } from './http/listen.js'
 import { rightsOf } from './rights.js'
-import type { ApiWorld } from './route.js'
+import type { DockerApiDeps } from './route.js'
 import { allRoutes } from './routes.js'
 import { TaskAddresses } from './services/task-addresses.js'
 import { SharedReads } from './shared-reads.js'
@@ -60,7 +60,7 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
     throw invalidOption('logger', `serveDockerApi: logger: ${loggerWords}`, undefined)
   const over = new AbortController()
   setMaxListeners(0, over.signal)
-  const world = worldOf({
+  const deps = dockerApiDeps({
     node: o?.node === null ? undefined : (o?.node ?? (cluster as { readonly id?: string }).id),
     cluster,
     clock: systemClock,
@@ -68,7 +68,7 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
     stopping: over.signal,
   })
   try {
-    const listener = await listenAt(o ?? {}, (server) => answerRequests(server, world, allRoutes(world)))
+    const listener = await listenAt(o ?? {}, (server) => answerRequests(server, deps, allRoutes(deps)))
     let stopped: Promise<void> | undefined
     const stop = (): Promise<void> => {
       over.abort()
@@ -83,7 +83,7 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
 }
 
 /** @internal */
-export function worldOf(given: Pick<ApiWorld, 'cluster' | 'node' | 'clock' | 'logger' | 'stopping'>): ApiWorld {
+export function dockerApiDeps(given: Pick<DockerApiDeps, 'cluster' | 'node' | 'clock' | 'logger' | 'stopping'>): DockerApiDeps {
   const { cluster, clock, stopping } = given
   return { ...given, reads: new SharedReads(clock, stopping), rights: rightsOf(cluster), addresses: new TaskAddresses(given) }
 }

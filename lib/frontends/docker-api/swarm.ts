@@ -8,7 +8,7 @@ import type { Node } from '../../protocol/contract/nodes.js'
 import type { Status } from '../../protocol/contract/status.js'
 import { serverVersion } from './meta.js'
 import { hostOf, platformOf, plugins } from './node-json.js'
-import { type ApiWorld, json, type Route, route } from './route.js'
+import { type DockerApiDeps, json, type Route, route } from './route.js'
 import { trustOf } from './trust.js'
 
 const nanosInMs = 1e6
@@ -24,9 +24,9 @@ const swarmSpec = {
   EncryptionConfig: { AutoLockManagers: false },
 }
 
-export function swarmRoutes(world: ApiWorld): readonly Route[] {
-  const { cluster, clock, reads, rights } = world
-  const readTrust = trustOf(world)
+export function swarmRoutes(deps: DockerApiDeps): readonly Route[] {
+  const { cluster, clock, reads, rights } = deps
+  const readTrust = trustOf(deps)
 
   async function clusterInfo(status: Status, call: Call) {
     // The default network is as old as the cluster, or as the namespace.
@@ -58,7 +58,7 @@ export function swarmRoutes(world: ApiWorld): readonly Route[] {
       reads.get('nodes', () => cluster.nodes.list()),
       cluster.services.list({}, call),
     ])
-    const selfId = world.node ?? status.node
+    const selfId = deps.node ?? status.node
     const self = nodes.items.find(({ id }) => id === selfId)
     const { Architecture, OS } = platformOf({ description: self?.description })
     const managers = nodes.items.filter(({ role }) => role === 'manager')
@@ -76,7 +76,7 @@ export function swarmRoutes(world: ApiWorld): readonly Route[] {
       ContainersRunning: running,
       ...asOneEngine,
       SystemTime: new Date(clock.wallMs()).toISOString(),
-      KernelVersion: world.node === undefined ? '' : release(),
+      KernelVersion: deps.node === undefined ? '' : release(),
       OSType: OS,
       Architecture,
       NCPU: Math.ceil(total('cpuNanos') / 1e9),

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import { isSkeinError } from '../../base/errors.js'
 import type { CertificateAuthority } from '../../protocol/contract/authority.js'
-import type { ApiWorld } from './route.js'
+import type { DockerApiDeps } from './route.js'
 
 interface TlsInfo {
   readonly TrustRoot?: string
@@ -19,7 +19,7 @@ export interface Trust {
 /** Every list of nodes needs the roots, and they change once in years. A rotation shows at most this much later. */
 const keptMs = 5_000
 
-export function trustOf({ cluster, clock, rights, reads }: ApiWorld): () => Promise<Trust> {
+export function trustOf({ cluster, clock, rights, reads }: DockerApiDeps): () => Promise<Trust> {
   let kept: { readonly trust: Trust; readonly untilMs: number } | undefined
   const read = async (): Promise<Trust> => {
     const authority = (await rights()).isConfined

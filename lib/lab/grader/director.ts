@@ -1,8 +1,8 @@
 import { below, type Random, shuffle } from '../../base/random.js'
 import { type Action, type CrashPoint, idSpacing, type Message, type Step, type Trial } from './actions.js'
 import { loyalTimeouts, replyWaitMs } from './reactions.js'
+import type { GraderSimulation } from './simulation.js'
 import { perform } from './trials.js'
-import type { World } from './world.js'
 
 export interface FlowOptions {
   readonly only?: (message: Message) => boolean
@@ -21,7 +21,7 @@ const redeliveriesMax = 4
  * up quietly where a correct Raft refuses. Only the judge fails a run.
  */
 export class Director {
-  readonly world: World
+  readonly sim: GraderSimulation
   readonly random: Random
   /** How many times this scenario has run before. Scenarios vary with it, and are simplest in round 0. */
   readonly round: number
@@ -31,14 +31,14 @@ export class Director {
   #pending: Message[] = []
   #seen = 0
 
-  constructor(world: World, random: Random, round: number) {
-    this.world = world
+  constructor(sim: GraderSimulation, random: Random, round: number) {
+    this.sim = sim
     this.random = random
     this.round = round
   }
 
   get all(): readonly number[] {
-    return this.world.ids
+    return this.sim.ids
   }
 
   /** Two rivals, and the fewest other servers that make a majority with either. */
@@ -61,23 +61,23 @@ export class Director {
 
   /** Other servers that make a majority with `id`. */
   majorityWith(id: number): number[] {
-    return shuffle(this.random, this.allBut(id)).slice(0, this.world.judge.majority - 1)
+    return shuffle(this.random, this.allBut(id)).slice(0, this.sim.judge.majority - 1)
   }
 
   /** Returns the messages that the action has caused. */
   act(move: Step | Trial): Message[] {
-    const { messages } = this.world
+    const { messages } = this.sim
     const action = { ...move, id: (this.actions.length + 1) * idSpacing }
     const before = messages.length
     this.actions.push(action)
-    perform(this.world, action)
+    perform(this.sim, action)
     if (move.kind === 'settle') this.loseAll()
     return messages.slice(before)
   }
 
   /** Messages that have been neither delivered nor lost, oldest first. */
   pending(only: (message: Message) => boolean = () => true): Message[] {
-    const { messages } = this.world
+    const { messages } = this.sim
     this.#pending = [...this.#pending, ...messages.slice(this.#seen)].filter(({ deliveries }) => deliveries === 0)
     this.#seen = messages.length
     return this.#pending.filter(only)
@@ -90,7 +90,7 @@ export class Director {
   /** Later moves overlook the pending messages. A scenario can still deliver those that it has kept. */
   loseAll(): void {
     this.#pending = []
-    this.#seen = this.world.messages.length
+    this.#seen = this.sim.messages.length
   }
 
   wake(server: number): Message[] {
@@ -98,7 +98,7 @@ export class Director {
   }
 
   wait(server: number, delayMs: number, crash?: CrashPoint): Message[] {
-    return this.act({ kind: 'wait', server, atMs: this.world.life(server).nowMs + delayMs, ...(crash && { crash }) })
+    return this.act({ kind: 'wait', server, atMs: this.sim.life(server).nowMs + delayMs, ...(crash && { crash }) })
   }
 
   restart(server: number): void {
@@ -130,7 +130,7 @@ export class Director {
 
   /** Delivers the last few requests that were ever sent to `id`. The replies are not delivered. */
   redeliver(id: number, only: (message: Message) => boolean): void {
-    const requests = this.world.messages.filter(
+    const requests = this.sim.messages.filter(
       ({ to, rpc, replyTo }) => to === id && rpc.kind !== 'other' && replyTo === undefined,
     )
     for (const request of requests.filter(only).slice(-redeliveriesMax)) this.deliver(request)
@@ -139,7 +139,7 @@ export class Director {
   /** Restarts a server, and makes it show the term, the vote and the log that it has kept. */
   examine(id: number): void {
     this.restart(id)
-    const { term, votes } = this.world.judge.of(id)
+    const { term, votes } = this.sim.judge.of(id)
     this.redeliver(id, ({ rpc }) => rpc.term < term)
     this.redeliver(id, ({ rpc, from }) => rpc.kind === 'requestVote' && rpc.term === term && from !== votes.get(term)?.candidate)
     this.campaign(id)
@@ -147,7 +147,7 @@ export class Director {
 
   /** A Raft with a pre-vote may refuse it while it believes in a leader (§6). Waiting ends that belief, and changes no term. */
   forgetLeader(ids: readonly number[]): void {
-    const { preVoteMethod, timeoutMs } = this.world.options
+    const { preVoteMethod, timeoutMs } = this.sim.options
     if (preVoteMethod !== undefined) for (const id of ids) this.wait(id, loyalTimeouts * timeoutMs)
   }
 
@@ -172,12 +172,12 @@ export class Director {
   }
 
   leads(id: number, others: readonly number[] = []): boolean {
-    return this.world.judge.leaderAmong([id, ...others])?.id === id
+    return this.sim.judge.leaderAmong([id, ...others])?.id === id
   }
 
   /** Lets `id` campaign among `voters`, several times if needed. No entry of the new leader is delivered. */
   elect(id: number, voters: readonly number[]): boolean {
-    const { judge, options } = this.world
+    const { judge, options } = this.sim
     const only = ({ from, to, rpc, replyTo }: Message): boolean =>
       replyTo !== undefined ||
       (from === id && (rpc.kind === 'requestVote' || rpc.kind === 'other' || rpc.term < judge.of(to).term))
@@ -199,7 +199,7 @@ export class Director {
 
   /** Whether the follower has acknowledged this command to the leader. */
   has(follower: number, leader: number, command: number): boolean {
-    const { judge } = this.world
+    const { judge } = this.sim
     const term = judge.of(leader).ledTerm
     const acknowledged = judge.leaders.of(term)?.acknowledged.get(follower) ?? 0
     for (let index = acknowledged; index > 0; index--) {
@@ -210,11 +210,11 @@ export class Director {
   }
 
   /** Lets the leader work with `followers` until they have acknowledged the command, by default the latest. */
-  replicate(leader: number, followers: readonly number[], command = this.world.commands): void {
+  replicate(leader: number, followers: readonly number[], command = this.sim.commands): void {
     for (const follower of followers) {
       const until = (): boolean => this.has(follower, leader, command) || !this.leads(leader)
       const only = ({ from }: Message): boolean => from === leader
-      for (let beat = 0; beat < 8 + 2 * this.world.commands && !until(); beat++) {
+      for (let beat = 0; beat < 8 + 2 * this.sim.commands && !until(); beat++) {
         if (this.requests(leader, [follower]).length === 0) this.wake(leader)
         this.flow(leader, [follower], { only, until })
       }
@@ -238,19 +238,19 @@ export class Director {
   /** The followers learn the leader's commitIndex, and get a moment in case they apply entries from a timer. */
   announceCommit(leader: number, followers: readonly number[]): void {
     this.heartbeat(leader, followers)
-    for (const id of followers) this.wait(id, Math.ceil(this.world.options.timeoutMs / 8))
+    for (const id of followers) this.wait(id, Math.ceil(this.sim.options.timeoutMs / 8))
   }
 
   /** Makes a leader show its commitIndex, in case it applies entries from a timer. */
   sound(leader: number): void {
-    if (this.world.findings.mistake === undefined) this.wake(leader)
+    if (this.sim.findings.mistake === undefined) this.wake(leader)
   }
 
   /** Makes `id` a candidate, passing any pre-vote. Returns its requests for votes, which have not been delivered. */
   campaign(id: number): Message[] {
     const isBallot = ({ from, rpc, replyTo }: Message): boolean =>
       from === id && rpc.kind === 'requestVote' && replyTo === undefined
-    const { judge } = this.world
+    const { judge } = this.sim
     // A reply with a later term would end the pre-vote, and two candidates would never share a term.
     const notAhead = this.allBut(id).filter((other) => judge.of(other).term <= judge.of(id).term)
     const asked = notAhead.length + 1 >= judge.majority ? notAhead : this.allBut(id)

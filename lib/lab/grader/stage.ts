@@ -8,14 +8,14 @@ import { claims, type Finding, failedWith, type Property, type Stage, type Stage
 import { scenarioOf } from './scenarios/by-seed.js'
 import { healthyStart } from './scenarios/election.js'
 import { shrinkSchedule } from './shrink.js'
+import { GraderSimulation, type SimulationOptions } from './simulation.js'
 import { Story, shortened } from './story.js'
 import type { Subject } from './subject.js'
 import { perform } from './trials.js'
-import { World, type WorldOptions } from './world.js'
 
 /** After a failure, this many more seeds are searched for one whose story is clearer. */
 const searchSeeds = 50
-/** Bounds in `World.cost`, of which a second holds roughly 200,000. */
+/** Bounds in `GraderSimulation.cost`, of which a second holds roughly 200,000. */
 const searchCostMax = 100_000
 const shrinkCostMax = 300_000
 /** More entries than a common batch holds. */
@@ -25,7 +25,7 @@ const traceStepsMax = 6_000
 const damages: readonly Property[] = ['election-safety', 'log-matching', 'leader-completeness', 'state-machine-safety']
 
 interface Run {
-  readonly world: World
+  readonly sim: GraderSimulation
   readonly scenario: Scenario
   readonly actions: readonly Action[]
 }
@@ -39,10 +39,10 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
   let habits = measureHabits(subject, seeds.from)
   const play = (seed: number, story?: Story): Run => {
     const run = playSeed(subject, stage, seed, habits, story)
-    if (habits.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.world.steps.some((step) => 'entriesOf' in step))
+    if (habits.capsLeaderCommit !== undefined || clarity(run) === 0 || !run.sim.steps.some((step) => 'entriesOf' in step))
       return run
     // This takes as long as many seeds, so it waits until a verdict depends on it.
-    habits = { ...habits, capsLeaderCommit: capsLeaderCommit(run.world.options) }
+    habits = { ...habits, capsLeaderCommit: capsLeaderCommit(run.sim.options) }
     return play(seed, story)
   }
   const story = new Story('whole')
@@ -53,16 +53,16 @@ export function runStage(subject: Subject, request: StageRequest, onFailure?: (r
   let messages = 0
   for (let seed = seeds.from; seed < end; seed++) {
     let best = play(seed)
-    messages += best.world.messages.length
+    messages += best.sim.messages.length
     if (clarity(best) > 0) {
-      onFailure?.(failedWith(stage, findingOf(best.world), seed))
+      onFailure?.(failedWith(stage, findingOf(best.sim), seed))
       for (
         let next = seed + 1, cost = 0;
         next < Math.min(end, seed + searchSeeds) && clarity(best) < 3 && cost < searchCostMax;
         next++
       ) {
         const run = play(next)
-        cost += run.world.cost
+        cost += run.sim.cost
         if (clarity(run) > clarity(best)) best = run
       }
       return { ...explain(stage, best), ...trace }
@@ -80,40 +80,40 @@ function measureHabits(subject: Subject, seed: number): Habits {
   const timeoutMs = 2_500
   const onCall: Subject['onCall'] = (_, server, activity) => subject.onCall?.(seed, server, activity)
   const options = { seed: 0, size: 5, depth: 'terms', timeoutMs, endsAt: 'damage', hasCrashes: false } as const
-  const world = new World({ ...options, subject: { ...subject, onCall } })
+  const sim = new GraderSimulation({ ...options, subject: { ...subject, onCall } })
   let longestMs = 0
-  untilEnded(world, () => {
-    for (const [id, server] of [...world.ids, ...world.ids].entries()) {
-      const [beforeMs, sent] = [world.life(server).nowMs, world.messages.length]
-      world.take({ id, kind: 'wake', server })
-      if (world.messages.length > sent) longestMs = Math.max(longestMs, world.life(server).nowMs - beforeMs)
+  untilEnded(sim, () => {
+    for (const [id, server] of [...sim.ids, ...sim.ids].entries()) {
+      const [beforeMs, sent] = [sim.life(server).nowMs, sim.messages.length]
+      sim.take({ id, kind: 'wake', server })
+      if (sim.messages.length > sent) longestMs = Math.max(longestMs, sim.life(server).nowMs - beforeMs)
     }
   })
-  const preVote = world.messages.every(({ rpc }) => rpc.kind === 'other') ? world.messages.at(-1) : undefined
+  const preVote = sim.messages.every(({ rpc }) => rpc.kind === 'other') ? sim.messages.at(-1) : undefined
   return { timeoutMs: Math.max(150, longestMs), ...(preVote && { preVoteMethod: preVote.method }) }
 }
 
 /** Whether a leader tells a follower that is far behind less than it has committed. */
-function capsLeaderCommit(options: WorldOptions): boolean {
-  const world = new World({ ...options, size: 3 })
-  const d = new Director(world, chanceFor(0, 0), 0)
+function capsLeaderCommit(options: SimulationOptions): boolean {
+  const sim = new GraderSimulation({ ...options, size: 3 })
+  const d = new Director(sim, chanceFor(0, 0), 0)
   let isCapped = false
-  untilEnded(world, () => {
+  untilEnded(sim, () => {
     d.install(1)
     d.submit(1, longBacklog)
     d.replicate(1, [2])
     d.announceCommit(1, [2])
     d.loseAll()
-    const [from, committed] = [world.messages.length, world.commits.lastApplied(1)]
+    const [from, committed] = [sim.messages.length, sim.commits.lastApplied(1)]
     for (let beat = 0; beat < 3; beat++) d.heartbeat(1, [3])
-    isCapped = world.messages.slice(from).some(({ rpc }) => rpc.kind === 'appendEntries' && rpc.leaderCommit < committed)
+    isCapped = sim.messages.slice(from).some(({ rpc }) => rpc.kind === 'appendEntries' && rpc.leaderCommit < committed)
   })
   return isCapped
 }
 
 function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, story: Story | undefined): Run {
   const { scenario, round } = scenarioOf(stage, seed)
-  const world = new World({
+  const sim = new GraderSimulation({
     subject,
     seed,
     size: scenario.size ?? (round % 2 === 0 ? 3 : 5),
@@ -123,17 +123,17 @@ function playSeed(subject: Subject, stage: Stage, seed: number, habits: Habits, 
     hasCrashes: stage === 'persistence' || stage === 'snapshots',
     ...(story && { story }),
   })
-  const director = new Director(world, chanceFor(seed, 0), round)
-  untilEnded(world, () => {
+  const director = new Director(sim, chanceFor(seed, 0), round)
+  untilEnded(sim, () => {
     scenario.play(director)
     director.settle()
   })
-  return { world, scenario, actions: director.actions }
+  return { sim, scenario, actions: director.actions }
 }
 
-function untilEnded(world: World, run: () => void): void {
+function untilEnded(sim: GraderSimulation, run: () => void): void {
   try {
-    world.start()
+    sim.start()
     run()
   } catch (error) {
     if (error !== runEnded) throw error
@@ -141,32 +141,32 @@ function untilEnded(world: World, run: () => void): void {
 }
 
 /** 0 for a run that passed. A broken rule points at the mistake, and the damage shows why the rule matters. */
-function clarity({ world, scenario }: Run): number {
-  const { mistake, ending } = world.findings
+function clarity({ sim, scenario }: Run): number {
+  const { mistake, ending } = sim.findings
   if (ending !== undefined && (damages.includes(ending.property) || ending.property === 'election-timeout')) return 3
   if (mistake !== undefined) return 2
-  return ending === undefined || (scenario !== healthyStart && isErrorOfReplication(world)) ? 0 : 1
+  return ending === undefined || (scenario !== healthyStart && isErrorOfReplication(sim)) ? 0 : 1
 }
 
 /** A Raft with a no-op replicates during the first stage. An error in that code under faults belongs to the second stage. */
-function isErrorOfReplication({ options, findings, messages, last, judge }: World): boolean {
+function isErrorOfReplication({ options, findings, messages, last, judge }: GraderSimulation): boolean {
   if (options.depth !== 'terms' || findings.ending?.property !== 'error') return false
   const isReplicating = last.activity === 'appendEntries' || judge.leaderAmong([last.server]) !== undefined
   return isReplicating && last.activity !== 'requestVote' && messages.some(({ rpc }) => rpc.lastIndex > 0)
 }
 
-function findingOf({ findings: { mistake, ending } }: World): Finding {
+function findingOf({ findings: { mistake, ending } }: GraderSimulation): Finding {
   return (mistake === undefined || (ending !== undefined && damages.includes(ending.property)) ? ending : mistake) as Finding
 }
 
-function explain(stage: Stage, { world, scenario, actions }: Run): StageResult {
-  const finding = findingOf(world)
-  const endsAt = finding === world.findings.mistake ? 'mistake' : 'damage'
-  const cause = endsAt === 'damage' ? world.findings.mistake : undefined
+function explain(stage: Stage, { sim, scenario, actions }: Run): StageResult {
+  const finding = findingOf(sim)
+  const endsAt = finding === sim.findings.mistake ? 'mistake' : 'damage'
+  const cause = endsAt === 'damage' ? sim.findings.mistake : undefined
   const isTrial = finding.property === 'liveness' || finding.property === 'election-timeout' || finding.property === 'flood'
   let cost = 0
-  const replay = (schedule: readonly Action[], more?: Partial<WorldOptions>) => {
-    const again = new World({ ...world.options, endsAt, ...more })
+  const replay = (schedule: readonly Action[], more?: Partial<SimulationOptions>) => {
+    const again = new GraderSimulation({ ...sim.options, endsAt, ...more })
     const used: Action[] = []
     untilEnded(again, () => {
       for (const action of schedule) {
@@ -179,7 +179,7 @@ function explain(stage: Stage, { world, scenario, actions }: Run): StageResult {
     return ending?.property === finding.property && mistake?.property === cause?.property ? { used, ending, mistake } : undefined
   }
   const schedule = shrinkSchedule(
-    isTrial ? actions : world.steps,
+    isTrial ? actions : sim.steps,
     (candidate) => replay(candidate)?.used,
     () => cost < shrinkCostMax,
   )
@@ -192,7 +192,7 @@ function explain(stage: Stage, { world, scenario, actions }: Run): StageResult {
   const failure = {
     ...(told?.ending ?? finding),
     claim: claims[finding.property],
-    seed: world.options.seed,
+    seed: sim.options.seed,
     scenario: scenario.name,
     mistake: told?.mistake ?? cause ?? null,
     story: told === undefined ? [{ step: null, text: unrepeatable }] : shortened(story.steps, storyStepsMax),

@@ -3,7 +3,7 @@ import { EventQueue } from '../sim/event-queue.js'
 import type { Action, Message, MessageName, Step } from './actions.js'
 import type { Leadership } from './leaders.js'
 import { isFromLeader } from './rpc.js'
-import type { World } from './world.js'
+import type { GraderSimulation } from './simulation.js'
 
 const latencyMs = 5
 /** Requests in flight on one path. More are lost, so that a Raft that answers every reply with a request stays affordable. */
@@ -17,33 +17,32 @@ const stableTimeouts = 3
 const pesterTimeouts = 20
 
 /** Carries out any action. Returns false if it was not possible. */
-export function perform(world: World, action: Action): boolean {
-  if (action.kind !== 'settle' && action.kind !== 'pester' && action.kind !== 'disturb') return world.take(action)
+export function perform(sim: GraderSimulation, action: Action): boolean {
+  if (action.kind !== 'settle' && action.kind !== 'pester' && action.kind !== 'disturb') return sim.take(action)
   let { id } = action
-  const take = (step: Step): boolean => world.take({ ...step, id: ++id })
-  if (action.kind === 'settle') settle(world, action.servers, take)
-  else if (action.kind === 'pester') pester(world, action.message, take)
-  else disturb(world, action.message, take)
+  const take = (step: Step): boolean => sim.take({ ...step, id: ++id })
+  if (action.kind === 'settle') settle(sim, action.servers, take)
+  else if (action.kind === 'pester') pester(sim, action.message, take)
+  else disturb(sim, action.message, take)
   return true
 }
 
-function abridged(world: World, stepsMax: number, run: () => void): void {
-  if (world.story === undefined) run()
-  else world.story.abridged(stepsMax, run)
+function abridged(sim: GraderSimulation, stepsMax: number, run: () => void): void {
+  if (sim.story === undefined) run()
+  else sim.story.abridged(stepsMax, run)
 }
 
-function settle(world: World, ids: readonly number[], take: (step: Step) => boolean): void {
-  const names = ids.length === world.ids.length ? 'all servers' : ids.map((id) => `S${id}`).join(', ')
-  world.story?.remark(`From here on, the network between ${names} is healthy, and their clocks run together.`)
-  const calm = new Calm(world, ids, take)
+function settle(sim: GraderSimulation, ids: readonly number[], take: (step: Step) => boolean): void {
+  const names = ids.length === sim.ids.length ? 'all servers' : ids.map((id) => `S${id}`).join(', ')
+  sim.story?.remark(`From here on, the network between ${names} is healthy, and their clocks run together.`)
+  const calm = new Calm(sim, ids, take)
   let obstacle: string | undefined
-  abridged(world, 12, () => {
+  abridged(sim, 12, () => {
     obstacle = calm.run()
   })
   if (obstacle === undefined) return
-  for (const id of ids)
-    if (world.story !== undefined && world.stateOf(id) !== '') world.story.remark(`S${id}: ${world.stateOf(id)}`)
-  world.findings.end(
+  for (const id of ids) if (sim.story !== undefined && sim.stateOf(id) !== '') sim.story.remark(`S${id}: ${sim.stateOf(id)}`)
+  sim.findings.end(
     'liveness',
     obstacle,
     calm.isInLockstep ? 'All servers time out at once. Draw each timeout at random' : undefined,
@@ -52,7 +51,7 @@ function settle(world: World, ids: readonly number[], take: (step: Step) => bool
 
 /** A healthy network, and a client that gives each new leader a command. */
 class Calm {
-  readonly #world: World
+  readonly #sim: GraderSimulation
   readonly #ids: readonly number[]
   readonly #take: (step: Step) => boolean
   /** A number is a server whose timer may be due. */
@@ -71,20 +70,20 @@ class Calm {
   /** The index of the new command that all servers must apply. */
   #goal: number | undefined
 
-  constructor(world: World, ids: readonly number[], take: (step: Step) => boolean) {
-    this.#world = world
+  constructor(sim: GraderSimulation, ids: readonly number[], take: (step: Step) => boolean) {
+    this.#sim = sim
     this.#ids = ids
     this.#take = take
-    this.#posted = world.messages.length
-    this.#firstCommand = world.commands + 1
-    for (const id of ids) this.#startMs.set(id, world.life(id).nowMs)
+    this.#posted = sim.messages.length
+    this.#firstCommand = sim.commands + 1
+    for (const id of ids) this.#startMs.set(id, sim.life(id).nowMs)
   }
 
   /** Returns what is lacking at the deadline, or undefined on success. */
   run(): string | undefined {
     const queue = this.#queue
-    const { timeoutMs } = this.#world.options
-    const deadlineMs = (patienceTimeouts + 2 * this.#world.commands) * timeoutMs
+    const { timeoutMs } = this.#sim.options
+    const deadlineMs = (patienceTimeouts + 2 * this.#sim.commands) * timeoutMs
     for (const id of this.#ids) this.#arm(id)
     queue.after(0, 'client')
     while (queue.now < deadlineMs) {
@@ -108,7 +107,7 @@ class Calm {
   }
 
   #step(id: number, step: Step): void {
-    const { messages } = this.#world
+    const { messages } = this.#sim
     this.#take({ ...step, atMs: (this.#startMs.get(id) as number) + this.#queue.now })
     for (; this.#posted < messages.length; this.#posted++) {
       const message = messages[this.#posted] as Message
@@ -128,7 +127,7 @@ class Calm {
   }
 
   #arm(id: number): void {
-    const dueMs = this.#world.life(id).nextDueMs - (this.#startMs.get(id) as number)
+    const dueMs = this.#sim.life(id).nextDueMs - (this.#startMs.get(id) as number)
     if (dueMs >= (this.#armedMs.get(id) ?? Number.POSITIVE_INFINITY)) return
     this.#armedMs.set(id, dueMs)
     this.#queue.after(dueMs - this.#queue.now, id)
@@ -136,7 +135,7 @@ class Calm {
 
   /** Returns true once the servers have done all that the trial asks. */
   #serveClient(): boolean {
-    const { judge, commits, options } = this.#world
+    const { judge, commits, options } = this.#sim
     const { now } = this.#queue
     const leader = judge.leaderAmong(this.#ids)
     const isNew = leader !== this.#leader
@@ -149,7 +148,7 @@ class Calm {
     if (options.depth === 'terms')
       return now - this.#ledSinceMs >= stableTimeouts * options.timeoutMs && this.#lagging().length === 0
     // A command must commit without a later one behind it.
-    if (commits.latest.number >= Math.max(this.#firstCommand, this.#world.commands)) this.#goal ??= commits.latest.index
+    if (commits.latest.number >= Math.max(this.#firstCommand, this.#sim.commands)) this.#goal ??= commits.latest.index
     if (this.#goal !== undefined && this.#lagging().length === 0) return true
     // A new leader may refuse commands until it has committed a no-op.
     if (isNew || (this.#goal === undefined && now - this.#submittedMs > 4 * options.timeoutMs)) {
@@ -160,7 +159,7 @@ class Calm {
   }
 
   #lagging(): number[] {
-    const { judge, commits, options } = this.#world
+    const { judge, commits, options } = this.#sim
     if (options.depth === 'logs') return this.#ids.filter((id) => commits.lastApplied(id) < (this.#goal ?? 0))
     return this.#ids.filter((id) => judge.of(id).promisedTerm !== this.#leader?.term && judge.of(id).term !== this.#leader?.term)
   }
@@ -172,25 +171,25 @@ class Calm {
     if (leader === undefined) return 'no candidate has won and sent appendEntries'
     const lagging = this.#lagging().map((id) => `S${id}`)
     const leads = `S${leader.id} leads term ${leader.term}`
-    if (this.#world.options.depth === 'terms') return `${leads}, but has no reply in that term from ${lagging.join(', ')}`
+    if (this.#sim.options.depth === 'terms') return `${leads}, but has no reply in that term from ${lagging.join(', ')}`
     if (this.#goal === undefined) return `${leads}, but no server has applied the latest command`
     return `${leads} and index ${this.#goal} is committed, but not applied on ${lagging.join(', ')}`
   }
 }
 
-function pester(world: World, name: MessageName, take: (step: Step) => boolean): void {
-  const message = world.find(name)
+function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
+  const message = sim.find(name)
   if (message === undefined || message.isAccepting) return
   const { to, rpc, replyTo } = message
-  if (rpc.kind !== 'requestVote' && (rpc.kind === 'other' || rpc.term >= world.judge.of(to).term)) return
-  const { timeoutMs } = world.options
+  if (rpc.kind !== 'requestVote' && (rpc.kind === 'other' || rpc.term >= sim.judge.of(to).term)) return
+  const { timeoutMs } = sim.options
   const gapMs = Math.ceil(timeoutMs / 10)
   let isHeldBack = true
-  abridged(world, 3, () => {
+  abridged(sim, 3, () => {
     for (let elapsedMs = 0; isHeldBack && elapsedMs < pesterTimeouts * timeoutMs; elapsedMs += gapMs) {
-      const before = world.messages.length
-      const isDelivered = take({ kind: 'deliver', message: name, atMs: world.life(to).nowMs + gapMs })
-      isHeldBack = isDelivered && world.messages.slice(before).every((sent) => sent.replyTo !== undefined && !sent.isAccepting)
+      const before = sim.messages.length
+      const isDelivered = take({ kind: 'deliver', message: name, atMs: sim.life(to).nowMs + gapMs })
+      isHeldBack = isDelivered && sim.messages.slice(before).every((sent) => sent.replyTo !== undefined && !sent.isAccepting)
     }
   })
   if (!isHeldBack) return
@@ -198,29 +197,29 @@ function pester(world: World, name: MessageName, take: (step: Step) => boolean):
   const words = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
   // A candidate may simply never campaign again.
-  const { candidateTerm, term } = world.judge.of(to)
-  world.findings.end('election-timeout', words, candidateTerm === term ? undefined : advice)
+  const { candidateTerm, term } = sim.judge.of(to)
+  sim.findings.end('election-timeout', words, candidateTerm === term ? undefined : advice)
 }
 
-function disturb(world: World, name: MessageName, take: (step: Step) => boolean): void {
-  const message = world.find(name)
-  const leader = world.judge.leaderAmong(world.ids)
+function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
+  const message = sim.find(name)
+  const leader = sim.judge.leaderAmong(sim.ids)
   if (message === undefined || leader?.id !== message.to || message.term > leader.term) return
   const { id, term } = leader
   // A leader may step down when no majority answers it (thesis §6.2), so all answer first.
   const beat = (): boolean => {
-    const first = world.messages.length
+    const first = sim.messages.length
     take({ kind: 'wake', server: id })
-    const heartbeats = world.messages.slice(first).filter(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)
+    const heartbeats = sim.messages.slice(first).filter(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)
     for (const heartbeat of heartbeats) take({ kind: 'deliver', message: heartbeat.name })
-    const replies = world.messages.slice(first).filter(({ to, replyTo }) => to === id && replyTo !== undefined)
+    const replies = sim.messages.slice(first).filter(({ to, replyTo }) => to === id && replyTo !== undefined)
     for (const reply of replies) take({ kind: 'deliver', message: reply.name })
-    return replies.every((reply) => reply.term === term) && new Set(replies.map(({ from }) => from)).size === world.ids.length - 1
+    return replies.every((reply) => reply.term === term) && new Set(replies.map(({ from }) => from)).size === sim.ids.length - 1
   }
   if (!beat() || !beat() || !take({ kind: 'deliver', message: name })) return
-  const first = world.messages.length
-  take({ kind: 'wait', server: id, atMs: world.life(id).nowMs + world.options.timeoutMs })
-  if (world.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
+  const first = sim.messages.length
+  take({ kind: 'wait', server: id, atMs: sim.life(id).nowMs + sim.options.timeoutMs })
+  if (sim.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
   const words = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
-  world.findings.end('liveness', words, 'Step down only for a newer term')
+  sim.findings.end('liveness', words, 'Step down only for a newer term')
 }

@@ -3,8 +3,8 @@ import { messageOf } from '../../base/errors.js'
 import { claims } from './checks.js'
 import { EVENTS_DEFAULT, simulate, type Verdict } from './raft-sim.js'
 import { shrink } from './shrink.js'
+import type { SimHooks } from './sim-context.js'
 import { type Ingredient, ingredients } from './sim-plan.js'
-import type { SimHooks } from './sim-world.js'
 
 const usage = `usage: npm run sim -- [--seeds N] [--from S] [--events N] [--without a,b]
        npm run sim -- --seed S [--trace] [--events N] [--without a,b]

@@ -3,10 +3,10 @@ import { pick, type Random } from '../../base/random.js'
 import type { RaftId } from '../../raft/core/state.js'
 import { SimViolation } from './checks.js'
 import { RaftSim, type Verdict } from './raft-sim.js'
+import type { SimHooks } from './sim-context.js'
 import type { SimNode } from './sim-node.js'
 import { checkedOptions, oneOf } from './sim-options.js'
 import { calmed, chanceFor, type SimPlan, TICK } from './sim-plan.js'
-import type { SimHooks } from './sim-world.js'
 
 /**
  * A single fault in an otherwise healthy group.

@@ -12,6 +12,7 @@ export type { Value } from './linearizability/history.js'
 export { type CheckOptions, checkHistory, type HistoryVerdict, type Operation, parseHistory } from './linearizability/index.js'
 export { simulate, type Verdict } from './raft-sim.js'
 export { type Shorter, shrink } from './shrink.js'
+export type { SimCore, SimCoreConfig, SimHooks } from './sim-context.js'
 export type { Damage } from './sim-disk.js'
 export type { SimOptions } from './sim-options.js'
 export {
@@ -23,4 +24,3 @@ export {
   type Trouble,
   type Work,
 } from './sim-plan.js'
-export type { SimCore, SimCoreConfig, SimHooks } from './sim-world.js'

@@ -7,11 +7,11 @@ import type { ConfState, RaftId } from '../../raft/core/state.js'
 import { BOOT_INDEX, type CheckName, Checks, type RunCounts, SimViolation } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { EventQueue } from './event-queue.js'
+import type { SimContext, SimEvent, SimHooks } from './sim-context.js'
 import { SimNetwork } from './sim-network.js'
 import { bootSnapshot, SimNode } from './sim-node.js'
 import { checkedOptions, type SimOptions } from './sim-options.js'
 import { calmed, chanceFor, planFor, type SimPlan, TICK } from './sim-plan.js'
-import type { SimEvent, SimHooks, SimWorld } from './sim-world.js'
 import { canLose, chooseCore } from './survivors.js'
 import { describeEvent } from './trace.js'
 import { type SimGroup, Workload } from './workload.js'
@@ -71,8 +71,8 @@ type NodeEvent = 'tick' | 'synced' | 'applied' | 'flush' | 'wake' | 'impatient' 
 /** Extra nodes allowed beyond NODES_MAX, to replace nodes that lost their logs. */
 const SPARES_MAX = 6
 
-/** A group and its world; `simulate` and `simulateFailover` run it. */
-export class RaftSim implements SimWorld, SimGroup {
+/** A group and its simulated environment; `simulate` and `simulateFailover` run it. */
+export class RaftSim implements SimContext, SimGroup {
   plan: SimPlan
   step = 0
   readonly hooks: SimHooks

@@ -11,9 +11,9 @@ import { Succession } from '../../raft/core/succession.js'
 import { configText, membersOf } from './configurations.js'
 import type { NodeView } from './node-view.js'
 import { SimClock } from './sim-clock.js'
+import type { SimContext, SimCore, SimCoreConfig } from './sim-context.js'
 import { type Damage, type DiskWrite, SimDisk } from './sim-disk.js'
 import { chanceFor, TICK } from './sim-plan.js'
-import type { SimCore, SimCoreConfig, SimWorld } from './sim-world.js'
 import { describeMessage } from './trace.js'
 
 /** The state machine: a hash over everything applied, and the configuration that holds there. Lost in a crash, as memory is. */
@@ -46,7 +46,7 @@ export class SimNode {
   readonly view: NodeView
   /** The node's events are deferred until this time. */
   pausedUntil = 0
-  readonly #world: SimWorld
+  readonly #sim: SimContext
   readonly #random: Random
   #life = 0
   #core: SimCore | undefined
@@ -65,15 +65,15 @@ export class SimNode {
   /** The snapshot that is on its way to the disk; entries up to it are not applied any more. */
   #restoringIndex = 0
 
-  constructor(id: RaftId, world: SimWorld, boot: Snapshot | undefined) {
+  constructor(id: RaftId, sim: SimContext, boot: Snapshot | undefined) {
     this.id = id
-    this.#world = world
-    this.#random = chanceFor(world.plan.seed, NODE_CONCERN * id)
-    const faults = chanceFor(world.plan.seed, NODE_CONCERN * id + FAULTS_CONCERN)
-    this.disk = new SimDisk(world.plan.disk, this.#random, faults)
-    const tickLength = TICK * (1 + (faults() * 2 - 1) * world.plan.skewMax)
-    this.#tickLength = world.hooks.tickLength?.(tickLength, id) ?? tickLength
-    this.#clock = new SimClock(TICK / this.#tickLength, world.now)
+    this.#sim = sim
+    this.#random = chanceFor(sim.plan.seed, NODE_CONCERN * id)
+    const faults = chanceFor(sim.plan.seed, NODE_CONCERN * id + FAULTS_CONCERN)
+    this.disk = new SimDisk(sim.plan.disk, this.#random, faults)
+    const tickLength = TICK * (1 + (faults() * 2 - 1) * sim.plan.skewMax)
+    this.#tickLength = sim.hooks.tickLength?.(tickLength, id) ?? tickLength
+    this.#clock = new SimClock(TICK / this.#tickLength, sim.now)
     if (boot !== undefined) {
       this.disk.writeNow({
         hardState: { term: boot.term, vote: 0, commit: boot.index },
@@ -82,7 +82,7 @@ export class SimNode {
         responses: [],
       })
     }
-    this.view = world.checks.watch(id, this.disk)
+    this.view = sim.checks.watch(id, this.disk)
     this.#app = appOf(this.disk.storage.snapshot())
   }
 
@@ -110,7 +110,7 @@ export class SimNode {
   start(): void {
     assert(this.#core === undefined, 'only a stopped node starts')
     assert(!this.isRetired, 'a node that lost its log stays away')
-    const { hooks, plan } = this.#world
+    const { hooks, plan } = this.#sim
     const storage = this.disk.storage
     this.#life++
     this.#app = appOf(storage.snapshot())
@@ -119,12 +119,12 @@ export class SimNode {
     const createCore = hooks.createCore ?? ((config: SimCoreConfig) => new RawNode(config))
     this.#core = createCore({ ...plan.core, id: this.id, storage, applied: this.#app.applied, random })
     this.#succession = new Succession(this.#core)
-    this.#world.after(this.#random() * 10, { type: 'tick', node: this.id, life: this.#life })
+    this.#sim.after(this.#random() * 10, { type: 'tick', node: this.id, life: this.#life })
     this.#flush(this.#core)
   }
 
   crash(): void {
-    const { hooks } = this.#world
+    const { hooks } = this.#sim
     this.#core = undefined
     this.#applyQueue = []
     this.#leaseReads = []
@@ -134,18 +134,18 @@ export class SimNode {
     this.#restoringIndex = 0
     this.disk.crash((start) => hooks.found?.(start, this.id) ?? start)
     this.view.crash()
-    this.#world.died(this.id)
+    this.#sim.died(this.id)
   }
 
   /** Retires the node because of log damage. Returns false if a test hook accepts the damaged log instead. */
   retire(damage: Damage): boolean {
     let isRead = false
     this.disk.rewrite((start) => {
-      const read = this.#world.hooks.readDamaged?.(start, damage, this.id)
+      const read = this.#sim.hooks.readDamaged?.(start, damage, this.id)
       isRead = read !== undefined
       return read ?? start
     })
-    if (!isRead) this.#world.checks.retires(this.view)
+    if (!isRead) this.#sim.checks.retires(this.view)
     return !isRead
   }
 
@@ -158,14 +158,14 @@ export class SimNode {
   /** Pauses the node. `machine` also stops its monotonic clock. */
   pause(until: number, what: 'process' | 'machine'): void {
     this.pausedUntil = until
-    if (what === 'machine') this.#clock.suspend(this.#world.now, until)
+    if (what === 'machine') this.#clock.suspend(this.#sim.now, until)
   }
 
   /** Reads under the lease, or through ReadIndex if there is no lease. */
   readByLease(request: number): void {
     const core = this.#core
     if (core === undefined) return
-    const index = core.leaseIndex(this.#clock.at(this.#world.now))
+    const index = core.leaseIndex(this.#clock.at(this.#sim.now))
     if (index === undefined) this.act(() => core.readIndex(numberToBytes(request, 4)))
     else {
       this.#leaseReads.push({ request, index })
@@ -176,11 +176,11 @@ export class SimNode {
 
   /** Handles a report that another node's process is dead. */
   refused(by: RaftId): void {
-    if (this.#world.hooks.evidence === 'ignored') return
+    if (this.#sim.hooks.evidence === 'ignored') return
     this.act(() => {
       const turn = this.#succession?.dead(by)
       if (turn === undefined) return
-      this.#world.after(turn * STAGGER, { type: 'turn', node: this.id, life: this.#life })
+      this.#sim.after(turn * STAGGER, { type: 'turn', node: this.id, life: this.#life })
     })
   }
 
@@ -191,9 +191,9 @@ export class SimNode {
   /** Ends the node's faults and gives it a fast disk. */
   calm(): void {
     this.pausedUntil = 0
-    this.#clock.go(this.#world.now, 1)
+    this.#clock.go(this.#sim.now, 1)
     this.#tickLength = TICK
-    this.disk.calm(this.#world.plan.disk)
+    this.disk.calm(this.#sim.plan.disk)
     if (this.isRetired) return
     if (this.#isDoomed) this.crash()
     if (!this.isUp) this.start()
@@ -201,17 +201,17 @@ export class SimNode {
 
   /** Checks the core's own invariants and, on a leader, the progress of each follower. */
   inspect(): void {
-    const isOurs = this.#world.hooks.createCore === undefined // a deliberately faulty core must be caught by its behaviour
+    const isOurs = this.#sim.hooks.createCore === undefined // a deliberately faulty core must be caught by its behaviour
     if (isOurs && this.#core instanceof RawNode) checkInvariants(this.#core)
     if (this.#core === undefined || !this.view.isLeader || this.#isFlushDue) return
-    for (const [id, { match, next }] of this.#core.status().progress) this.#world.checks.progress(this.view, id, match, next)
+    for (const [id, { match, next }] of this.#core.status().progress) this.#sim.checks.progress(this.view, id, match, next)
   }
 
   /**
    * With synchronous storage, crashes during the next Ready. With asynchronous storage, writes span events, so crashes at once.
    */
   doom(): void {
-    if (this.#world.plan.core.asyncStorageWrites) this.crash()
+    if (this.#sim.plan.core.asyncStorageWrites) this.crash()
     else this.#isDoomed = true
   }
 
@@ -224,10 +224,10 @@ export class SimNode {
   }
 
   tick(): void {
-    const { plan } = this.#world
+    const { plan } = this.#sim
     // Leases rely on a minimum tick length, so with leases timers may be late but never early.
     const drift = plan.core.votePromise > 0 ? this.#random() : this.#random() * 2 - 1
-    this.#world.after(this.#tickLength + drift * plan.driftMax, {
+    this.#sim.after(this.#tickLength + drift * plan.driftMax, {
       type: 'tick',
       node: this.id,
       life: this.#life,
@@ -253,16 +253,16 @@ export class SimNode {
     const core = this.#core
     if (core === undefined) return
     const isFailing = this.disk.isSyncFailing()
-    if (isFailing && this.#world.hooks.syncFailure !== 'goes-unnoticed') {
+    if (isFailing && this.#sim.hooks.syncFailure !== 'goes-unnoticed') {
       this.#stop()
       return
     }
     const { durable, nextDelay } = isFailing ? this.disk.finishInVain() : this.disk.finish()
-    if (nextDelay !== undefined) this.#world.after(nextDelay, { type: 'synced', node: this.id, life: this.#life })
-    this.#world.checks.synced(this.view)
+    if (nextDelay !== undefined) this.#sim.after(nextDelay, { type: 'synced', node: this.id, life: this.#life })
+    this.#sim.checks.synced(this.view)
     for (const record of durable) {
       if (record.snapshot !== undefined) this.#restore(record.snapshot)
-      if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#world.plan.trailingEntries)
+      if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#sim.plan.trailingEntries)
       if (this.#unanswered.delete(record.responses)) this.#answer(core, record.responses)
     }
     this.#settle(core)
@@ -293,17 +293,17 @@ export class SimNode {
       input(core)
     } catch (error) {
       if (!isRaftError(error, 'ERR_PROPOSAL_DROPPED') && !isRaftError(error, 'ERR_STEP_PEER_NOT_FOUND')) throw error
-      this.#world.trace?.(`      ${this.id} refuses: ${error.message}`)
+      this.#sim.trace?.(`      ${this.id} refuses: ${error.message}`)
     }
   }
 
   #settle(core: SimCore): void {
-    const { lateFlushRate } = this.#world.plan
+    const { lateFlushRate } = this.#sim.plan
     if (lateFlushRate > 0 && this.#random() < lateFlushRate) {
-      if (this.view.isLeader) this.#world.checks.commit(this.view, core.basicStatus().commit, this.#app.config)
+      if (this.view.isLeader) this.#sim.checks.commit(this.view, core.basicStatus().commit, this.#app.config)
       if (this.#isFlushDue) return
       this.#isFlushDue = true
-      this.#world.after(this.#random() * 8, { type: 'flush', node: this.id, life: this.#life })
+      this.#sim.after(this.#random() * 8, { type: 'flush', node: this.id, life: this.#life })
     } else this.#flush(core)
   }
 
@@ -312,25 +312,25 @@ export class SimNode {
     for (let count = 0; core.hasReady(); count++) {
       assert(count < READIES_MAX, 'a core comes to rest')
       const ready = core.ready()
-      if (this.#world.plan.core.votePromise > 0) core.heartbeatsLeave(this.#clock.at(this.#world.now))
-      this.#world.checks.ready(this.view, ready, this.#app.config)
+      if (this.#sim.plan.core.votePromise > 0) core.heartbeatsLeave(this.#clock.at(this.#sim.now))
+      this.#sim.checks.ready(this.view, ready, this.#app.config)
       if (this.#isDoomed) {
         this.#crashInside(ready)
         return
       }
       for (const { index, requestCtx } of ready.readStates) {
-        this.#world.checks.readAnswered(this.view, bytesToNumber(requestCtx), index)
+        this.#sim.checks.readAnswered(this.view, bytesToNumber(requestCtx), index)
       }
-      if (this.#world.plan.core.asyncStorageWrites) this.#handOut(core, ready)
+      if (this.#sim.plan.core.asyncStorageWrites) this.#handOut(core, ready)
       else if (!this.#carryOut(core, ready)) return
     }
   }
 
   /** After a failed sync the disk state is unknown, so the node stops and is restarted later. */
   #stop(): void {
-    this.#world.trace?.(`      ${this.id} stops: a sync failed`)
+    this.#sim.trace?.(`      ${this.id} stops: a sync failed`)
     this.crash()
-    this.#world.after(RESTART_PAUSE, { type: 'restart', node: this.id })
+    this.#sim.after(RESTART_PAUSE, { type: 'restart', node: this.id })
   }
 
   /** With asynchronous storage: routes each message to its queue. Storage sends the responses later. */
@@ -347,13 +347,13 @@ export class SimNode {
   /** With synchronous storage: persist, send, apply, advance. False when the node ended. */
   #carryOut(core: SimCore, ready: Ready): boolean {
     const isFailing = this.disk.isSyncFailing()
-    if (isFailing && this.#world.hooks.syncFailure !== 'goes-unnoticed') {
+    if (isFailing && this.#sim.hooks.syncFailure !== 'goes-unnoticed') {
       this.disk.tear([recordOf(ready)])
       this.#stop()
       return false
     }
     if (!isFailing) this.disk.writeNow(recordOf(ready))
-    this.#world.checks.synced(this.view)
+    this.#sim.checks.synced(this.view)
     if (hasSnapshot(ready.snapshot)) this.#restore(ready.snapshot)
     for (const message of ready.messages) this.#send(message)
     this.#apply(core, ready.committedEntries)
@@ -364,11 +364,11 @@ export class SimNode {
   /** Simulates power loss at a random point in `#carryOut`. */
   #crashInside(ready: Ready): void {
     const place = below(this.#random, 4)
-    this.#world.trace?.(`      ${this.id} dies inside a Ready, place ${place}`)
+    this.#sim.trace?.(`      ${this.id} dies inside a Ready, place ${place}`)
     if (place === 1) this.disk.tear([recordOf(ready)])
     if (place >= 2) {
       this.disk.writeNow(recordOf(ready))
-      this.#world.checks.synced(this.view)
+      this.#sim.checks.synced(this.view)
       const sent = place === 2 ? below(this.#random, ready.messages.length + 1) : ready.messages.length
       for (const message of ready.messages.slice(0, sent)) this.#send(message)
     }
@@ -379,37 +379,37 @@ export class SimNode {
     const hardState = term === 0 && vote === 0 && commit === 0 ? undefined : { term, vote, commit }
     if (hasSnapshot(snapshot)) this.#restoringIndex = snapshot.index
     this.#write({ hardState, snapshot: hasSnapshot(snapshot) ? snapshot : undefined, entries, responses })
-    const { diskAnswers } = this.#world.hooks
+    const { diskAnswers } = this.#sim.hooks
     if (diskAnswers === 'at-once') {
       this.#answer(core, responses)
       return
     }
     this.#unanswered.add(responses)
     if (diskAnswers === 'after-a-while') {
-      this.#world.after(PATIENCE, { type: 'impatient', node: this.id, life: this.#life, responses })
+      this.#sim.after(PATIENCE, { type: 'impatient', node: this.id, life: this.#life, responses })
     }
   }
 
   #write(record: DiskWrite): void {
-    if (this.#world.plan.core.asyncStorageWrites) {
+    if (this.#sim.plan.core.asyncStorageWrites) {
       const delay = this.disk.write(record)
-      if (delay !== undefined) this.#world.after(delay, { type: 'synced', node: this.id, life: this.#life })
+      if (delay !== undefined) this.#sim.after(delay, { type: 'synced', node: this.id, life: this.#life })
     } else {
       this.disk.writeNow(record)
-      if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#world.plan.trailingEntries)
+      if (record.mark !== undefined) this.disk.compact(record.mark.index - this.#sim.plan.trailingEntries)
     }
   }
 
   #scheduleApply(): void {
-    const delay = -Math.log(1 - this.#random()) * this.#world.plan.disk.applyMean
-    this.#world.after(delay, { type: 'applied', node: this.id, life: this.#life })
+    const delay = -Math.log(1 - this.#random()) * this.#sim.plan.disk.applyMean
+    this.#sim.after(delay, { type: 'applied', node: this.id, life: this.#life })
   }
 
   #answer(core: SimCore, responses: readonly Message[]): void {
     for (const response of responses) {
       if (response.to !== this.id) this.#send(response)
       else {
-        this.#world.checks.sends(this.view, response)
+        this.#sim.checks.sends(this.view, response)
         this.#feed(core, () => core.step(response))
       }
     }
@@ -420,23 +420,23 @@ export class SimNode {
     if (snapshot !== null && !membersOf(snapshot.confState).includes(to)) {
       // The snapshot predates the receiver's membership, so the leader must take a new one.
       this.snapshot()
-      this.#world.after(1, { type: 'snapshot-sent', node: this.id, to, arrived: false })
+      this.#sim.after(1, { type: 'snapshot-sent', node: this.id, to, arrived: false })
       return
     }
-    this.#world.checks.sends(this.view, message)
-    this.#world.trace?.(`      ${describeMessage(message)}`)
-    this.#world.post(this.id, message)
+    this.#sim.checks.sends(this.view, message)
+    this.#sim.trace?.(`      ${describeMessage(message)}`)
+    this.#sim.post(this.id, message)
   }
 
   #restore(snapshot: Snapshot): void {
     if (this.#restoringIndex <= snapshot.index) this.#restoringIndex = 0
     this.#app = appOf(snapshot)
-    this.#world.trace?.(`      ${this.id} restores a snapshot at ${snapshot.index} ${configText(snapshot.confState)}`)
-    this.#world.checks.restores(this.view, snapshot, this.#app.hash)
+    this.#sim.trace?.(`      ${this.id} restores a snapshot at ${snapshot.index} ${configText(snapshot.confState)}`)
+    this.#sim.checks.restores(this.view, snapshot, this.#app.hash)
   }
 
   #apply(core: SimCore, entries: readonly Entry[]): void {
-    const { checks, hooks } = this.#world
+    const { checks, hooks } = this.#sim
     for (const original of entries) {
       if (original.index <= this.#app.applied || original.index <= this.#restoringIndex) continue // overtaken by a snapshot
       const entry = hooks.apply === undefined ? original : hooks.apply(original, this.id)
@@ -456,21 +456,21 @@ export class SimNode {
     const due = this.#leaseReads.filter(({ index }) => index <= this.#app.applied)
     this.#leaseReads = this.#leaseReads.filter(({ index }) => index > this.#app.applied)
     for (const { request, index } of due) {
-      if (core.leaseIndex(this.#clock.at(this.#world.now)) === undefined) {
+      if (core.leaseIndex(this.#clock.at(this.#sim.now)) === undefined) {
         this.#feed(core, () => core.readIndex(numberToBytes(request, 4)))
-      } else this.#world.checks.readByLease(this.view, request, index)
+      } else this.#sim.checks.readByLease(this.view, request, index)
     }
   }
 
   #reconfigure(core: SimCore, entry: Entry): void {
-    const { checks } = this.#world
+    const { checks } = this.#sim
     try {
       this.#app.config = core.applyConfChange(decodeConfChange(entry), entry.index)
     } catch (error) {
       // The change is illegal in the current configuration. All nodes have that configuration here, so all reject the change.
       if (!isRaftError(error, 'ERR_CONF_CHANGE')) throw error
     }
-    this.#world.trace?.(`      ${this.id} has ${configText(this.#app.config)} from ${entry.index}`)
+    this.#sim.trace?.(`      ${this.id} has ${configText(this.#app.config)} from ${entry.index}`)
     checks.configured(this.view, entry.index, this.#app.config)
     if (this.view.isLeader) checks.commit(this.view, core.basicStatus().commit, this.#app.config)
   }

@@ -1,8 +1,8 @@
 /** The options of a simulation. Unknown hooks are refused, because a run without its planted bug would prove nothing. */
 import { SkeinError } from '../../base/errors.js'
 import { type CheckName, claims } from './checks.js'
+import type { SimHooks } from './sim-context.js'
 import { type Ingredient, ingredients, type SimPlan } from './sim-plan.js'
-import type { SimHooks } from './sim-world.js'
 
 /** The seed that determines a simulation, and the faults and checks that it leaves out. */
 export interface SimOptions {

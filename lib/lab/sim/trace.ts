@@ -1,6 +1,6 @@
 import type { Message } from '../../raft/core/messages.js'
 import { configText } from './configurations.js'
-import type { SimEvent } from './sim-world.js'
+import type { SimEvent } from './sim-context.js'
 
 /** One line for a message, with the fields that are not zero. */
 export function describeMessage(message: Message): string {

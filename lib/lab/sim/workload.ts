@@ -3,10 +3,10 @@ import type { ConfChange, ConfChangeSingle, ConfState, RaftId } from '../../raft
 import type { Checks } from './checks.js'
 import { isJoint, membersOf } from './configurations.js'
 import { nextRepair } from './operator.js'
+import type { SimEvent } from './sim-context.js'
 import type { SimNetwork } from './sim-network.js'
 import { numberToBytes, type SimNode } from './sim-node.js'
 import { type SimPlan, TICK, type Trouble, type Work } from './sim-plan.js'
-import type { SimEvent } from './sim-world.js'
 
 /** The group as the workload sees it. */
 export interface SimGroup {

@@ -21,7 +21,7 @@ export const ownersPerDigest = 500
 /** Bytes of rows in one reply, sent in chunks. The receiver then requests the rest. */
 export const answerBytes = 256 * 1024
 
-export interface ComparisonWorld {
+export interface ComparisonDeps {
   readonly scope: string
   readonly holdings: Holdings
   readonly rights: Rights
@@ -31,27 +31,27 @@ export interface ComparisonWorld {
 type Digest = Extract<GossipMessage, { readonly type: 'digest' }>
 
 export class Comparison {
-  readonly #world: ComparisonWorld
+  readonly #deps: ComparisonDeps
 
-  constructor(world: ComparisonWorld) {
-    this.#world = world
+  constructor(deps: ComparisonDeps) {
+    this.#deps = deps
   }
 
   /** How a comparison with this node begins. */
   opening(to: string): GossipMessage {
-    const { scope, holdings, rights } = this.#world
+    const { scope, holdings, rights } = this.#deps
     if (rights.part === 'author') return this.#digest(to, { of: 'listed' }, 'wants-answer')
     return { type: 'fingerprint', scope, hash: holdings.fingerprint() }
   }
 
   onFingerprint(from: string, hash: Uint8Array): readonly GossipMessage[] {
-    const { holdings, rights } = this.#world
+    const { holdings, rights } = this.#deps
     if (rights.part === 'author' || Buffer.compare(hash, holdings.fingerprint()) === 0) return []
     return [this.#isCrowded ? this.#buckets() : this.#digest(from, { of: 'all' }, 'wants-answer')]
   }
 
   onBuckets(from: string, hashes: Uint8Array): readonly GossipMessage[] {
-    const { holdings, rights, random } = this.#world
+    const { holdings, rights, random } = this.#deps
     if (rights.part === 'author') return []
     const wrong = differing(hashes, holdings.bucketHashes())
     if (wrong.length === 0) return []
@@ -68,7 +68,7 @@ export class Comparison {
   }
 
   onDigest(from: string, { range, answer, owners }: Digest): readonly GossipMessage[] {
-    const { holdings, rights } = this.#world
+    const { holdings, rights } = this.#deps
     const theirs = new Map(owners.map((summary) => [summary.owner, summary]))
     const rows = this.#rowsFor(from, range, theirs)
     if (answer === 'is-answer') return rows
@@ -81,7 +81,7 @@ export class Comparison {
 
   /** Requests all rows of these owners that are newer than the local versions. */
   asking(owners: Iterable<string>): GossipMessage {
-    const { holdings } = this.#world
+    const { holdings } = this.#deps
     const stands = [...new Set(owners)].map((owner) => ({ owner, ...holdings.standOf(owner) }))
     return this.#digestOf({ of: 'listed' }, 'is-answer', stands)
   }
@@ -95,13 +95,13 @@ export class Comparison {
 
   /** Owners that this reader has and the holder did not list. A reader may name them, but may not send their rows. */
   #unknownTo(theirs: ReadonlyMap<string, Summary>, range: Range): readonly string[] {
-    const { holdings } = this.#world
+    const { holdings } = this.#deps
     const mine = [...holdings.inRange(range, theirs)].map(({ owner }) => owner)
     return mine.filter((owner) => owner !== holdings.own.owner && !theirs.has(owner)).slice(0, ownersPerDigest)
   }
 
   #rowsFor(to: string, range: Range, theirs: ReadonlyMap<string, Summary>): readonly GossipMessage[] {
-    const { scope, holdings, rights, random } = this.#world
+    const { scope, holdings, rights, random } = this.#deps
     const deltas: Delta[] = []
     let bytes = 0
     let isCut = false
@@ -127,17 +127,17 @@ export class Comparison {
 
   /** More owners than one digest holds. */
   get #isCrowded(): boolean {
-    return this.#world.holdings.size > ownersPerDigest
+    return this.#deps.holdings.size > ownersPerDigest
   }
 
   #buckets(): GossipMessage {
-    const { scope, holdings } = this.#world
+    const { scope, holdings } = this.#deps
     return { type: 'buckets', scope, hashes: holdings.bucketHashes() }
   }
 
   /** Builds a digest without the owners that the recipient may not know about. */
   #digest(to: string, range: Range, answer: Digest['answer']): Digest {
-    const { holdings, rights } = this.#world
+    const { holdings, rights } = this.#deps
     const owners = [...holdings.summaries(range)].filter(({ owner }) => rights.mayName(to, owner))
     return this.#digestOf(range, answer, owners)
   }
@@ -147,7 +147,7 @@ export class Comparison {
    * about the owners it omits.
    */
   #digestOf(range: Range, answer: Digest['answer'], owners: readonly OwnerSummary[]): Digest {
-    const { scope, random } = this.#world
+    const { scope, random } = this.#deps
     if (fittingCount(owners) === owners.length) return { type: 'digest', scope, range, answer, owners }
     const some = shuffle(random, owners)
     return { type: 'digest', scope, range: { of: 'listed' }, answer, owners: some.slice(0, fittingCount(some)) }

@@ -223,7 +223,7 @@ export class Gossip implements AsyncDisposable {
     const known = joined.tables.get(name)
     if (known !== undefined) return known as unknown as Table<T>
     const { space, tables } = joined
-    const world = {
+    const deps = {
       space,
       nowMs: () => this.#o.clock.now(),
       written: () => this.#settle(joined),
@@ -231,7 +231,7 @@ export class Gossip implements AsyncDisposable {
         this.#unreadable++
       },
     }
-    const table = new Table<T>(name, world, reader)
+    const table = new Table<T>(name, deps, reader)
     tables.set(name, table as unknown as Table<never>)
     return table
   }

@@ -21,7 +21,7 @@ export interface TableChange<T> {
   readonly next: T | undefined
 }
 
-export interface TableWorld {
+export interface TableDeps {
   readonly space: Space
   nowMs(): number
   /** Called after a local write, to notify peers and watchers. */
@@ -63,7 +63,7 @@ class Pending {
 /** A named table of one scope. A node reads the rows of all owners and writes only its own. */
 export class Table<T> {
   readonly name: string
-  readonly #world: TableWorld
+  readonly #deps: TableDeps
   readonly #reader: Reader<T>
   readonly #pending = new Set<Pending>()
   readonly #observers = new Set<(changed: Pick<RowChange, 'owner' | 'key'>) => void>()
@@ -73,31 +73,31 @@ export class Table<T> {
   readonly #unreadable = new WeakSet<Uint8Array>()
 
   /** Made by `Gossip.table`. */
-  constructor(name: string, world: TableWorld, reader: Reader<T>) {
+  constructor(name: string, deps: TableDeps, reader: Reader<T>) {
     this.name = name
-    this.#world = world
+    this.#deps = deps
     this.#reader = reader
   }
 
   /** Writes a row that this node owns. Writing an unchanged value does nothing. */
   set(key: string, value: T): void {
-    this.#world.space.write(this.name, key, encode(value))
-    this.#world.written()
+    this.#deps.space.write(this.name, key, encode(value))
+    this.#deps.written()
   }
 
   /** Removes a row that this node owns. */
   delete(key: string): void {
-    this.#world.space.remove(this.name, key, this.#world.nowMs())
-    this.#world.written()
+    this.#deps.space.remove(this.name, key, this.#deps.nowMs())
+    this.#deps.written()
   }
 
   get(owner: string, key: string): T | undefined {
-    return this.#read(this.#world.space.get(owner, this.name, key))
+    return this.#read(this.#deps.space.get(owner, this.name, key))
   }
 
   /** Rows as they are now, of owners that are not hidden. */
   *rows(): Generator<TableRow<T>, void> {
-    for (const { owner, key, value } of this.#world.space.rows(this.name)) {
+    for (const { owner, key, value } of this.#deps.space.rows(this.name)) {
       const known = this.#read(value)
       if (known !== undefined) yield { owner, key, value: known }
     }
@@ -153,7 +153,7 @@ export class Table<T> {
     } catch (error) {
       if (!isSkeinError(error, 'ERR_SKEIN_BAD_MESSAGE')) throw error
       this.#unreadable.add(value)
-      this.#world.unread()
+      this.#deps.unread()
       return undefined
     }
   }

@@ -6,7 +6,7 @@ import type { Link } from './link.js'
 import { LinkQuotas } from './link-quotas.js'
 import { Rivals } from './rivals.js'
 
-export interface AdmissionWorld {
+export interface AdmissionDeps {
   readonly clock: Clock
   readonly linksMax: number
   /** How many links are up. */
@@ -24,13 +24,13 @@ const alwaysIn: ReadonlySet<LinkRole> = new Set(['manager', 'operator', 'newcome
 /** Decides whether an authenticated peer gets a link. There must be room, and no other process may hold its node id. */
 export class Admission {
   readonly rivals = new Rivals()
-  readonly #world: AdmissionWorld
+  readonly #deps: AdmissionDeps
   readonly #quotas: LinkQuotas
   readonly #duplicates = new DuplicateIds()
 
-  constructor(world: AdmissionWorld) {
-    this.#world = world
-    this.#quotas = new LinkQuotas(world.linksMax)
+  constructor(deps: AdmissionDeps) {
+    this.#deps = deps
+    this.#quotas = new LinkQuotas(deps.linksMax)
   }
 
   /** Counts a link against the limits until it ends. */
@@ -49,7 +49,7 @@ export class Admission {
   }
 
   #full({ role }: Identity): SkeinError | undefined {
-    const { linksMax, count } = this.#world
+    const { linksMax, count } = this.#deps
     if (alwaysIn.has(role) || count() < linksMax) return undefined
     return new SkeinError('ERR_SKEIN_BUSY', `this peer holds ${linksMax} connections already`, { limit: 'links' })
   }
@@ -60,7 +60,7 @@ export class Admission {
    */
   #impostor(identity: Identity): SkeinError | undefined {
     const { node, role } = identity
-    if (role === 'manager' || mustRenew(identity) || this.#world.link(node)?.identity.role !== 'manager') return undefined
+    if (role === 'manager' || mustRenew(identity) || this.#deps.link(node)?.identity.role !== 'manager') return undefined
     return new SkeinError('ERR_SKEIN_FORBIDDEN', `node ${node} is linked as manager and cannot be a ${role} too`, {
       role,
       verb: 'link',
@@ -68,12 +68,12 @@ export class Admission {
   }
 
   #double({ node, role }: Identity, process: string, remote: string): SkeinError | undefined {
-    const before = this.#world.link(node)
+    const before = this.#deps.link(node)
     // A link made with a key from before the promotion must not lock the manager out.
     if (role === 'manager' && before?.identity.role !== 'manager') return undefined
     if (before === undefined || before.instance === process) return undefined
     if (before.identity.role === 'worker' && role === 'worker' && yieldsTo(before.instance, process)) return undefined
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     this.rivals.claimed(node, remote, before, nowMs)
     return this.#duplicates.judge(node, process, before, nowMs)
   }

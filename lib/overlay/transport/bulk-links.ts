@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js'
 import type { Link } from './link.js'
 
-export interface BulkWorld {
+export interface BulkLinksDeps {
   readonly clock: Clock
   /** A new link to this peer, for bulk only. */
   dial(node: string, address: string | undefined): Promise<Link>
@@ -19,11 +19,11 @@ const idleMs = 30_000
 
 /** Secondary links for large transfers that are not urgent. They are dialled on demand and closed when idle. */
 export class BulkLinks {
-  readonly #world: BulkWorld
+  readonly #deps: BulkLinksDeps
   readonly #held = new Map<string, Held>()
 
-  constructor(world: BulkWorld) {
-    this.#world = world
+  constructor(deps: BulkLinksDeps) {
+    this.#deps = deps
   }
 
   /** Runs `use` with the bulk link to this peer. Rejects if the dial or `use` fails. */
@@ -40,7 +40,7 @@ export class BulkLinks {
     const release = (): void => {
       held.users--
       const isIdle = held.users === 0 && this.#held.get(node) === held
-      if (isIdle) held.cancelIdle = this.#world.clock.after(idleMs, () => this.close(node, 'not in use'))
+      if (isIdle) held.cancelIdle = this.#deps.clock.after(idleMs, () => this.close(node, 'not in use'))
     }
     // A failed dial is forgotten with its users.
     return { link: await held.link, release }
@@ -64,7 +64,7 @@ export class BulkLinks {
   }
 
   #begin(node: string, address: string | undefined): Held {
-    const held: Held = { link: this.#world.dial(node, address), users: 0, cancelIdle: () => undefined }
+    const held: Held = { link: this.#deps.dial(node, address), users: 0, cancelIdle: () => undefined }
     this.#held.set(node, held)
     const gone = (): void => {
       held.cancelIdle()

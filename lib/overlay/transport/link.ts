@@ -52,7 +52,7 @@ export interface LinkEvents {
   fault(error: unknown): void
 }
 
-export interface LinkWorld {
+export interface LinkDeps {
   readonly connection: Connection
   readonly side: LinkSide
   /** The purpose that the dialler requests. An accepted link learns it in the handshake. */
@@ -82,7 +82,7 @@ const retireMs = 1000
 
 /** One authenticated connection: handshake, keep-alive, channels, calls. */
 export class Link implements RpcLink {
-  readonly #world: LinkWorld
+  readonly #deps: LinkDeps
   readonly #handshake: Handshake
   readonly #outbox: Outbox
   readonly #assembler = new Assembler()
@@ -104,9 +104,9 @@ export class Link implements RpcLink {
   #answer: Deferred<void> | undefined
   #cancelTimer: () => void = () => undefined
 
-  constructor(world: LinkWorld) {
-    const { connection, side, host, options } = world
-    this.#world = world
+  constructor(deps: LinkDeps) {
+    const { connection, side, host, options } = deps
+    this.#deps = deps
     this.#heardMs = options.clock.now()
     this.#usedMs = this.#heardMs
     this.#judgedBy = host.credentials.state.trust
@@ -116,7 +116,7 @@ export class Link implements RpcLink {
       sendMark: (number) => this.#outbox.sendAtOnce(channels.control, numbered(markType, number)),
       overrun: () => this.#goDown({ evidence: 'silent', reason: 'it does not read' }),
     })
-    this.#handshake = new Handshake(side, selfOf(world))
+    this.#handshake = new Handshake(side, selfOf(deps))
     this.#rpc = new Rpc({
       side,
       link: this,
@@ -144,7 +144,7 @@ export class Link implements RpcLink {
 
   /** Takes the connection over and begins the handshake; `events` report the outcome. */
   start(): void {
-    const { connection, options } = this.#world
+    const { connection, options } = this.#deps
     this.#cancelTimer = afterFairly(options.clock, options.handshakeTimeoutMs, () => {
       this.#failHandshake(unfinished(this.remote, options.handshakeTimeoutMs))
     })
@@ -161,7 +161,7 @@ export class Link implements RpcLink {
 
   /** The other end's address, for display. */
   get remote(): string {
-    return this.#world.connection.remote
+    return this.#deps.connection.remote
   }
 
   /** The address at which the other end took our connection; undefined where it dialled us. */
@@ -170,12 +170,12 @@ export class Link implements RpcLink {
   }
 
   get side(): LinkSide {
-    return this.#world.side
+    return this.#deps.side
   }
 
   /** Keying material known only to the two ends: see `Connection.binding`. */
   get binding(): Uint8Array {
-    return this.#world.connection.binding
+    return this.#deps.connection.binding
   }
 
   get isUp(): boolean {
@@ -246,13 +246,13 @@ export class Link implements RpcLink {
 
   /** Closes a superseded link after `retireMs`, so that pending calls can finish. */
   retire(): void {
-    const cancel = this.#world.options.clock.after(retireMs, () => this.close('superseded'))
+    const cancel = this.#deps.options.clock.after(retireMs, () => this.close('superseded'))
     void this.ended.then(cancel)
   }
 
   #receive(bytes: Uint8Array): void {
     if (this.#state === 'down') return
-    this.#heardMs = this.#world.options.clock.now()
+    this.#heardMs = this.#deps.options.clock.now()
     const frame = readFrame(bytes)
     if (frame.version !== this.#outbox.version)
       throw badFrame('version', `version ${frame.version}, agreed ${this.#outbox.version}`)
@@ -275,7 +275,7 @@ export class Link implements RpcLink {
     switch (name) {
       case 'raft':
       case 'appends':
-        this.#world.host.onRaftFrame(this.identity.node, message)
+        this.#deps.host.onRaftFrame(this.identity.node, message)
         break
       case 'rpc':
       case 'session':
@@ -284,7 +284,7 @@ export class Link implements RpcLink {
         break
       case 'gossip':
       case 'swim':
-        this.#world.host.onMessage?.(name, this.identity, message)
+        this.#deps.host.onMessage?.(name, this.identity, message)
         break
       case 'control':
         this.#control(message)
@@ -296,7 +296,7 @@ export class Link implements RpcLink {
 
   /** Refuses new calls of an operator whose certificate is no longer valid. The link stays up briefly for replies in flight. */
   #refuseOutdated(): SkeinError | undefined {
-    const { trust } = this.#world.host.credentials.state
+    const { trust } = this.#deps.host.credentials.state
     if (this.identity.role !== 'operator' || trust === this.#judgedBy) return undefined
     if (!this.isStillBelieved) return outdatedClient()
     this.#judgedBy = trust
@@ -340,7 +340,7 @@ export class Link implements RpcLink {
   }
 
   get isStillBelieved(): boolean {
-    const { connection, host, side } = this.#world
+    const { connection, host, side } = this.#deps
     try {
       const { certificate } = connection
       const now = host.credentials.identify({ certificate, chain: [] }, side === 'dialler' ? 'acceptor' : 'dialler')
@@ -352,13 +352,13 @@ export class Link implements RpcLink {
 
   /** Whether neither end has made a call for `ms`. SWIM and gossip messages do not count, as they use whichever links exist. */
   isUnusedFor(ms: number): boolean {
-    const { clock, lastingCalls } = this.#world.options
+    const { clock, lastingCalls } = this.#deps.options
     return clock.now() - this.#usedMs >= ms && !this.#rpc.isBusy(lastingCalls)
   }
 
   /** How long the link has been up. */
   get ageMs(): number {
-    return Math.max(0, this.#world.options.clock.now() - this.#upSinceMs)
+    return Math.max(0, this.#deps.options.clock.now() - this.#upSinceMs)
   }
 
   /** Asks the other end's process for a sign of life: see `answeredProbe`. Returns the probe's number. */
@@ -387,17 +387,17 @@ export class Link implements RpcLink {
   }
 
   #goUp(established: Established): void {
-    const { rounds, events } = this.#world
+    const { rounds, events } = this.#deps
     this.#cancelTimer()
     this.#state = 'up'
-    this.#upSinceMs = this.#world.options.clock.now()
+    this.#upSinceMs = this.#deps.options.clock.now()
     this.#established = established
     this.#cancelTimer = rounds.add((dueMs) => this.#look(dueMs))
     events.up(this)
   }
 
   #look(dueMs: number): void {
-    const { clock, silentAfterMs } = this.#world.options
+    const { clock, silentAfterMs } = this.#deps.options
     const nowMs = clock.now()
     const verdict = judgeSilence({ nowMs, dueMs, heardMs: this.#heardMs, silentAfterMs })
     if (verdict === 'silent') {
@@ -414,7 +414,7 @@ export class Link implements RpcLink {
     if (this.#state !== 'shaking') return
     this.#state = 'down'
     this.#finish({ evidence: 'closed', reason: error.code })
-    this.#world.events.failed(error)
+    this.#deps.events.failed(error)
   }
 
   #goDown(end: ConnectionEnd): void {
@@ -424,11 +424,11 @@ export class Link implements RpcLink {
     this.#finish(end)
     const words = `the connection to ${identity.node || identity.role} at ${this.remote} is down (${end.evidence}${end.reason && `: ${end.reason}`})`
     this.#rpc.close(new SkeinError('ERR_SKEIN_LINK_LOST', words, { node: identity.node }))
-    this.#world.events.down(this, end)
+    this.#deps.events.down(this, end)
   }
 
   #finish({ evidence, reason }: ConnectionEnd): void {
-    const { connection, options } = this.#world
+    const { connection, options } = this.#deps
     this.#cancelTimer()
     this.#outbox.close()
     // A graceful close would only wait for the silent peer.
@@ -455,14 +455,14 @@ export class Link implements RpcLink {
   }
 
   #refuse(error: SkeinError): void {
-    this.#world.events.malformed(error)
+    this.#deps.events.malformed(error)
     this.#failHandshake(error)
     this.#goDown({ evidence: 'closed', reason: messageOf(error) })
   }
 
   #fault(error: unknown): void {
     this.close('fault')
-    this.#world.events.fault(error)
+    this.#deps.events.fault(error)
   }
 
   #known(): Established {
@@ -477,7 +477,7 @@ function numbered(type: number, number: number): Uint8Array {
   return message
 }
 
-function selfOf({ host, options, instance, connection, side, purpose, meant }: LinkWorld): Self {
+function selfOf({ host, options, instance, connection, side, purpose, meant }: LinkDeps): Self {
   const { credentials } = host
   const { certificate, serverName } = connection
   const anchored = side === 'acceptor' && serverName !== undefined ? credentials.keyDesk?.chainFor(serverName) : undefined

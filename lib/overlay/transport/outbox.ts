@@ -42,7 +42,7 @@ class Queue {
   }
 }
 
-export interface OutboxWorld {
+export interface OutboxDeps {
   readonly connection: Connection
   /** Milliseconds of this process. */
   nowMs(): number
@@ -75,7 +75,7 @@ export class Outbox {
   /** Set once by the handshake. */
   version = 0
 
-  constructor({ connection, nowMs, sendMark, overrun }: OutboxWorld) {
+  constructor({ connection, nowMs, sendMark, overrun }: OutboxDeps) {
     this.#connection = connection
     this.#nowMs = nowMs
     this.#sendMark = sendMark

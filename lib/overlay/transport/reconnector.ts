@@ -3,7 +3,7 @@ import { isSkeinError, SkeinError } from '../../base/errors.js'
 import type { ResolvedLinkOptions } from './options.js'
 
 /** What a reconnector needs of its pool. */
-export interface ReconnectorWorld {
+export interface ReconnectorDeps {
   readonly options: ResolvedLinkOptions
   /** Dials and adopts the link; rejects when there is none. */
   dial(address: string, signal: AbortSignal): Promise<unknown>
@@ -23,7 +23,7 @@ const slowest = 30
 
 /** Holds a link to one peer: dials whenever there is none, with growing and jittered pauses. */
 export class Reconnector {
-  readonly #world: ReconnectorWorld
+  readonly #deps: ReconnectorDeps
   #address: string
   #attempt = 0
   #upSinceMs: number | undefined
@@ -32,9 +32,9 @@ export class Reconnector {
   #isStopped = false
   #cancelTimer: (() => void) | undefined
 
-  constructor(address: string, world: ReconnectorWorld) {
+  constructor(address: string, deps: ReconnectorDeps) {
     this.#address = address
-    this.#world = world
+    this.#deps = deps
   }
 
   get address(): string {
@@ -55,13 +55,13 @@ export class Reconnector {
   }
 
   linkUp(): void {
-    this.#upSinceMs = this.#world.options.clock.now()
+    this.#upSinceMs = this.#deps.options.clock.now()
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
   }
 
   linkDown(): void {
-    const { clock, redial } = this.#world.options
+    const { clock, redial } = this.#deps.options
     // Only a link that lasted counts as success: two peers that keep closing each other's links must slow down too.
     const lasted = this.#upSinceMs !== undefined && clock.now() - this.#upSinceMs >= redial.maxMs
     if (lasted) this.#attempt = 0
@@ -76,7 +76,7 @@ export class Reconnector {
   }
 
   #next(): void {
-    const { redial, random } = this.#world.options
+    const { redial, random } = this.#deps.options
     this.#pause(backoffMs(this.#attempt++, redial, random))
   }
 
@@ -84,23 +84,23 @@ export class Reconnector {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
     if (this.#isStopped || this.#dialling !== undefined) return
-    this.#cancelTimer = this.#world.options.clock.after(delayMs, () => void this.#dial())
+    this.#cancelTimer = this.#deps.options.clock.after(delayMs, () => void this.#dial())
   }
 
   /** Never rejects. */
   async #dial(): Promise<void> {
-    if (this.#dialling !== undefined || this.#isStopped || this.#world.isUp()) return
+    if (this.#dialling !== undefined || this.#isStopped || this.#deps.isUp()) return
     const address = this.#address
     const dialling = new AbortController()
     this.#dialling = dialling
     try {
-      await this.#world.dial(address, dialling.signal)
+      await this.#deps.dial(address, dialling.signal)
     } catch (error) {
       if (!dialling.signal.aborted) this.#missed(address, error)
     } finally {
       this.#dialling = undefined
     }
-    if (this.#world.isUp()) return
+    if (this.#deps.isUp()) return
     if (dialling.signal.aborted) this.#pause(0)
     else this.#next()
   }
@@ -108,7 +108,7 @@ export class Reconnector {
   #missed(address: string, error: unknown): void {
     const refusal = error instanceof SkeinError ? error : unexpected(address, error)
     if (isLasting(refusal)) this.#attempt = slowest
-    this.#world.missed(address, refusal)
+    this.#deps.missed(address, refusal)
   }
 }
 

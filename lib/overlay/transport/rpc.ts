@@ -68,7 +68,7 @@ export type RpcHandler = (params: unknown, context: RpcContext) => Promise<unkno
 export type RpcHandlers = ReadonlyMap<string, RpcHandler>
 
 /** What calls need of their link. */
-export interface RpcWorld {
+export interface RpcDeps {
   readonly side: LinkSide
   readonly link: RpcLink
   readonly handlers: RpcHandlers
@@ -164,7 +164,7 @@ const itemHeadBytes = 1024
 
 /** Calls and streams in both directions over one link. */
 export class Rpc {
-  readonly #world: RpcWorld
+  readonly #deps: RpcDeps
   readonly #outgoing = new Map<number, Outgoing>()
   readonly #incoming = new Map<number, Incoming>()
   readonly #asked = new CallBudget()
@@ -173,9 +173,9 @@ export class Rpc {
   #nextId: number
   #closed: SkeinError | undefined
 
-  constructor(world: RpcWorld) {
-    this.#world = world
-    this.#nextId = world.side === 'dialler' ? 2 : 1
+  constructor(deps: RpcDeps) {
+    this.#deps = deps
+    this.#nextId = deps.side === 'dialler' ? 2 : 1
   }
 
   /** Whether any call is pending in either direction, ignoring the methods in `besides`. */
@@ -224,7 +224,7 @@ export class Rpc {
 
   /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE: the other end violated the protocol, and the link must be closed */
   receive(bytes: Uint8Array, channel: CallChannel): void {
-    const { role } = this.#world.link.identity
+    const { role } = this.#deps.link.identity
     const tally = { values: 0 }
     // A worker's reply to a control call may list every object in the cluster.
     const isList = role === 'worker' && bytes.length > 1_000_000 && isResult(bytes) && this.#asksForLists
@@ -277,7 +277,7 @@ export class Rpc {
   /** Rejects a request with too many values without decoding it. Closing the link instead would make the sender retry. */
   #refuseUnread(bytes: Uint8Array, linkMax: number | undefined): boolean {
     // Each value takes at least one byte. No honest newcomer sends this much, so newcomers get no such reply.
-    if (linkMax === undefined || bytes.length <= controlValuesMax || this.#world.link.identity.role === 'newcomer') return false
+    if (linkMax === undefined || bytes.length <= controlValuesMax || this.#deps.link.identity.role === 'newcomer') return false
     const head = headOfCall(bytes)
     if (head === undefined || this.#isOurs(head.id) || this.#incoming.has(head.id)) return false
     const limit = isControl(head.method) ? controlValuesMax : linkMax
@@ -311,20 +311,20 @@ export class Rpc {
   ) {
     if (this.#closed !== undefined) throw this.#closed
     if (signal?.aborted) throw abortedCall(method, signal)
-    const refusal = this.#world.refuseToAsk(method)
+    const refusal = this.#deps.refuseToAsk(method)
     if (refusal !== undefined) throw refusal
     const lane = laneOf(method)
-    if (this.#asked.isFull(lane, this.#world.link.identity.role)) throw tooMany(this.#asked.count(lane), 'awaiting an answer')
+    if (this.#asked.isFull(lane, this.#deps.link.identity.role)) throw tooMany(this.#asked.count(lane), 'awaiting an answer')
     // A deadline beyond the range of timers counts as no deadline.
     const deadlineMs = requestedMs === undefined || requestedMs > timerMaxMs ? undefined : Math.max(1, Math.ceil(requestedMs))
     const id = this.#nextId
-    this.#world.send(encodeRpc({ type: 'call', id, mode, method, params, deadlineMs: deadlineMs ?? 0 }), 'bounded', channel)
+    this.#deps.send(encodeRpc({ type: 'call', id, mode, method, params, deadlineMs: deadlineMs ?? 0 }), 'bounded', channel)
     this.#nextId += 2
     const onAbort = (): void => this.#giveUp(id, abortedCall(method, signal))
     const cancelTimer =
       deadlineMs === undefined
         ? undefined
-        : afterFairly(this.#world.clock, deadlineMs, () => this.#giveUp(id, noAnswer(method, deadlineMs)))
+        : afterFairly(this.#deps.clock, deadlineMs, () => this.#giveUp(id, noAnswer(method, deadlineMs)))
     signal?.addEventListener('abort', onAbort, { once: true })
     const outgoing = {
       id,
@@ -352,7 +352,7 @@ export class Rpc {
     for await (const chunk of chunks) {
       for (let start = 0; start < chunk.length; start += chunkMaxBytes) {
         await outlet.ready()
-        while (!this.#world.hasRoom()) await this.#world.room()
+        while (!this.#deps.hasRoom()) await this.#deps.room()
         if (!this.#outgoing.has(id)) return
         this.#sendItem(id, outlet, chunk.subarray(start, start + chunkMaxBytes))
       }
@@ -385,7 +385,7 @@ export class Rpc {
     sizeBytes: number,
     channel: CallChannel,
   ): void {
-    const { handlers, link } = this.#world
+    const { handlers, link } = this.#deps
     if (this.#isOurs(id) || this.#incoming.has(id)) throw badMessage('rpc.id', 'an id of the caller, not in use', id)
     const handler = handlers.get(method)
     const lane = laneOf(method)
@@ -413,9 +413,9 @@ export class Rpc {
   }
 
   #refusal(method: string, lane: CallLane, sizeBytes: number): SkeinError | undefined {
-    if (this.#served.isFull(lane, this.#world.link.identity.role)) return tooMany(this.#served.count(lane), 'under way')
+    if (this.#served.isFull(lane, this.#deps.link.identity.role)) return tooMany(this.#served.count(lane), 'under way')
     if (this.#incomingBytes + sizeBytes > callsMaxBytes + (lane === 'other' ? 0 : reserveBytes)) return tooMuch()
-    return this.#world.authorize(method)
+    return this.#deps.authorize(method)
   }
 
   /** Never rejects. Errors are sent to the caller. */
@@ -429,11 +429,11 @@ export class Rpc {
         if (!call.isDropped) this.#send({ type: 'end', id })
       } else {
         if (isAsyncIterable(answer)) throw wrongMode(method, 'a stream: use stream')
-        this.#world.send(encodeRpc({ type: 'result', id, value: answer }), 'bounded', call.channel)
+        this.#deps.send(encodeRpc({ type: 'result', id, value: answer }), 'bounded', call.channel)
       }
     } catch (error) {
       if (!call.isDropped) this.#send({ type: 'error', id, ...errorToWire(error, method) }, call.channel)
-      if (error instanceof SkeinBug) this.#world.fault(error)
+      if (error instanceof SkeinBug) this.#deps.fault(error)
     } finally {
       if (this.#incoming.get(id) === call) this.#release(id, call)
       call.inlet?.fail(new SkeinError('ERR_SKEIN_ABORTED', `${method} is over`, { what: method }))
@@ -453,13 +453,13 @@ export class Rpc {
       for (;;) {
         // Pull an item only when it can be sent, so that a source of snapshots yields its latest state.
         await outlet.ready()
-        await this.#world.room()
+        await this.#deps.room()
         if (signal.aborted) return
         const item = await nextOf(iterator, () => {
           over = true
         })
         // Check again, because one change may wake a thousand sources that all saw room earlier.
-        while (!this.#world.hasRoom()) await this.#world.room()
+        while (!this.#deps.hasRoom()) await this.#deps.room()
         if (signal.aborted || item.done) return
         this.#sendItem(id, outlet, item.value)
       }
@@ -472,7 +472,7 @@ export class Rpc {
   #sendItem(id: number, outlet: Outlet, value: unknown): void {
     const bytes = encodeRpc({ type: 'item', id, value })
     outlet.spend(bytes.length)
-    this.#world.send(bytes, 'always', 'rpc')
+    this.#deps.send(bytes, 'always', 'rpc')
   }
 
   /** Aborts an incoming call without a reply. The call counts until its handler ends, so cancelling cannot bypass the limit. */
@@ -497,7 +497,7 @@ export class Rpc {
 
   /** Sends a small protocol message regardless of the queue limit. The number of calls bounds these messages. */
   #send(message: RpcMessage, channel: CallChannel = 'rpc'): void {
-    if (this.#closed === undefined) this.#world.send(encodeRpc(message), 'always', channel)
+    if (this.#closed === undefined) this.#deps.send(encodeRpc(message), 'always', channel)
   }
 
   #flowOf(id: number): { readonly inlet?: StreamReader | undefined; readonly outlet?: Outlet | undefined } | undefined {
@@ -505,7 +505,7 @@ export class Rpc {
   }
 
   #isOurs(id: number): boolean {
-    return id % 2 === (this.#world.side === 'dialler' ? 0 : 1)
+    return id % 2 === (this.#deps.side === 'dialler' ? 0 : 1)
   }
 }
 

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.js'
 import { pause } from '../../base/pause.js'
 import type { Link } from './link.js'
 
-export interface StuckWorld {
+export interface StuckLinksDeps {
   readonly clock: Clock
   /** The link to this peer, if it is up. */
   link(node: string): Link | undefined
@@ -23,17 +23,17 @@ const leastMs = 500
  * When a caller reports no answer, a new link is dialled and takes over unless the old link answers first.
  */
 export class StuckLinks {
-  readonly #world: StuckWorld
+  readonly #deps: StuckLinksDeps
   /** The abort controller of each node's replacement dials. */
   readonly #doubts = new Map<string, AbortController>()
 
-  constructor(world: StuckWorld) {
-    this.#world = world
+  constructor(deps: StuckLinksDeps) {
+    this.#deps = deps
   }
 
   /** Probes the node's link and replaces it if no answer comes. Idempotent. */
   doubt(node: string): void {
-    const link = this.#world.link(node)
+    const link = this.#deps.link(node)
     if (link === undefined || this.#doubts.has(node)) return
     const over = new AbortController()
     this.#doubts.set(node, over)
@@ -56,13 +56,13 @@ export class StuckLinks {
 
   /** Never rejects. */
   async #replace(node: string, link: Link, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#world
-    const isStuck = (): boolean => !signal.aborted && this.#world.link(node) === link
+    const { clock } = this.#deps
+    const isStuck = (): boolean => !signal.aborted && this.#deps.link(node) === link
     await pause(clock, answerMs, signal)
     for (let deadlineMs = dialMs; isStuck(); deadlineMs *= 2) {
       const atLeast = pause(clock, leastMs, signal)
       try {
-        await this.#world.dial(node, deadlineMs, signal)
+        await this.#deps.dial(node, deadlineMs, signal)
         // Both ends may have kept the old link if it is recent: see `LinkPool`.
         if (isStuck()) await pause(clock, deadlineMs, signal)
       } catch {

@@ -6,7 +6,7 @@ import type { Seeds } from '../../control/client/connection/seeds.js'
 import { type InterfaceAddress, isAnywhere } from '../../overlay/transport/index.js'
 import { hasSeveralNetworks } from './choose-address.js'
 
-export interface NamesWorld {
+export interface AwaitNamesDeps {
   readonly seeds: Seeds
   /** Where the peer listens; '' when it only dials out. */
   readonly bound: string
@@ -26,8 +26,8 @@ const retryMs = 250
  * A container often starts before `tasks.NAME` lists it, and its default route may be a bridge that ends at its host. A peer
  * that joins corrects such an address later (`follow-address`), but founders with wrong addresses never elect a leader.
  */
-export async function awaitNames(world: NamesWorld): Promise<void> {
-  const { seeds, bound, advertise, expect = 1, interfaces, clock, logger, signal } = world
+export async function awaitNames(deps: AwaitNamesDeps): Promise<void> {
+  const { seeds, bound, advertise, expect = 1, interfaces, clock, logger, signal } = deps
   const hasChoice = bound !== '' && advertise === undefined && isAnywhere(bound) && hasSeveralNetworks(interfaces)
   if (expect === 1 || !hasChoice) return
   const endMs = clock.now() + waitMs

@@ -17,7 +17,7 @@ import {
   routedInstead,
 } from './choose-address.js'
 
-export interface AddressWorld {
+export interface AddressDeps {
   readonly node: string
   /** Where the peer listens; '' when it only dials out. */
   readonly bound: string
@@ -45,13 +45,13 @@ const lookMs = 2_000
 const routesMax = 8
 
 /** Polls until `signal` aborts. Does nothing if the peer's address is fixed. */
-export function followAddress(world: AddressWorld): void {
-  const { bound, advertise, told, clock, logger, signal } = world
+export function followAddress(deps: AddressDeps): void {
+  const { bound, advertise, told, clock, logger, signal } = deps
   if (bound === '' || advertise !== undefined || !isAnywhere(bound) || signal.aborted) return
   const core = new AddressCore(told)
   let isLooking = false
   const look = async (): Promise<void> => {
-    const address = await findNow(world, core.told)
+    const address = await findNow(deps, core.told)
     if (signal.aborted) return
     const before = core.told
     const verdict = core.look(clock.now(), address)
@@ -59,7 +59,7 @@ export function followAddress(world: AddressWorld): void {
       logger.warn({ address: before }, 'this machine has lost the address that others know, and has no other yet')
     if (verdict?.type !== 'moved') return
     logger.info({ before, now: verdict.address }, 'this machine has another address; announcing it to the cluster')
-    await world.moved(verdict.address)
+    await deps.moved(verdict.address)
   }
   const cancel = clock.every(lookMs, () => {
     if (isLooking) return
@@ -74,7 +74,7 @@ export function followAddress(world: AddressWorld): void {
 }
 
 async function findNow(
-  { node, bound, told: first, awaited, interfaces, managers, sourceTo }: AddressWorld,
+  { node, bound, told: first, awaited, interfaces, managers, sourceTo }: AddressDeps,
   told: string,
 ): Promise<string | undefined> {
   const addresses = heardAt(bound, interfaces())

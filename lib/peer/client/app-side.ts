@@ -6,11 +6,11 @@ import { pause } from '../../base/pause.js'
 import { setImmediate } from '../../base/timers.js'
 import { CallQueue } from '../../control/client/connection/call-queue.js'
 import { PutGatherer } from '../../control/client/connection/put-gatherer.js'
+import { callClockOf } from '../../features/coordination/deps.js'
 import type { Coordinator } from '../../features/coordination/index.js'
-import { callClockOf } from '../../features/coordination/world.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Client, Cluster } from '../../protocol/contract/cluster.js'
-import { type ApiWorld, apiOver, NamespaceApis } from './namespace-apis.js'
+import { type ApiDeps, apiOver, NamespaceApis } from './namespace-apis.js'
 
 /** What a peer tells the holders of all namespaces. See `Coordinator`. */
 export interface Holders {
@@ -36,11 +36,11 @@ export class AppSide implements Holders {
   readonly #busy = new Set<object>()
   readonly #clock: Clock
 
-  constructor(world: ApiWorld) {
-    const clock = callClockOf(world)
-    const caller = new CallQueue(new PutGatherer(world.caller, clock), clock)
-    this.#namespaces = new NamespaceApis({ ...world, caller, busy: this.#busy })
-    const { api, coordinator } = apiOver({ ...world, caller, busy: this.#busy }, this.#namespaces.get)
+  constructor(deps: ApiDeps) {
+    const clock = callClockOf(deps)
+    const caller = new CallQueue(new PutGatherer(deps.caller, clock), clock)
+    this.#namespaces = new NamespaceApis({ ...deps, caller, busy: this.#busy })
+    const { api, coordinator } = apiOver({ ...deps, caller, busy: this.#busy }, this.#namespaces.get)
     this.#calls = caller
     this.#clock = clock
     this.api = api

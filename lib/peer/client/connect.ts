@@ -30,8 +30,8 @@ export async function connect(url: string, o: ClientOptions = {}): Promise<Clien
 
 /** Like `connect`, over a custom network. @internal */
 export async function connectOver(network: ClientNetwork, url: string, o: ClientOptions = {}): Promise<Client> {
-  const { links, choice, world } = clientParts(network, url, o.reread, checkConnect(url, o))
-  const app = new AppSide(world)
+  const { links, choice, deps } = clientParts(network, url, o.reread, checkConnect(url, o))
+  const app = new AppSide(deps)
   const stop = async (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
     await app.stop()
@@ -69,5 +69,5 @@ export function clientParts(network: ClientNetwork, url: string, reread: ClientO
   const choice = new ManagerChoice(links, shortcut)
   const caller = new LinkCaller({ clock, random: systemRandom, choice, isClient: true, stopping: links.stopping })
   const self = { node: `client-${makeId(systemRandom)}` }
-  return { links, choice, world: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }
+  return { links, choice, deps: { caller, clock, random: systemRandom, logger, self: () => self, task: process.env.SKEIN_TASK } }
 }

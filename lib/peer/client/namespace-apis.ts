@@ -6,8 +6,8 @@ import { callsOver } from '../../control/client/calls.js'
 import { coreMembers } from '../../control/client/index.js'
 import { callerIn } from '../../control/client/namespaces.js'
 import { coreNeeds, featureMembers } from '../../features/client-list.js'
+import { callClockOf, type HolderDeps } from '../../features/coordination/deps.js'
 import { Coordinator } from '../../features/coordination/index.js'
-import { callClockOf, type HolderWorld } from '../../features/coordination/world.js'
 import type { OwnMachines } from '../../features/machines/index.js'
 import { OptionWarnings } from '../../model/option-warnings.js'
 import type { KV } from '../../protocol/contract/apps/kv.js'
@@ -15,7 +15,7 @@ import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 
-export interface ApiWorld extends HolderWorld {
+export interface ApiDeps extends HolderDeps {
   readonly logger: Logger
   /** Undefined for a client. */
   readonly machines?: OwnMachines
@@ -28,11 +28,11 @@ interface Made {
 }
 
 /** Builds the public object of one namespace. A member that neither the core nor a feature supplies fails to compile here. */
-export function apiOver(world: ApiWorld, inNamespace: Cluster['namespace']): Made {
-  const { caller, logger, machines, refusesMachines, namespace, busy } = world
-  const coordinator = new Coordinator(world)
+export function apiOver(deps: ApiDeps, inNamespace: Cluster['namespace']): Made {
+  const { caller, logger, machines, refusesMachines, namespace, busy } = deps
+  const coordinator = new Coordinator(deps)
   const client = {
-    ...callsOver(caller, callClockOf(world), new OptionWarnings(logger)),
+    ...callsOver(caller, callClockOf(deps), new OptionWarnings(logger)),
     logger,
     coordinator,
     own: machines,
@@ -54,12 +54,12 @@ export function namespaceOfApi(api: Cluster): string | undefined {
   return names.get(api)
 }
 
-export function worldIn(namespace: string, world: ApiWorld): ApiWorld {
+export function depsIn(namespace: string, deps: ApiDeps): ApiDeps {
   const detour = () => {
-    const other = world.detour?.()
+    const other = deps.detour?.()
     return other && callerIn(namespace, other)
   }
-  return { ...world, namespace, caller: callerIn(namespace, world.caller), detour }
+  return { ...deps, namespace, caller: callerIn(namespace, deps.caller), detour }
 }
 
 /**
@@ -67,7 +67,7 @@ export function worldIn(namespace: string, world: ApiWorld): ApiWorld {
  * object, and each of its leases and subscriptions, refers to its caller, and the caller keeps the object.
  */
 export class NamespaceApis {
-  readonly #world: ApiWorld
+  readonly #deps: ApiDeps
   readonly #made = new Map<string, WeakRef<Made>>()
   readonly #keptBy = new WeakMap<ControlCaller | Disposable, Made>()
   /** The registrations of `kv.onLost`, which must outlast a time without leases. */
@@ -77,8 +77,8 @@ export class NamespaceApis {
   })
   #isStopped = false
 
-  constructor(world: ApiWorld) {
-    this.#world = world
+  constructor(deps: ApiDeps) {
+    this.#deps = deps
   }
 
   readonly get = (name: string): Cluster & Replication => this.#made.get(name)?.deref()?.api ?? this.#make(name)
@@ -94,8 +94,8 @@ export class NamespaceApis {
   }
 
   #make(name: string): Cluster & Replication {
-    const world = worldIn(name, this.#world)
-    const { api: cluster, coordinator } = apiOver(world, this.get)
+    const deps = depsIn(name, this.#deps)
+    const { api: cluster, coordinator } = apiOver(deps, this.get)
     if (this.#isStopped) void coordinator.stop()
     const onLost: KV['onLost'] = (listener) => {
       const registration = cluster.kv.onLost(listener)
@@ -107,7 +107,7 @@ export class NamespaceApis {
     const made: Made = { api, coordinator }
     names.set(api, name)
     this.#made.set(name, new WeakRef(made))
-    this.#keptBy.set(world.caller, made)
+    this.#keptBy.set(deps.caller, made)
     this.#collected.register(made, name)
     return api
   }

@@ -46,7 +46,7 @@ import { type ProbeResult, Probes, unreachableMs } from './probes.js'
 /** A join token that includes the seed of the founding root. */
 export type FoundingToken = JoinToken & { readonly seed: Uint8Array }
 
-export interface BootstrapWorld {
+export interface BootstrapDeps {
   readonly token: FoundingToken
   /** The number of founders. */
   readonly expect: number
@@ -81,7 +81,7 @@ const otherNumber = 'expect'
 
 /** One process's participation in founding a cluster. */
 export class Bootstrap {
-  readonly #world: BootstrapWorld
+  readonly #deps: BootstrapDeps
   readonly #core: FoundingCore<Uint8Array>
   readonly #pool: LinkPool
   readonly #people = new Map<string, Person>()
@@ -97,9 +97,9 @@ export class Bootstrap {
   #saving: Promise<void> = Promise.resolve()
   #nextRound: Deferred<void> = deferred()
 
-  constructor(world: BootstrapWorld) {
-    const { token, self, expect, random, clock, transport, memory } = world
-    this.#world = world
+  constructor(deps: BootstrapDeps) {
+    const { token, self, expect, random, clock, transport, memory } = deps
+    this.#deps = deps
     const { id, name, address } = self
     const kept = memory && readMemory(token.root, memory)
     this.#core = new FoundingCore({ id, name, address }, expect, random, kept)
@@ -112,15 +112,15 @@ export class Bootstrap {
   /** A log line that lists present and missing participants, with reasons. */
   get progress(): string {
     // A peer that already belongs to a cluster responds without a name, and may also be listed under its name.
-    const present = this.#core.present(this.#world.clock.now()).filter(({ name }) => name !== '')
-    const awaited = present.length < this.#world.expect ? [] : this.#probes.awaited(this.#world.clock.now())
+    const present = this.#core.present(this.#deps.clock.now()).filter(({ name }) => name !== '')
+    const awaited = present.length < this.#deps.expect ? [] : this.#probes.awaited(this.#deps.clock.now())
     const probing = awaited.length === 0 ? '' : `; waiting up to 60 s for a cluster that may exist at ${awaited.join(', ')}`
     return this.#obstacles.describe(present) + probing
   }
 
   /** See `FoundingObstacles.wrongAddresses`. */
   get wrongAddresses(): string | undefined {
-    return this.#obstacles.wrongAddresses(this.#core.present(this.#world.clock.now()))
+    return this.#obstacles.wrongAddresses(this.#core.present(this.#deps.clock.now()))
   }
 
   /** See `Probes.skipped`. */
@@ -129,7 +129,7 @@ export class Bootstrap {
   }
 
   get #mayBootstrap(): boolean {
-    return !this.#isOver && this.#probes.mayBootstrap(this.#world.clock.now())
+    return !this.#isOver && this.#probes.mayBootstrap(this.#deps.clock.now())
   }
 
   /**
@@ -138,7 +138,7 @@ export class Bootstrap {
    * were given another number), ERR_SKEIN_ABORTED, ERR_SKEIN_DIR_UNUSABLE
    */
   async hold(): Promise<BootstrapEnd> {
-    const { signal, clock, random } = this.#world
+    const { signal, clock, random } = this.#deps
     const onAbort = (): void => this.#end.reject(new SkeinError('ERR_SKEIN_ABORTED', 'founding: aborted', { what: 'founding' }))
     signal.addEventListener('abort', onAbort, { once: true })
     if (signal.aborted) onAbort()
@@ -178,7 +178,7 @@ export class Bootstrap {
    */
   async asked(given: unknown): Promise<MeetAnswer> {
     const request = readMeetRequest(given)
-    if (!secretsEqual(request.secret, this.#world.token.secret)) throw wrongSecret()
+    if (!secretsEqual(request.secret, this.#deps.token.secret)) throw wrongSecret()
     // Contact the sender even if its request is refused, so that both sides learn the reason.
     this.#hearOf([request.from.address])
     this.#refuseOtherNumber(request)
@@ -187,14 +187,14 @@ export class Bootstrap {
     this.#saw(request.from.address, 'founder')
     const isBallot = request.question.type !== 'hello'
     // The probes of a process that has just started are about to finish. Declining now would cost the proposer a round.
-    if (isBallot && !this.#mayBootstrap) await settlesWithin(Promise.all(this.#probing.values()), this.#world.clock, promptMs)
+    if (isBallot && !this.#mayBootstrap) await settlesWithin(Promise.all(this.#probing.values()), this.#deps.clock, promptMs)
     const { answer, memory } = this.#core.asked(request.question, this.#mayBootstrap)
     if (isBallot) await this.#save(memory)
-    return { from: this.#world.self, known: this.#known(), answer }
+    return { from: this.#deps.self, known: this.#known(), answer }
   }
 
   #refuseOtherNumber({ expect: theirs, from }: MeetRequest): void {
-    const { expect, clock } = this.#world
+    const { expect, clock } = this.#deps
     if (theirs === expect) return
     this.#obstacles.otherNumber(from.address, theirs, clock.now())
     throw new SkeinError('ERR_SKEIN_PRECONDITION', otherNumberWords(expect, theirs), {
@@ -204,7 +204,7 @@ export class Bootstrap {
   }
 
   #refuseSameName({ id, name, address }: Person): void {
-    const { self } = this.#world
+    const { self } = this.#deps
     if (id === self.id || name !== self.name) return
     const words = `name: two founders are named ${name} (${self.address} and ${address}); give each its own name`
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
@@ -212,16 +212,16 @@ export class Bootstrap {
 
   /** Gives up on a conflict that only different options can resolve. */
   #endIfHopeless(): void {
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     const error = this.#obstacles.hopeless(this.#core.present(nowMs), nowMs)
     if (error !== undefined) this.#end.reject(error)
   }
 
   async #everybody(): Promise<readonly string[]> {
-    const found = await this.#world.seeds.list()
-    this.#obstacles.named(found, this.#world.self.address)
-    this.#obstacles.unresolved(this.#world.seeds.unknown)
-    const { seeds, self, clock } = this.#world
+    const found = await this.#deps.seeds.list()
+    this.#obstacles.named(found, this.#deps.self.address)
+    this.#obstacles.unresolved(this.#deps.seeds.unknown)
+    const { seeds, self, clock } = this.#deps
     const names = [...seeds.pending, ...seeds.unknown.map(({ said }) => said)]
     this.#probes.list(
       [...found, ...this.#addresses, ...names].filter((address) => address !== self.address),
@@ -232,7 +232,7 @@ export class Bootstrap {
   }
 
   async #probe(address: string): Promise<void> {
-    const { clock, triage } = this.#world
+    const { clock, triage } = this.#deps
     const hello = this.#ask(address, { type: 'hello' })
     if ((await settlesWithin(hello, clock, promptMs)) || this.#isOver) return
     const seen = await triage(address, unreachableMs - promptMs)
@@ -242,7 +242,7 @@ export class Bootstrap {
 
   #saw(address: string, result: ProbeResult): void {
     if (this.#isOver) return // the end aborts the probes in progress
-    const [couldBootstrap, nowMs] = [this.#mayBootstrap, this.#world.clock.now()]
+    const [couldBootstrap, nowMs] = [this.#mayBootstrap, this.#deps.clock.now()]
     this.#probes.saw(address, result, nowMs)
     if (!couldBootstrap && this.#mayBootstrap) this.#carryOut(this.#core.tick(nowMs))
   }
@@ -252,7 +252,7 @@ export class Bootstrap {
   }
 
   #meet(person: Person, known: readonly string[]): void {
-    if (person.id !== this.#world.self.id) this.#people.set(person.id, person)
+    if (person.id !== this.#deps.self.id) this.#people.set(person.id, person)
     this.#hearOf([person.address, ...known])
   }
 
@@ -262,7 +262,7 @@ export class Bootstrap {
 
   /** Keeps at most one request of each type in flight to an address. The core retries. */
   async #ask(address: string, question: Question<Uint8Array>): Promise<void> {
-    const { token, expect, self, signal, clock } = this.#world
+    const { token, expect, self, signal, clock } = this.#deps
     const { callMs } = this.#core
     const asking = `${question.type} ${address}`
     if (this.#asking.has(asking)) return
@@ -297,7 +297,7 @@ export class Bootstrap {
   }
 
   #refused(address: string, error: unknown): void {
-    const { self, clock } = this.#world
+    const { self, clock } = this.#deps
     this.#obstacles.unanswered(address, error)
     if (isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === otherNumber)
       this.#obstacles.otherNumber(address, undefined, clock.now())
@@ -315,7 +315,7 @@ export class Bootstrap {
     await this.#save(memory)
     for (const who of ask?.to ?? []) {
       if (ask === undefined) break
-      if (who.id === this.#world.self.id) this.#askSelf(who, ask.question).catch(this.#end.reject)
+      if (who.id === this.#deps.self.id) this.#askSelf(who, ask.question).catch(this.#end.reject)
       else void this.#ask(who.address, ask.question)
     }
     if (make !== undefined) {
@@ -328,12 +328,12 @@ export class Bootstrap {
   async #askSelf(self: Attendee, question: Question<Uint8Array>): Promise<void> {
     const { answer, memory } = this.#core.asked(question, this.#mayBootstrap)
     await this.#save(memory)
-    this.#carryOut(this.#core.heard(self, answer, this.#world.clock.now()))
+    this.#carryOut(this.#core.heard(self, answer, this.#deps.clock.now()))
   }
 
   /** Builds the initial state to propose. Undefined if two members share a name. */
   async #make(members: readonly Attendee[]): Promise<Uint8Array | undefined> {
-    const { token, clock, random } = this.#world
+    const { token, clock, random } = this.#deps
     const people = members.flatMap(({ id }) => this.#people.get(id) ?? [])
     // A participant has just restarted without its state, or is about to fail with a name conflict.
     if (new Set(people.map(({ name }) => name)).size < people.length) return undefined
@@ -342,8 +342,8 @@ export class Bootstrap {
 
   /** Resolves when `memory` and all earlier states are durable. */
   async #save(memory: Parameters<typeof packMemory>[1] | undefined): Promise<void> {
-    const packed = memory && packMemory(this.#world.token.root, memory)
-    if (packed !== undefined) this.#saving = this.#saving.then(() => this.#world.save(packed))
+    const packed = memory && packMemory(this.#deps.token.root, memory)
+    if (packed !== undefined) this.#saving = this.#saving.then(() => this.#deps.save(packed))
     await this.#saving
   }
 }

@@ -6,7 +6,7 @@ import type { DriverStatus, NodeDescription } from '../../model/nodes/node.js'
 import { callDriver, type DriverCaller } from '../../runtime/agent/driver-calls.js'
 import { declarationsOf } from '../../runtime/drivers/declaration.js'
 import type { DriverDescription, RuntimeDriver } from '../../runtime/drivers/driver.js'
-import { thisHost } from './system-world.js'
+import { thisHost } from './system-info.js'
 
 /** Describes this process and its host for the node record. @param probeTroubles By driver. */
 export async function describeNode(

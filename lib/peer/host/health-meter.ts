@@ -6,7 +6,7 @@ import type { OwnHealth } from '../../protocol/contract/peers/worker-rows.js'
 import type { Summary } from '../../raft/index.js'
 import type { Lag } from './lag-meter.js'
 
-export interface HealthMeterWorld {
+export interface HealthMeterDeps {
   /** Free space for the peer's directory; undefined without a directory or if unknown. Never rejects. */
   diskFreeBytes(): Promise<number | undefined>
   /** Sync durations of the Raft log since it was opened; undefined on a worker. */
@@ -24,7 +24,7 @@ const newest = 0.3
 const diskEverySamples = 5
 
 export class HealthMeter {
-  readonly #world: HealthMeterWorld
+  readonly #deps: HealthMeterDeps
   #diskFreeBytes: number | undefined
   #isLooking = false
   #samples = 0
@@ -33,17 +33,17 @@ export class HealthMeter {
   /** Only writes change these averages. `diskMs` excludes lag, so that the disk does not look slow after an overload. */
   #sync: { readonly totalMs: number; readonly diskMs: number } | undefined
 
-  constructor(world: HealthMeterWorld) {
-    this.#world = world
+  constructor(deps: HealthMeterDeps) {
+    this.#deps = deps
   }
 
   /** The current health. Disk space is measured asynchronously, so it lags by up to `diskEverySamples` samples. */
   sample(lag: Lag = { latestMs: 0, sustainedMs: 0 }): OwnHealth {
-    const { datagrams, certificate } = this.#world
+    const { datagrams, certificate } = this.#deps
     if (this.#samples++ % diskEverySamples === 0) this.#lookAtDisk()
-    const writeAgeMs = this.#world.writeAgeMs()
+    const writeAgeMs = this.#deps.writeAgeMs()
     // A stall has its own report. In the average it would make the disk look slow long after it has recovered.
-    if (this.#wasStalled || isStalled({ writeAgeMs })) this.#syncs = this.#world.syncSeconds()
+    if (this.#wasStalled || isStalled({ writeAgeMs })) this.#syncs = this.#deps.syncSeconds()
     this.#wasStalled = isStalled({ writeAgeMs })
     this.#meterSyncs(Math.max(lag.latestMs, lag.sustainedMs))
     const { totalMs, diskMs } = this.#sync ?? {}
@@ -65,14 +65,14 @@ export class HealthMeter {
       return
     }
     this.#isLooking = true
-    void this.#world.diskFreeBytes().then((bytes) => {
+    void this.#deps.diskFreeBytes().then((bytes) => {
       this.#diskFreeBytes = bytes
       this.#isLooking = false
     })
   }
 
   #meterSyncs(lagMs: number): void {
-    const now = this.#world.syncSeconds()
+    const now = this.#deps.syncSeconds()
     // A lower count means that the log was reopened after a demotion and a promotion.
     const before = now !== undefined && this.#syncs !== undefined && this.#syncs.count <= now.count ? this.#syncs : undefined
     this.#syncs = now

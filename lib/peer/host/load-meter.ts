@@ -13,7 +13,7 @@ export interface CpuTimes {
   readonly total: number
 }
 
-export interface LoadMeterWorld {
+export interface LoadMeterDeps {
   readonly clock: Clock
   cpuTimes(): CpuTimes
   memoryFreeBytes(): number
@@ -34,7 +34,7 @@ const lagDifferenceMs = 50
 const pauseMs = 10_000
 
 export class LoadMeter {
-  readonly #world: LoadMeterWorld
+  readonly #deps: LoadMeterDeps
   readonly #lags: LagMeter
   #cancelTimer: (() => void) | undefined
   #was: CpuTimes = { busy: 0, total: 0 }
@@ -44,13 +44,13 @@ export class LoadMeter {
   #toldMs = 0
   #dueMs = 0
 
-  constructor(world: LoadMeterWorld) {
-    this.#world = world
-    this.#lags = new LagMeter(world.clock)
+  constructor(deps: LoadMeterDeps) {
+    this.#deps = deps
+    this.#lags = new LagMeter(deps.clock)
   }
 
   start(): void {
-    const { clock, cpuTimes, health } = this.#world
+    const { clock, cpuTimes, health } = this.#deps
     this.#was = cpuTimes()
     health() // starts the disk query, so that the first report includes its result
     this.#dueMs = clock.now() + sampleMs
@@ -63,7 +63,7 @@ export class LoadMeter {
   }
 
   #sample(): void {
-    const { clock, cpuTimes, memoryFreeBytes, unreserved, health, tell } = this.#world
+    const { clock, cpuTimes, memoryFreeBytes, unreserved, health, tell } = this.#deps
     const nowMs = clock.now()
     const times = cpuTimes()
     const totalPassed = times.total - this.#was.total

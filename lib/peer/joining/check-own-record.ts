@@ -6,7 +6,7 @@ import type { Random } from '../../base/random.js'
 import type { ManagerOptions } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 
-export interface OwnRecordWorld {
+export interface OwnRecordDeps {
   readonly node: string
   readonly clock: Clock
   readonly random: Random
@@ -26,15 +26,15 @@ const askEveryMs = 5_000
  * it is not a Raft member and would wait forever.
  * Resolves with ERR_SKEIN_NOT_FOUND or ERR_SKEIN_REMOVED from a confirmed leader, or with undefined when `signal` aborts.
  */
-export async function ownRecordGone(world: OwnRecordWorld): Promise<SkeinError | undefined> {
-  const { node, clock, signal, pool, known } = world
+export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | undefined> {
+  const { node, clock, signal, pool, known } = deps
   for (;;) {
     await pause(clock, askEveryMs, signal)
     if (signal.aborted) return undefined
     for (const { identity } of pool.links) {
       // A demoted manager's answer is not authoritative.
       if (identity.role !== 'manager') continue
-      const error = await answerOf(world, identity.node)
+      const error = await answerOf(deps, identity.node)
       const isDemoted = isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'demoted'
       if (error === undefined || isDemoted) known()
       if (isSkeinError(error, 'ERR_SKEIN_REMOVED')) return error
@@ -47,7 +47,7 @@ export async function ownRecordGone(world: OwnRecordWorld): Promise<SkeinError |
 }
 
 /** Only a leader answers a forwarded read, after a quorum has confirmed it. So "not found" is never stale. */
-async function answerOf({ node, random, signal, forward }: OwnRecordWorld, manager: string): Promise<unknown> {
+async function answerOf({ node, random, signal, forward }: OwnRecordDeps, manager: string): Promise<unknown> {
   try {
     await forward(manager, 'nodes.get', { ref: node }, { requestId: makeId(random), deadlineMs: askEveryMs, signal })
     return undefined

@@ -16,7 +16,7 @@ import { type Beginning, type MeetAnswer, readDecided } from '../founding/foundi
 import type { OwnKeys } from '../keys/own-keys.js'
 import type { StartupWatch } from './startup-watch.js'
 
-export interface ClusterJoinWorld {
+export interface ClusterJoinDeps {
   readonly invitation: Invitation
   /** The number of founders if no cluster exists yet; undefined to join only. */
   readonly expect: number | undefined
@@ -47,17 +47,17 @@ export class ClusterJoin {
   }
 
   /**
-   * Resolves with this peer's new identity. By then `world.own` holds the cluster's certificate and trust data.
+   * Resolves with this peer's new identity. By then `deps.own` holds the cluster's certificate and trust data.
    * @throws {SkeinError} as `joinCluster`
    */
-  async enter(world: ClusterJoinWorld): Promise<StoredIdentity> {
-    const { identity, own } = world
-    const end = await this.#meet(world)
-    if (end?.type !== 'decided') return await join(world, end?.addresses ?? [])
+  async enter(deps: ClusterJoinDeps): Promise<StoredIdentity> {
+    const { identity, own } = deps
+    const end = await this.#meet(deps)
+    if (end?.type !== 'decided') return await join(deps, end?.addresses ?? [])
     const { cluster, dataKey, access, members } = end.beginning
     const mine = members.find(({ id }) => id === identity.node)
     const addresses = members.map(({ address }) => address)
-    if (mine === undefined) return await join(world, addresses)
+    if (mine === undefined) return await join(deps, addresses)
     await own.began(mine.certificate, trustOf(cluster, access), dataKey, access)
     const { joining: _, ...rest } = identity
     const managers = members.map(({ id, address }) => ({ node: id, address }))
@@ -66,9 +66,9 @@ export class ClusterJoin {
   }
 
   /** Undefined when nothing is to be founded. */
-  async #meet(world: ClusterJoinWorld): Promise<BootstrapEnd | undefined> {
+  async #meet(deps: ClusterJoinDeps): Promise<BootstrapEnd | undefined> {
     const { invitation, expect, identity, own, clock, random, logger, signal, startupWatch, availability, labels, isEphemeral } =
-      world
+      deps
     const { token, addresses } = invitation
     const { seed } = token
     if (seed === undefined || expect === undefined) return undefined
@@ -79,11 +79,11 @@ export class ClusterJoin {
       token: founding,
       expect,
       self: { id, name, address, availability, labels, ...(isEphemeral && { isEphemeral }), publicKey: own.keys.publicKey },
-      seeds: new Seeds(addresses, world.lookup, clock),
+      seeds: new Seeds(addresses, deps.lookup, clock),
       memory: own.meeting,
       save: (memory) => own.keepMeeting(memory),
-      transport: world.transport,
-      triage: world.triage,
+      transport: deps.transport,
+      triage: deps.triage,
       clock,
       random,
       logger,
@@ -127,7 +127,7 @@ const noClusterAdvice =
 export function foundingOf(
   own: OwnKeys,
   { node: id, raftId, founding, name, address }: StoredIdentity,
-  { availability, labels, isEphemeral }: Pick<ClusterJoinWorld, 'availability' | 'labels' | 'isEphemeral'>,
+  { availability, labels, isEphemeral }: Pick<ClusterJoinDeps, 'availability' | 'labels' | 'isEphemeral'>,
 ): Founding | undefined {
   const { certificate, founding: access } = own
   if (founding !== true || access === undefined || certificate === undefined || raftId === undefined) return undefined
@@ -142,7 +142,7 @@ function beginningOf({ meeting }: OwnKeys): Beginning | undefined {
 
 /** @param met addresses learned during the founding; the join string may contain only this peer's own address */
 async function join(
-  { invitation, identity, own, pool, lookup, clock, random, logger, signal, availability, labels, isEphemeral }: ClusterJoinWorld,
+  { invitation, identity, own, pool, lookup, clock, random, logger, signal, availability, labels, isEphemeral }: ClusterJoinDeps,
   met: readonly string[],
 ) {
   const { token, addresses } = invitation

@@ -15,7 +15,7 @@ import type { StoredIdentity } from '../directory/state-dir.js'
 import { unreachableMs } from '../founding/probes.js'
 import { isOf } from './startup-plan.js'
 
-export interface JoinWatchWorld {
+export interface JoinWatchDeps {
   readonly dir: string | undefined
   readonly token: JoinToken
   readonly seeds: Seeds
@@ -35,7 +35,7 @@ export interface JoinWatchWorld {
 const warnEveryMs = 300_000
 
 /** Warns for as long as the directory's cluster does not know the join token. Never rejects. */
-export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger, signal, self }: JoinWatchWorld): Promise<void> {
+export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger, signal, self }: JoinWatchDeps): Promise<void> {
   const { cluster, standalone } = self()
   if (token.seed !== undefined && foundingRoot(token.seed).cluster === cluster) return
   // The token may come from a root rotation that this peer is about to learn of.
@@ -51,12 +51,12 @@ export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger
  * While this peer is a manager, probes the join addresses for a second cluster or a clone. Never rejects.
  * @param onProbed Called after each round of probes.
  */
-export async function watchForDuplicates(world: JoinWatchWorld, onProbed: () => void): Promise<void> {
-  const { duplicates, clock, logger, signal, manager } = world
+export async function watchForDuplicates(deps: JoinWatchDeps, onProbed: () => void): Promise<void> {
+  const { duplicates, clock, logger, signal, manager } = deps
   while (!signal.aborted) {
     const store = manager()?.store
-    const addresses = store === undefined ? [] : await strangers(world, store)
-    const found = (await Promise.all(addresses.map((address) => probe(world, address)))).flatMap((each) => each ?? [])
+    const addresses = store === undefined ? [] : await strangers(deps, store)
+    const found = (await Promise.all(addresses.map((address) => probe(deps, address)))).flatMap((each) => each ?? [])
     if (signal.aborted) return
     duplicates.update(found, (store?.time.peek() ?? 0) - (store?.view().cluster?.createdAtMs ?? 0))
     if (found.length > 0) logger.error({ duplicates: found }, Object.values(describeDuplicates(found)).join('; '))
@@ -66,29 +66,29 @@ export async function watchForDuplicates(world: JoinWatchWorld, onProbed: () => 
 }
 
 /** Only a live link proves that an address is a member's. A stranger may have taken the address of a stopped node. */
-async function strangers({ seeds, pool, self }: JoinWatchWorld, store: Manager['store']): Promise<readonly string[]> {
+async function strangers({ seeds, pool, self }: JoinWatchDeps, store: Manager['store']): Promise<readonly string[]> {
   const members = new Set([self().address, ...pool.links.map(({ identity }) => store.view().node(identity.node)?.address)])
   return (await seeds.list()).filter((address) => !members.has(address))
 }
 
 /** A second cluster is certified by the token's root, but not by ours. Clusters from one token have the same id. */
-async function probe(world: JoinWatchWorld, address: string): Promise<Duplicate | undefined> {
-  const { node, cluster } = world.self()
+async function probe(deps: JoinWatchDeps, address: string): Promise<Duplicate | undefined> {
+  const { node, cluster } = deps.self()
   try {
-    const { identity, instance } = await identify(world, address, world.credentials.state.trust)
-    const isClone = identity.node === node && identity.role === 'manager' && instance !== world.pool.instance
+    const { identity, instance } = await identify(deps, address, deps.credentials.state.trust)
+    const isClone = identity.node === node && identity.role === 'manager' && instance !== deps.pool.instance
     return isClone ? { address, kind: 'clone' } : undefined
   } catch (error) {
     const hasOtherRoot = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root'
     if (!hasOtherRoot && !isSkeinError(error, 'ERR_SKEIN_OTHER_CLUSTER')) return undefined
-    const other = await identify(world, address, trustOfToken(world.token)).catch(() => undefined)
+    const other = await identify(deps, address, trustOfToken(deps.token)).catch(() => undefined)
     return other !== undefined && (hasOtherRoot || other.identity.cluster !== cluster) ? { address, kind: 'cluster' } : undefined
   }
 }
 
 /** Dials without a certificate and sends no secret, so that the other side's links and records stay untouched. */
 async function identify(
-  { clock, random, transport, signal }: JoinWatchWorld,
+  { clock, random, transport, signal }: JoinWatchDeps,
   address: string,
   trust: CredentialsState['trust'],
 ): Promise<Pick<Link, 'identity' | 'instance'>> {

@@ -13,7 +13,7 @@ import type { Manager } from '../../control/manager/index.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
-export interface SeedKeeperWorld {
+export interface ManagerRediscoveryDeps {
   readonly node: string
   /** This peer's own address. */
   address?(): string
@@ -38,13 +38,13 @@ const lookMs = { worker: 15_000, manager: 2_000 }
 const dialMs = 3_000
 
 export class SeedKeeper {
-  readonly #world: SeedKeeperWorld
+  readonly #deps: ManagerRediscoveryDeps
   #cancel: (() => void) | undefined
   /** Address → the node that last answered there. The manager list may know the same node by a host name. */
   readonly #met = new Map<string, string>()
 
-  constructor(world: SeedKeeperWorld) {
-    this.#world = world
+  constructor(deps: ManagerRediscoveryDeps) {
+    this.#deps = deps
   }
 
   start(): void {
@@ -57,16 +57,16 @@ export class SeedKeeper {
   }
 
   #schedule(delayMs: number): void {
-    this.#cancel = this.#world.clock.after(delayMs, () => {
+    this.#cancel = this.#deps.clock.after(delayMs, () => {
       void this.#look().finally(() => {
-        if (this.#cancel !== undefined) this.#schedule(lookMs[this.#world.manager() === undefined ? 'worker' : 'manager'])
+        if (this.#cancel !== undefined) this.#schedule(lookMs[this.#deps.manager() === undefined ? 'worker' : 'manager'])
       })
     })
   }
 
   /** Never rejects. An address that does not answer is dialled again in the next round. */
   async #look(): Promise<void> {
-    const { node: self, seeds, pool, manager, managers, heard, refused } = this.#world
+    const { node: self, seeds, pool, manager, managers, heard, refused } = this.#deps
     if (!this.#isLost()) return
     // A lost worker is linked only to demoted managers. A lost manager may be linked to a follower of a leader that has moved.
     const linked = managers().flatMap(({ node }) => {
@@ -79,7 +79,7 @@ export class SeedKeeper {
       // Dialling a linked node would replace its link and break the calls on it.
       const there = this.#met.get(address) ?? managers().find((known) => known.address === address)?.node
       if (there !== undefined && pool.link(there) !== undefined) continue
-      if (address === this.#world.address?.()) continue
+      if (address === this.#deps.address?.()) continue
       try {
         const { identity } = await pool.dial(address, { deadlineMs: dialMs })
         this.#met.set(address, identity.node)
@@ -95,7 +95,7 @@ export class SeedKeeper {
 
   /** A worker is lost without a link to any manager. A manager is lost without a leader. */
   #isLost(): boolean {
-    const { pool, manager, managers } = this.#world
+    const { pool, manager, managers } = this.#deps
     const self = manager()
     if (self !== undefined) return self.leaderNode() === undefined
     return managers().every(({ node }) => pool.link(node)?.identity.role !== 'manager')

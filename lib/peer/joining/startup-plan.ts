@@ -29,7 +29,7 @@ export interface Plan {
   readonly doubtful: JoinToken | undefined
 }
 
-export interface PlanWorld {
+export interface StartupPlanDeps {
   /** Used in error messages. */
   readonly dir: string | undefined
   readonly name: string
@@ -48,30 +48,34 @@ export interface PlanWorld {
  * Restarts from the stored identity if there is one, else joins with the token, else founds a cluster.
  * @throws {SkeinError} ERR_SKEIN_BAD_JOIN_STRING, ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_CORRUPT
  */
-export async function planPeer(world: PlanWorld): Promise<Plan> {
-  const invitation = world.joinString === undefined ? undefined : parseJoinString(world.joinString)
-  if (world.stored !== undefined) return comeBack(world, world.stored, invitation)
-  refuseLostIdentity(world)
-  const keys = world.keys?.keys ?? (await makeKeyPair())
-  const fresh = { format: 1, node: makeId(world.random), name: world.name, address: '', managers: [] } as const
-  if (invitation === undefined) return await found(world, { ...fresh, managers: [] }, keys)
+export async function planPeer(deps: StartupPlanDeps): Promise<Plan> {
+  const invitation = deps.joinString === undefined ? undefined : parseJoinString(deps.joinString)
+  if (deps.stored !== undefined) return comeBack(deps, deps.stored, invitation)
+  refuseLostIdentity(deps)
+  const keys = deps.keys?.keys ?? (await makeKeyPair())
+  const fresh = { format: 1, node: makeId(deps.random), name: deps.name, address: '', managers: [] } as const
+  if (invitation === undefined) return await found(deps, { ...fresh, managers: [] }, keys)
   const { role } = invitation.token
   return {
     identity: { ...fresh, managers: [], cluster: '', role, joining: true },
-    keys: newcomer(keys, invitation.token, world.keys?.meeting),
+    keys: newcomer(keys, invitation.token, deps.keys?.meeting),
     invitation,
     doubtful: undefined,
   }
 }
 
 /** Established keys without an identity mean a lost file. Founding again would overwrite the key to the peer's log. */
-function refuseLostIdentity({ dir, keys }: PlanWorld): void {
+function refuseLostIdentity({ dir, keys }: StartupPlanDeps): void {
   if (keys?.certificate === undefined || keys.founding !== undefined) return
   const words = `dir ${dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
   throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
 }
 
-function comeBack({ dir, keys, name, isNamed }: PlanWorld, stored: StoredIdentity, invitation: Invitation | undefined): Plan {
+function comeBack(
+  { dir, keys, name, isNamed }: StartupPlanDeps,
+  stored: StoredIdentity,
+  invitation: Invitation | undefined,
+): Plan {
   if (keys === undefined) {
     const words = `dir ${dir}: its keys (keys.json) are missing; restore them from a backup, or remove the directory and join again as a new node`
     throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'keys.json' })
@@ -111,7 +115,7 @@ function refuseOthersKeys(dir: string | undefined, { node }: StoredIdentity, { c
 
 /** Everything the first leader needs to write the first records; kept on disk until they are written. */
 async function found(
-  { nowMs, random }: PlanWorld,
+  { nowMs, random }: StartupPlanDeps,
   fresh: Omit<StoredIdentity, 'cluster' | 'role' | 'epoch'>,
   keys: StoredKeys['keys'],
 ): Promise<Plan> {

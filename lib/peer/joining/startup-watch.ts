@@ -8,7 +8,7 @@ import { isRefusalOf } from '../../control/client/connection/ask-managers.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 
-export interface StartupWatchWorld {
+export interface StartupWatchDeps {
   readonly node: string
   readonly clock: Clock
   readonly logger: Logger
@@ -34,7 +34,7 @@ const unheardYet = 'the managers have not heard of this node’s key yet'
 const newMs = 60_000
 
 export class StartupWatch {
-  readonly #world: StartupWatchWorld
+  readonly #deps: StartupWatchDeps
   readonly #over = deferred<unknown>()
   #failure: { readonly error: unknown } | undefined
   /** Nodes that do not know the root of this peer's certificate. */
@@ -46,8 +46,8 @@ export class StartupWatch {
   #lastTrouble: string | undefined
   #unheardSinceMs: number | undefined
 
-  constructor(world: StartupWatchWorld) {
-    this.#world = world
+  constructor(deps: StartupWatchDeps) {
+    this.#deps = deps
   }
 
   /** Resolves with the reason once this peer cannot go on: the cluster refused it, or a part of it failed. Never rejects. */
@@ -63,7 +63,7 @@ export class StartupWatch {
 
   /** Watches this peer's dials for refusals. */
   watch(pool: LinkPool): void {
-    const { node } = this.#world
+    const { node } = this.#deps
     pool.observe((event) => {
       if (event.type === 'up') this.#estranged.delete(event.node)
       if (event.type !== 'missed') return
@@ -73,7 +73,7 @@ export class StartupWatch {
       const isDouble = isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS') && error.detail.name === node
       // Two managers with one id would vote twice, so the refused one stops. Of two workers only a new or a renamed one
       // stops; otherwise a stolen key could shut down its real owner.
-      const mayStay = this.#runningMs >= newMs && !this.#world.isManager() && !pool.isRenamed
+      const mayStay = this.#runningMs >= newMs && !this.#deps.isManager() && !pool.isRenamed
       if (isDouble && mayStay) this.#sayDouble(error)
       // 'retired-root' does not count: the manager may still learn of the key, during founding or after catching up.
       if (isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'unknown-root')
@@ -84,14 +84,14 @@ export class StartupWatch {
 
   /** Time since the start finished; negative during the start. */
   get #runningMs(): number {
-    const { clock, runningSinceMs } = this.#world
+    const { clock, runningSinceMs } = this.#deps
     return clock.now() - (runningSinceMs() ?? Number.POSITIVE_INFINITY)
   }
 
   #sayDouble(error: SkeinError): void {
     if (this.#isDoubled) return
     this.#isDoubled = true
-    this.#world.logger.error(
+    this.#deps.logger.error(
       { error: error.message },
       'another process has this node’s key, and a manager refuses this process as a duplicate',
     )
@@ -105,14 +105,14 @@ export class StartupWatch {
   #isLeftBehind(): boolean {
     // A running peer also waits, during a promotion.
     if (this.#waits === 0 || this.#runningMs >= 0) return false
-    const managers = this.#world.managers()
+    const managers = this.#deps.managers()
     return managers.filter(({ node }) => this.#estranged.has(node)).length * 2 > managers.length
   }
 
   /** Records an error that may explain the current wait. */
   trouble(error: unknown): void {
     const isUnheard = isSkeinError(error, 'ERR_SKEIN_BAD_CERTIFICATE') && error.detail.reason === 'retired-root'
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     this.#unheardSinceMs = isUnheard ? (this.#unheardSinceMs ?? nowMs) : undefined
     // This error advises emptying the directory, which is wrong while the managers may still learn of the key.
     const mayPass = this.#unheardSinceMs !== undefined && nowMs - this.#unheardSinceMs < heardByMs
@@ -125,7 +125,7 @@ export class StartupWatch {
    * @throws {SkeinError} ERR_SKEIN_STOPPED, or why this peer cannot go on, or what `done` rejects with
    */
   async waitFor(what: string, done: Promise<void>, progress?: () => string): Promise<void> {
-    const { stopping } = this.#world
+    const { stopping } = this.#deps
     const stopped = deferred<never>()
     const onAbort = (): void =>
       stopped.reject(this.#failure?.error ?? new SkeinError('ERR_SKEIN_STOPPED', `stopped before ${what}`, { what }))
@@ -144,7 +144,7 @@ export class StartupWatch {
 
   /** Returns a function that stops the logging. */
   #sayWhileWaiting(what: string, progress: (() => string) | undefined): () => void {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const beganMs = clock.now()
     let cancel = (): void => undefined
     const say = (): void => {

@@ -13,7 +13,7 @@ import {
   renewalDelayMs,
 } from '../../protocol/security/index.js'
 
-export interface CertificateKeeperWorld {
+export interface CertificateRenewerDeps {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -38,7 +38,7 @@ const lockedOutRetryMs = 10_000
 
 /** Renews this peer's certificate before it expires, and promptly after a root rotation. Existing links stay up. */
 export class CertificateKeeper {
-  readonly #world: CertificateKeeperWorld
+  readonly #deps: CertificateRenewerDeps
   #chance: number
   /** Counts requests for an immediate renewal. `#answered` is the count when the last successful renewal began. */
   #reasons = 0
@@ -48,13 +48,13 @@ export class CertificateKeeper {
   #unobserve: (() => void) | undefined
   #work: Promise<void> | undefined
 
-  constructor(world: CertificateKeeperWorld) {
-    this.#world = world
-    this.#chance = world.random()
+  constructor(deps: CertificateRenewerDeps) {
+    this.#deps = deps
+    this.#chance = deps.random()
   }
 
   start(): void {
-    this.#unobserve = this.#world.credentials.observe(() => this.#schedule())
+    this.#unobserve = this.#deps.credentials.observe(() => this.#schedule())
     this.#schedule()
   }
 
@@ -80,15 +80,15 @@ export class CertificateKeeper {
     this.#cancel = undefined
     if (this.#work !== undefined || this.#unobserve === undefined) return
     const delayMs = this.#delayMs()
-    if (delayMs !== undefined) this.#cancel = this.#world.clock.after(delayMs, () => this.#due())
+    if (delayMs !== undefined) this.#cancel = this.#deps.clock.after(delayMs, () => this.#due())
   }
 
   #delayMs(): number | undefined {
-    const { credentials, clock, random } = this.#world
+    const { credentials, clock, random } = this.#deps
     const { certificate } = credentials
     if (certificate === undefined) return undefined
     if (this.#isAsked && this.#failures === 0) return 0
-    if (this.#world.isLockedOut?.()) return Math.min(1_000 * this.#failures, lockedOutRetryMs) * (0.5 + random() / 2)
+    if (this.#deps.isLockedOut?.()) return Math.min(1_000 * this.#failures, lockedOutRetryMs) * (0.5 + random() / 2)
     if (credentials.isOfNewestRoot && !this.#isAsked)
       return renewalDelayMs(certificate, this.#chance, clock.wallMs(), this.#failures)
     if (this.#failures > 0) return Math.min(1_000 * 2 ** this.#failures, 60_000) * (0.5 + random() / 2)
@@ -96,7 +96,7 @@ export class CertificateKeeper {
   }
 
   #due(): void {
-    const { credentials, clock } = this.#world
+    const { credentials, clock } = this.#deps
     const { certificate } = credentials
     if (certificate === undefined) return
     const isDue =
@@ -112,7 +112,7 @@ export class CertificateKeeper {
   }
 
   async #nextKeys(): Promise<KeyPair> {
-    const { credentials, clock, isLockedOut, mayBeCopy } = this.#world
+    const { credentials, clock, isLockedOut, mayBeCopy } = this.#deps
     const [{ certificate }, { own }] = [credentials, credentials.state]
     if (certificate === undefined || own === undefined) return await makeKeyPair()
     const isRoutine = !this.#isAsked && credentials.isOfNewestRoot
@@ -122,7 +122,7 @@ export class CertificateKeeper {
 
   /** Never rejects. After a failure the current certificate stays in use, and the renewal is retried long before expiry. */
   async #renew(): Promise<void> {
-    const { bridge, renew, adopt, credentials, clock, logger, random } = this.#world
+    const { bridge, renew, adopt, credentials, clock, logger, random } = this.#deps
     try {
       const keys = await this.#nextKeys()
       if (bridge()) this.#reasons++

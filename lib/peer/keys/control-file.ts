@@ -5,7 +5,7 @@ import { formatKeyString, isInTime, type KeyString, readCertificate, type Validi
 import { hasMemory, isControlFileLost, removeControlFile, writeControlFile } from '../directory/control-file-location.js'
 import type { StateDir } from '../directory/state-dir.js'
 
-export interface ControlFileWorld {
+export interface ControlFileDeps {
   readonly dir: StateDir
   readonly clock: Clock
   readonly logger: Logger
@@ -24,7 +24,7 @@ const clocksMs = 60_000
 
 /** The file by which commands on this host reach the running peer, with a certificate of their own that is kept fresh. */
 export class ControlFile {
-  readonly #world: ControlFileWorld
+  readonly #deps: ControlFileDeps
   #cancel: (() => void) | undefined
   /** The URL currently in the file. */
   #url: string | undefined
@@ -33,8 +33,8 @@ export class ControlFile {
   #written: { readonly validity: Validity; readonly atMs: number; readonly root: Uint8Array | undefined } | undefined
   #work: Promise<void> = Promise.resolve()
 
-  constructor(world: ControlFileWorld) {
-    this.#world = world
+  constructor(deps: ControlFileDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -43,7 +43,7 @@ export class ControlFile {
    */
   async start(): Promise<void> {
     if (this.#cancel !== undefined || this.#isStopped) return
-    const { isSealed, logger } = this.#world
+    const { isSealed, logger } = this.#deps
     if (isSealed && !hasMemory()) {
       logger.warn(
         {},
@@ -51,9 +51,9 @@ export class ControlFile {
       )
       return
     }
-    this.#cancel = this.#world.clock.every(lookMs, () => {
+    this.#cancel = this.#deps.clock.every(lookMs, () => {
       if (!this.#isWriting && this.#isDue()) this.#work = this.#try()
-      else if (isSealed) void isControlFileLost(this.#world.dir).then((isLost) => isLost && !this.#isWriting && this.renew())
+      else if (isSealed) void isControlFileLost(this.#deps.dir).then((isLost) => isLost && !this.#isWriting && this.renew())
     })
     this.#work = this.#write()
     await this.#work.catch((error: unknown) => {
@@ -73,7 +73,7 @@ export class ControlFile {
     this.#cancel?.()
     this.#cancel = undefined
     await this.#work.catch(() => undefined) // already reported
-    if (this.#url !== undefined) await removeControlFile(this.#world.dir, this.#url)
+    if (this.#url !== undefined) await removeControlFile(this.#deps.dir, this.#url)
   }
 
   /** Renews the certificate now if it is due. Call when the roots change. */
@@ -83,7 +83,7 @@ export class ControlFile {
 
   /** A certificate is due at half its lifetime, after a root rotation, or when a clock change has made it invalid. */
   #isDue(): boolean {
-    const { clock, newestRoot } = this.#world
+    const { clock, newestRoot } = this.#deps
     if (this.#written === undefined) return true
     const { validity, atMs, root } = this.#written
     const newest = newestRoot()
@@ -98,11 +98,11 @@ export class ControlFile {
   }
 
   #warn(error: unknown): void {
-    this.#world.logger.warn({ error: messageOf(error) }, 'no certificate for the control file yet; trying again')
+    this.#deps.logger.warn({ error: messageOf(error) }, 'no certificate for the control file yet; trying again')
   }
 
   async #write(): Promise<void> {
-    const { dir, clock, isSealed, issue } = this.#world
+    const { dir, clock, isSealed, issue } = this.#deps
     this.#isWriting = true
     try {
       const key = await issue()

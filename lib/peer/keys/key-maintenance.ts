@@ -28,7 +28,7 @@ import { ControlFile } from './control-file.js'
 import type { OwnKeys } from './own-keys.js'
 import { TrustFollower } from './trust-follower.js'
 
-export interface KeyWorkWorld {
+export interface KeyWorkDeps {
   readonly own: OwnKeys
   readonly pool: LinkPool
   readonly dir: StateDir | undefined
@@ -59,7 +59,7 @@ const judgeMs = 60_000
 
 /** A running peer's key maintenance: certificate renewal, updates of roots and removed nodes, and the control file. */
 export class KeyWork {
-  readonly #world: KeyWorkWorld
+  readonly #deps: KeyWorkDeps
   readonly #certificates: CertificateKeeper
   readonly #trust: TrustFollower
   readonly #control: ControlFile | undefined
@@ -70,9 +70,9 @@ export class KeyWork {
   /** A manager has refused this node's key, so the next attempt to renew shows the join token. */
   #isKeyRefused = false
 
-  constructor(world: KeyWorkWorld) {
-    const { own, pool, dir, clock, random, logger } = world
-    this.#world = world
+  constructor(deps: KeyWorkDeps) {
+    const { own, pool, dir, clock, random, logger } = deps
+    this.#deps = deps
     this.#certificates = new CertificateKeeper({
       clock,
       random,
@@ -82,7 +82,7 @@ export class KeyWork {
       isLockedOut: () => this.#needsToken(),
       mayBeCopy: pool.isRenamed,
       renew: (keys) => this.#renew(keys),
-      adopt: (keys, answer) => world.renewed(keys, answer),
+      adopt: (keys, answer) => deps.renewed(keys, answer),
     })
     this.#trust = new TrustFollower({ pool, clock, logger, learn: (news) => this.learn(news) })
     const newestRoot = (): Uint8Array | undefined => own.credentials.newestRoot
@@ -92,15 +92,15 @@ export class KeyWork {
   }
 
   start(): void {
-    const { own, pool, clock } = this.#world
+    const { own, pool, clock } = this.#deps
     own.start()
     this.#cancelJudging = clock.every(judgeMs, () => pool.judgeClients())
-    this.#trust.start(this.#world.managers().map(({ node }) => node))
+    this.#trust.start(this.#deps.managers().map(({ node }) => node))
   }
 
   /** Starts certificate renewal. Call once the peer is able to change roles, since a new certificate may require that. */
   keepCertificate(): void {
-    const { own, pool, self, renewWithToken } = this.#world
+    const { own, pool, self, renewWithToken } = this.#deps
     this.#certificates.start()
     // Under a retired root, a superseded key opens no link on which a renewal could be refused.
     pool.observe((event) => {
@@ -120,7 +120,7 @@ export class KeyWork {
     await this.#control?.stop()
     await this.#certificates.stop()
     await this.#trust.stop()
-    await this.#world.own.stop()
+    await this.#deps.own.stop()
   }
 
   /** Call once a manager is available to issue the file's certificate. Idempotent. */
@@ -141,13 +141,13 @@ export class KeyWork {
   /** Applies a trust update from the local tables or from a manager. */
   learn(news: TrustUpdate): void {
     if (this.#isStopped) return
-    const { own, pool, logger } = this.#world
+    const { own, pool, logger } = this.#deps
     const before = own.removed
     if (!own.learn(news)) return
     for (const node of news.removed) if (!before.has(node)) pool.forget(node)
     pool.dismiss(own.removed, 'removed')
     this.#judgeSoon()
-    this.#world.removed(news.removed)
+    this.#deps.removed(news.removed)
     this.#hearOfRoles(news)
     this.#control?.look()
     own.save().catch((error: unknown) => logger.warn({ error: messageOf(error) }, 'the keys could not be saved'))
@@ -157,14 +157,14 @@ export class KeyWork {
    * The delay lets running client calls finish, including the call that caused the update. Revoked operators cannot start more.
    */
   #judgeSoon(): void {
-    const { pool, clock } = this.#world
+    const { pool, clock } = this.#deps
     this.#cancelJudgement?.()
     this.#cancelJudgement = clock.after(goodbyeMs, () => pool.judgeClients())
   }
 
   /** Renews the certificate if this node's role changed. Closes the manager links of demoted nodes after a grace period. */
   #hearOfRoles({ demoted, called }: TrustUpdate): void {
-    const { own, pool, clock, logger, self } = this.#world
+    const { own, pool, clock, logger, self } = this.#deps
     const { node, address } = self()
     const isCalled = called.includes(node) && own.credentials.role !== 'manager'
     if (isCalled && address === '')
@@ -187,7 +187,7 @@ export class KeyWork {
    * until the certificate expired, or if a clock was ahead when it was issued.
    */
   #bridge(): boolean {
-    const { own, clock, logger, self, manager } = this.#world
+    const { own, clock, logger, self, manager } = this.#deps
     const nowMs = clock.wallMs()
     const { certificate: stored } = own
     const { certificate: shown } = own.credentials
@@ -212,13 +212,13 @@ export class KeyWork {
   }
 
   #needsToken(): boolean {
-    const { own, clock, self, renewWithToken } = this.#world
+    const { own, clock, self, renewWithToken } = this.#deps
     const endsMs = own.credentials.certificate?.notAfterMs ?? Number.POSITIVE_INFINITY
     return renewWithToken !== undefined && (this.#isKeyRefused || (self().role === 'worker' && clock.wallMs() > endsMs))
   }
 
   async #renew(keys: KeyPair): Promise<RenewAnswer> {
-    const { own, renewWithToken } = this.#world
+    const { own, renewWithToken } = this.#deps
     // Managers remember only the last requesting key and its replacement. A third key would displace the one on disk.
     if (own.isHeldBack) await own.save()
     if (renewWithToken !== undefined && this.#needsToken() && keys === own.keys) {
@@ -233,20 +233,20 @@ export class KeyWork {
   }
 
   async #askLeader(keys: KeyPair): Promise<RenewAnswer> {
-    const { own, pool, clock, random, signal } = this.#world
-    const { node: id } = this.#world.self()
+    const { own, pool, clock, random, signal } = this.#deps
+    const { node: id } = this.#deps.self()
     const prove = (binding: Uint8Array): KeyRequest => {
       const { publicKey } = keys
       return { publicKey, proof: provePossession(keys, { purpose: 'renew', id, publicKey, binding }) }
     }
-    const manager = this.#world.manager()
+    const manager = this.#deps.manager()
     const askItself = async (self: Manager): Promise<RenewAnswer> => {
       const binding = randomBytes(bindingBytes) // a local call has no connection to bind to
       const key = own.credentials.certificate?.fingerprint ?? ''
       return await self.joining().renew({ node: id, role: 'manager', key }, prove(binding), binding)
     }
     if (manager?.leading) return await askItself(manager)
-    const known = this.#world.managers().flatMap(({ node, address }) => (node === id ? [] : [address]))
+    const known = this.#deps.managers().flatMap(({ node, address }) => (node === id ? [] : [address]))
     // All known managers may have been demoted, so include those that `SeedKeeper` has found since.
     const found = pool.links.flatMap(({ identity, dialledAt }) => (identity.role === 'manager' ? (dialledAt ?? []) : []))
     const addresses = [...new Set([...known, ...found])]
@@ -277,17 +277,17 @@ export class KeyWork {
 
   /** A manager issues the control certificate itself, even without a quorum. A worker requests one with its apps' permissions. */
   async #issueControl(): Promise<KeyString> {
-    const { random, pool, managers } = this.#world
-    const { address } = this.#world.self()
+    const { random, pool, managers } = this.#deps
+    const { address } = this.#deps.self()
     // A peer that only dials out cannot be reached, so its control file points to the managers. The advertised address serves a
     // reader in another network namespace.
     const addresses =
       address === '' ? managers().map((each) => each.address) : [...new Set([localAddress(pool.address), address])]
     const keys = await makeKeyPair()
-    const manager = this.#world.manager()
+    const manager = this.#deps.manager()
     // A new manager cannot issue certificates until it has the cluster record.
     if (manager?.store.view().cluster === undefined) {
-      const { own, trust } = await askCredential(await this.#world.managerLink(callMs), keys, undefined, random)
+      const { own, trust } = await askCredential(await this.#deps.managerLink(callMs), keys, undefined, random)
       return { own, trust, addresses }
     }
     const { publicKey } = keys

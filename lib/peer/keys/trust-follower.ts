@@ -5,7 +5,7 @@ import { pause } from '../../base/pause.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
 import { readTrustUpdate, type TrustUpdate } from '../../protocol/contract/peers/join.js'
 
-export interface TrustFollowerWorld {
+export interface TrustFollowerDeps {
   readonly pool: LinkPool
   readonly clock: Clock
   readonly logger: Logger
@@ -20,21 +20,21 @@ const againMs = 1_000
 
 /** Receives the trusted roots and the removed nodes from every linked manager. */
 export class TrustFollower {
-  readonly #world: TrustFollowerWorld
+  readonly #deps: TrustFollowerDeps
   readonly #stopping = new AbortController()
   readonly #following = new Map<string, Promise<void>>()
   #unobserve: (() => void) | undefined
 
-  constructor(world: TrustFollowerWorld) {
-    this.#world = world
+  constructor(deps: TrustFollowerDeps) {
+    this.#deps = deps
   }
 
   /** @param known managers that may already be linked, since they dial as soon as this peer listens */
   start(known: readonly string[]): void {
-    this.#unobserve = this.#world.pool.observe((event) => {
+    this.#unobserve = this.#deps.pool.observe((event) => {
       if (event.type === 'up' && event.identity.role === 'manager') this.#follow(event.node)
     })
-    for (const node of known) if (this.#world.pool.link(node)?.identity.role === 'manager') this.#follow(node)
+    for (const node of known) if (this.#deps.pool.link(node)?.identity.role === 'manager') this.#follow(node)
   }
 
   async stop(): Promise<void> {
@@ -53,7 +53,7 @@ export class TrustFollower {
 
   /** Never rejects; ends when that node is not linked as a manager any more. */
   async #listen(node: string): Promise<void> {
-    const { pool, clock, logger, learn } = this.#world
+    const { pool, clock, logger, learn } = this.#deps
     const { signal } = this.#stopping
     // A demoted manager soon reconnects as a worker, and trust data must not come from a worker.
     while (!signal.aborted && pool.link(node)?.identity.role === 'manager') {

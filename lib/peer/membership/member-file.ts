@@ -7,7 +7,7 @@ import { rename } from '../../base/storage/busy-files.js'
 import { decode, encode } from '../../base/wire/index.js'
 import { type MemberSnapshot, readSnapshot, type SwimEvent } from '../../overlay/swim/index.js'
 
-export interface MemberFileWorld {
+export interface MemberFileDeps {
   readonly clock: Clock
   readonly logger: Logger
   /** The current member list. */
@@ -32,7 +32,7 @@ const passing: ReadonlySet<SwimEvent['type']> = new Set(['suspect', 'degraded'])
 /** Writes in the background, one write at a time, so that a slow disk blocks nothing. */
 export class MemberFile {
   readonly #file: string
-  readonly #world: MemberFileWorld
+  readonly #deps: MemberFileDeps
   #isNew = false
   #hasFailed = false
   #isStopped = false
@@ -41,9 +41,9 @@ export class MemberFile {
   #writing: Promise<void> | undefined
   #stopped: Promise<void> | undefined
 
-  constructor(file: string, world: MemberFileWorld) {
+  constructor(file: string, deps: MemberFileDeps) {
     this.#file = file
-    this.#world = world
+    this.#deps = deps
   }
 
   /** Schedules a write unless the event is transient. */
@@ -58,7 +58,7 @@ export class MemberFile {
 
   /** Writes the final state. Idempotent. */
   stop(): Promise<void> {
-    this.#stopped ??= this.#end(this.#world.snapshot())
+    this.#stopped ??= this.#end(this.#deps.snapshot())
     return this.#stopped
   }
 
@@ -71,11 +71,11 @@ export class MemberFile {
 
   #plan(): void {
     if (!this.#isNew || this.#isStopped || this.#cancel !== undefined || this.#writing !== undefined) return
-    const { clock } = this.#world
+    const { clock } = this.#deps
     this.#cancel = clock.after(Math.max(keepAfterMs, this.#nextAtMs - clock.now()), () => {
       this.#cancel = undefined
       this.#isNew = false
-      this.#writing = this.#write(this.#world.snapshot()).finally(() => {
+      this.#writing = this.#write(this.#deps.snapshot()).finally(() => {
         this.#writing = undefined
         this.#plan()
       })
@@ -84,7 +84,7 @@ export class MemberFile {
 
   /** Never rejects. A failed write is logged once and retried after the pause. */
   async #write(snapshot: MemberSnapshot): Promise<void> {
-    const { clock, logger, checkDir, write = writeWhole } = this.#world
+    const { clock, logger, checkDir, write = writeWhole } = this.#deps
     try {
       await checkDir?.()
       await write(this.#file, encode(snapshot))

@@ -31,8 +31,8 @@ import { firstLifeOf, NetworkGossip } from '../discovery/network-gossip.js'
 import { OwnEndpoints } from '../discovery/own-endpoints.js'
 import { ClockDifferences } from '../host/clock-differences.js'
 import { LoadAges } from '../host/load-ages.js'
-import { LoadMeter, type LoadMeterWorld } from '../host/load-meter.js'
-import { hostCpuTimes, hostFreeMemory, thisHost } from '../host/system-world.js'
+import { LoadMeter, type LoadMeterDeps } from '../host/load-meter.js'
+import { hostCpuTimes, hostFreeMemory, thisHost } from '../host/system-info.js'
 
 export interface PeerGossipOptions {
   readonly node: string
@@ -163,7 +163,7 @@ export class PeerGossip implements AsyncDisposable {
   }
 
   /** Starts publishing this node's load and health. */
-  meterLoad(agent: Pick<Agent, 'reserved'>, health: LoadMeterWorld['health']): void {
+  meterLoad(agent: Pick<Agent, 'reserved'>, health: LoadMeterDeps['health']): void {
     const { cpus, memoryBytes } = thisHost()
     const meter = new LoadMeter({
       clock: this.#o.clock,

@@ -12,7 +12,7 @@ import { refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { RunSource } from '../../protocol/contract/data/off-site.js'
 import { keyFromPassphrase } from '../../protocol/security/index.js'
 import type { Tables } from '../../protocol/store/index.js'
-import { thisHost } from '../host/system-world.js'
+import { thisHost } from '../host/system-info.js'
 import { checkedAs, madeUpName } from '../options.js'
 
 /** The first manager that `restoreBackup` prepares, and the passphrase. */

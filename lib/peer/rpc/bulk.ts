@@ -10,7 +10,7 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { linked } from './manager-calls.js'
 import { read } from './read-parameters.js'
 
-export interface BulkWorld {
+export interface BulkDeps {
   readonly clock: Clock
   self(): ManagerAddress
   pool(): LinkPool
@@ -32,21 +32,21 @@ const undialledMs = 60_000
 const itemBytesMax = 512 * 1024
 
 export class PeerBulk implements Bulk {
-  readonly #world: BulkWorld
+  readonly #deps: BulkDeps
   readonly #offers = new Map<string, Served>()
   readonly #failedAtMs = new Map<string, number>()
 
-  constructor(world: BulkWorld) {
-    this.#world = world
+  constructor(deps: BulkDeps) {
+    this.#deps = deps
   }
 
   offer(served: Served, ticket = randomBytes(16).toString('hex')): Offer & Disposable {
     this.#offers.set(ticket, served)
-    return { ...this.#world.self(), ticket, [Symbol.dispose]: () => void this.#offers.delete(ticket) }
+    return { ...this.#deps.self(), ticket, [Symbol.dispose]: () => void this.#offers.delete(ticket) }
   }
 
   async *read(offer: Offer, params: unknown, signal: AbortSignal, hops = 0): AsyncGenerator<Uint8Array> {
-    if (offer.node === this.#world.self().node) {
+    if (offer.node === this.#deps.self().node) {
       for await (const chunk of this.#served(offer, 'read')(params, signal))
         for (let at = 0; at < chunk.length; at += itemBytesMax) yield chunk.subarray(at, at + itemBytesMax)
       return
@@ -68,7 +68,7 @@ export class PeerBulk implements Bulk {
     const chunks = (async function* () {
       yield* given
     })()
-    if (offer.node === this.#world.self().node) return await this.#served(offer, 'write')(params, chunks, signal)
+    if (offer.node === this.#deps.self().node) return await this.#served(offer, 'write')(params, chunks, signal)
     const { link, release } = await this.#wayTo(offer, hops, signal)
     try {
       return await link.streamUp('bulk.write', requestOf(offer, params, hops), chunks, { signal })
@@ -87,7 +87,7 @@ export class PeerBulk implements Bulk {
   }
 
   async #wayTo(offer: Offer, hops: number, signal: AbortSignal): Promise<Way> {
-    const { clock, pool, manager, managers, self } = this.#world
+    const { clock, pool, manager, managers, self } = this.#deps
     if (hops >= hopsMax || (hops > 0 && manager() === undefined)) throw broken('no link leads to the node')
     const leader = manager()?.leaderNode()
     const isUndiallable = offer.address === '' || this.#failedAtMs.has(offer.address)
@@ -103,7 +103,7 @@ export class PeerBulk implements Bulk {
 
   /** Falls back on the main link, which paces its calls so that heartbeats overtake them. */
   async #linkTo({ node, address }: ManagerAddress): Promise<Way | undefined> {
-    const { clock, pool } = this.#world
+    const { clock, pool } = this.#deps
     for (const [each, atMs] of this.#failedAtMs) if (clock.now() - atMs > undialledMs) this.#failedAtMs.delete(each)
     if (address !== '' && !this.#failedAtMs.has(address)) {
       const way = await pool()

@@ -11,15 +11,14 @@ import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../pro
 import { type Identity, outdatedClient } from '../../protocol/security/index.js'
 import { read } from './read-parameters.js'
 
-export interface ControlHandlerWorld {
+export interface ControlHandlerDeps {
   readonly gate: Gate
   /** Undefined on a worker. */
   manager(): FullManager | undefined
 }
 
-export function installControlHandlers(handlers: Map<string, RpcHandler>, world: ControlHandlerWorld): void {
-  for (const verb of verbNames)
-    handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, world) : callHandler(verb, world))
+export function installControlHandlers(handlers: Map<string, RpcHandler>, deps: ControlHandlerDeps): void {
+  for (const verb of verbNames) handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, deps) : callHandler(verb, deps))
 }
 
 /** A link refuses a verb that its role may never call, before the gate sees it. */
@@ -33,7 +32,7 @@ export function auditRefusals(manager: () => FullManager | undefined) {
   }
 }
 
-function callHandler(verb: Verb, { gate, manager }: ControlHandlerWorld): RpcHandler {
+function callHandler(verb: Verb, { gate, manager }: ControlHandlerDeps): RpcHandler {
   const traits = traitsOf(verb)
   const { isBrief, token } = traits.effect === 'write' ? traits : {}
   return async (value, context) => {
@@ -70,7 +69,7 @@ function keyOf({ role, key }: Identity, manager: FullManager | undefined): KeyHo
   return holder
 }
 
-function streamHandler(verb: StreamVerb, { gate, manager }: ControlHandlerWorld): RpcHandler {
+function streamHandler(verb: StreamVerb, { gate, manager }: ControlHandlerDeps): RpcHandler {
   return (value, { identity, link, signal }) => {
     const envelope = read(streamEnvelopeSchema, value)
     const principal = principalOf(identity, link.remote, envelope, keyOf(identity, manager()))

@@ -17,7 +17,7 @@ import type { ControlCaller, Params, Result, StreamVerb } from '../../protocol/c
 import type { LogLine, LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { Agent } from '../../runtime/agent/index.js'
 
-interface OwnLogsWorld {
+interface OwnLogsDeps {
   readonly clock: Clock
   readonly relay: ControlCaller
   readonly choice: LinkChoice
@@ -26,7 +26,7 @@ interface OwnLogsWorld {
   self(): { readonly id: string; readonly name: string }
 }
 
-interface Reading extends OwnLogsWorld {
+interface Reading extends OwnLogsDeps {
   readonly signal: AbortSignal
   readonly scope: LogScope
 }
@@ -37,7 +37,7 @@ const overlapMs = 2_000
 
 const ownStreams: {
   readonly [V in StreamVerb]?: (
-    world: OwnLogsWorld,
+    deps: OwnLogsDeps,
     params: Params<V>,
     signal?: AbortSignal,
     head?: StreamHead,
@@ -45,30 +45,30 @@ const ownStreams: {
 } = { logs }
 
 /** The relay, except that `ownStreams` do not depend on a manager. */
-export function withOwnLogs(world: OwnLogsWorld): ControlCaller {
-  const { relay, stopping } = world
+export function withOwnLogs(deps: OwnLogsDeps): ControlCaller {
+  const { relay, stopping } = deps
   return {
     stopping,
     call: (...request) => relay.call(...request),
     stream: (verb, params, signal, head) =>
-      ownStreams[verb]?.(world, params, signal, head) ?? relay.stream(verb, params, signal, head),
+      ownStreams[verb]?.(deps, params, signal, head) ?? relay.stream(verb, params, signal, head),
   }
 }
 
-async function* logs(world: OwnLogsWorld, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
-  const scope = request.access || request.untilJobEnds ? undefined : scopeOf(world, request, head?.namespace)
-  const reading = scope && { ...world, scope, signal: anySignal([world.stopping, ...(signal ? [signal] : [])]) }
+async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSignal, head?: StreamHead): AsyncGenerator<LogLine> {
+  const scope = request.access || request.untilJobEnds ? undefined : scopeOf(deps, request, head?.namespace)
+  const reading = scope && { ...deps, scope, signal: anySignal([deps.stopping, ...(signal ? [signal] : [])]) }
   if (reading !== undefined && request.follow) return yield* following(reading, request, head)
   let hasBegun = false
   try {
-    for await (const line of world.relay.stream('logs', request, signal, head)) {
+    for await (const line of deps.relay.stream('logs', request, signal, head)) {
       hasBegun = true
       yield line
     }
     return
   } catch (error) {
     if (signal?.aborted) return
-    if (hasBegun || !(error instanceof SkeinError) || !isDisconnect(error) || world.stopping.aborted) throw error
+    if (hasBegun || !(error instanceof SkeinError) || !isDisconnect(error) || deps.stopping.aborted) throw error
     const words = `${error.message}; without a manager, a node gives only the output of its own tasks, so ask on the task's node`
     if (reading === undefined) throw new SkeinError(error.code, words, error.detail, { cause: error })
   }
@@ -138,7 +138,7 @@ async function read({ clock, agent, self, scope, signal }: Reading, request: Log
 }
 
 /** Finds the name among this node's tasks. The gate has cut `namespace` to the caller's rights, and a worker's own apply too. */
-function scopeOf({ agent, self }: OwnLogsWorld, request: LogRequest, namespace: string | undefined): LogScope | undefined {
+function scopeOf({ agent, self }: OwnLogsDeps, request: LogRequest, namespace: string | undefined): LogScope | undefined {
   const tasks = agent()?.loggedTasks() ?? []
   if (tasks.length === 0) return undefined
   const visibility = visibilityOf({ role: 'worker', node: self().id }, namespace, 'logs')

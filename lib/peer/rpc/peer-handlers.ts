@@ -20,12 +20,12 @@ import type { Ingress } from '../../runtime/ingress/index.js'
 import { installSessionHandlers } from '../session/session-handlers.js'
 import { blobStoreHandler } from './blob-store-calls.js'
 import { installBulkHandlers, type PeerBulk } from './bulk.js'
-import { type ControlHandlerWorld, installControlHandlers } from './control-handlers.js'
+import { type ControlHandlerDeps, installControlHandlers } from './control-handlers.js'
 import { read } from './read-parameters.js'
 import { taskHandler } from './task-access.js'
 import { answerUsage, type OwnUsage } from './usage-calls.js'
 
-export interface HandlerWorld extends ControlHandlerWorld {
+export interface PeerHandlerDeps extends ControlHandlerDeps {
   /** The last known managers, to which a worker redirects callers. */
   managers(): readonly ManagerAddress[]
   pool(): LinkPool
@@ -48,25 +48,25 @@ const agentLogsSchema = v.object({ task: short, request: v.unknown() })
 const snapshotSchema = v.object({ from: v.pipe(v.number(), v.safeInteger()), piece: v.instance(Uint8Array) })
 
 /** Fills `handlers`; called once, before the first link. */
-export function installHandlers(handlers: Map<string, RpcHandler>, world: HandlerWorld): void {
+export function installHandlers(handlers: Map<string, RpcHandler>, deps: PeerHandlerDeps): void {
   const manager = (): FullManager => {
-    const found = world.manager()
+    const found = deps.manager()
     if (found !== undefined) return found
-    const [address] = world.managers().map((each) => each.address)
+    const [address] = deps.managers().map((each) => each.address)
     throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this peer is a worker, or a manager that is still starting', {
       leader: undefined,
       ...(address !== undefined && { address }),
     })
   }
-  installControlHandlers(handlers, world)
+  installControlHandlers(handlers, deps)
   handlers.set('join.join', async (value, { binding, link }) => {
     const request = readJoinRequest(value)
     const refusal = request.role === 'manager' ? refuseOldManager(manager().store.view().cluster, link.version) : undefined
     if (refusal !== undefined) throw refusal
     return await manager().joining().join(request, binding)
   })
-  handlers.set('join.meet', async (value) => await world.meet(value))
-  handlers.set('join.managers', async () => managersToTry(world).map(({ address }) => address))
+  handlers.set('join.meet', async (value) => await deps.meet(value))
+  handlers.set('join.managers', async () => managersToTry(deps).map(({ address }) => address))
   handlers.set(
     'join.renew',
     async (value, { identity, binding }) => await manager().joining().renew(identity, readKeyRequest(value), binding),
@@ -77,20 +77,20 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
   handlers.set('join.trust', (_value, { identity, signal }) =>
     manager().desk.trustUpdates(mustRenew(identity) ? 'stranger' : 'member', signal),
   )
-  installSessionHandlers(handlers, { manager, pool: world.pool, clock: world.clock })
-  handlers.set('agent.dial', (value) => world.dial(read(dialRequestSchema, value)))
-  handlers.set('agent.engine', (value, { signal }) => world.engine(value, signal))
-  handlers.set('agent.proxy', (value) => world.ingress().answerLeader(value as ProxyRequest))
-  installBulkHandlers(handlers, world.bulk)
-  handlers.set('agent.report', async () => world.report())
-  handlers.set('agent.shelf', blobStoreHandler(world.blobStore))
-  handlers.set('agent.task', taskHandler(world.agent))
-  handlers.set('agent.usage', async (value) => answerUsage(world.usage, value))
+  installSessionHandlers(handlers, { manager, pool: deps.pool, clock: deps.clock })
+  handlers.set('agent.dial', (value) => deps.dial(read(dialRequestSchema, value)))
+  handlers.set('agent.engine', (value, { signal }) => deps.engine(value, signal))
+  handlers.set('agent.proxy', (value) => deps.ingress().answerLeader(value as ProxyRequest))
+  installBulkHandlers(handlers, deps.bulk)
+  handlers.set('agent.report', async () => deps.report())
+  handlers.set('agent.shelf', blobStoreHandler(deps.blobStore))
+  handlers.set('agent.task', taskHandler(deps.agent))
+  handlers.set('agent.usage', async (value) => answerUsage(deps.usage, value))
   handlers.set('agent.logs', (value, { signal }) => {
     const { task, request } = read(agentLogsSchema, value)
-    return world.localLogs(task, readParams('logs', request), signal)
+    return deps.localLogs(task, readParams('logs', request), signal)
   })
-  handlers.set('ingress.ticket', async (value, { identity }) => world.ingress().issueTicket(identity.node, value))
+  handlers.set('ingress.ticket', async (value, { identity }) => deps.ingress().issueTicket(identity.node, value))
   handlers.set('machine.call', (value, { signal }) => manager().offers.machineHub.answer(value, signal))
   handlers.set('vote.acknowledged', async (value) => manager().vote.acknowledged(read(v.number(), value)))
   handlers.set(
@@ -104,7 +104,7 @@ export function installHandlers(handlers: Map<string, RpcHandler>, world: Handle
 }
 
 /** Linked managers come first. Callers try only the first few, and replaced managers with a directory stay on the list. */
-function managersToTry({ managers, manager, pool }: HandlerWorld): readonly ManagerAddress[] {
+function managersToTry({ managers, manager, pool }: PeerHandlerDeps): readonly ManagerAddress[] {
   const rank = ({ node }: ManagerAddress): number => (node === manager()?.node || pool().link(node) !== undefined ? 0 : 1)
   return managers().toSorted((a, b) => rank(a) - rank(b))
 }

@@ -12,7 +12,7 @@ import type { Observation, SessionApi } from '../../protocol/contract/peers/sess
 import { read } from '../rpc/read-parameters.js'
 import { observationSchema } from './observation-schema.js'
 
-export interface BeatRelayWorld {
+export interface BeatRelayDeps {
   readonly clock: Clock
   pool(): Pick<LinkPool, 'call' | 'ended'>
 }
@@ -59,29 +59,29 @@ const answersSchema = v.array(
 )
 
 export class BeatRelay {
-  readonly #world: BeatRelayWorld
+  readonly #deps: BeatRelayDeps
   /** By leader. */
   readonly #gathered = new Map<string, Gathered>()
   #follows = false
 
-  constructor(world: BeatRelayWorld) {
-    this.#world = world
+  constructor(deps: BeatRelayDeps) {
+    this.#deps = deps
   }
 
   /** Resolves with what the leader answers. @throws as `SessionApi.beat` and `LinkPool.call` */
   async beat(leader: string, node: string, session: string, observation?: Observation): Promise<Answer> {
     const gathered = this.#gathered.get(leader) ?? this.#begin(leader)
     const answer = deferred<Answer>()
-    gathered.beats.push({ node, session, heardMs: this.#world.clock.now(), observation, answer })
+    gathered.beats.push({ node, session, heardMs: this.#deps.clock.now(), observation, answer })
     // A batch of many lists of tasks could exceed the size of a message.
     if (gathered.beats.length >= beatsMax || observation?.gaps.length) this.#passOn(leader)
     return await answer.promise
   }
 
   #begin(leader: string): Gathered {
-    if (!this.#follows) void this.#world.pool().ended.then(() => this.#passOnAll())
+    if (!this.#follows) void this.#deps.pool().ended.then(() => this.#passOnAll())
     this.#follows = true
-    const gathered = { beats: [], cancel: this.#world.clock.after(gatherMs, () => this.#passOn(leader)) }
+    const gathered = { beats: [], cancel: this.#deps.clock.after(gatherMs, () => this.#passOn(leader)) }
     this.#gathered.set(leader, gathered)
     return gathered
   }
@@ -101,7 +101,7 @@ export class BeatRelay {
 
   /** Never rejects. */
   async #ask(leader: string, beats: readonly Beat[]): Promise<void> {
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     const told = beats.map(({ node, session, heardMs, observation }) => ({
       node,
       session,
@@ -110,7 +110,7 @@ export class BeatRelay {
     }))
     try {
       const options = { deadlineMs: relayMs, channel: 'session' } as const
-      const answers = read(answersSchema, await this.#world.pool().call(leader, 'relay.beats', { beats: told }, options))
+      const answers = read(answersSchema, await this.#deps.pool().call(leader, 'relay.beats', { beats: told }, options))
       for (const [at, { answer }] of beats.entries()) {
         const given = answers[at]
         if (given === undefined) answer.reject(unanswered())

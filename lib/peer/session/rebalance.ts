@@ -52,7 +52,7 @@ export function planRebalance({ home, through, sinceMs, draw, trial, nowMs }: Re
   return { act: nowMs - trial.sinceMs >= trialMs ? 'give-up' : 'none', lookAtMs }
 }
 
-export interface SessionRebalancerWorld {
+export interface SessionRebalancerDeps {
   readonly clock: Clock
   readonly random: Random
   readonly pool: Pick<LinkPool, 'keep' | 'release' | 'link'>
@@ -69,7 +69,7 @@ const user = 'rebalancer'
 
 /** Runs `planRebalance` for the lifetime of one session. */
 export class SessionRebalancer {
-  readonly #world: SessionRebalancerWorld
+  readonly #deps: SessionRebalancerDeps
   #home: ManagerAddress | undefined
   #through = ''
   #sinceMs = 0
@@ -78,8 +78,8 @@ export class SessionRebalancer {
   #cancel: (() => void) | undefined
   #isOver = false
 
-  constructor(world: SessionRebalancerWorld) {
-    this.#world = world
+  constructor(deps: SessionRebalancerDeps) {
+    this.#deps = deps
   }
 
   start(): void {
@@ -99,7 +99,7 @@ export class SessionRebalancer {
   }
 
   #look(): void {
-    const { clock, pool, home, through } = this.#world
+    const { clock, pool, home, through } = this.#deps
     const nowMs = clock.now()
     const [next, now] = [home(), through()]
     if (next?.node !== this.#home?.node || next?.address !== this.#home?.address || now !== this.#through) {
@@ -133,22 +133,22 @@ export class SessionRebalancer {
 
   /** Never rejects. */
   async #move(to: ManagerAddress): Promise<void> {
-    const isKnown = await this.#world.isKnownAt(to.node)
+    const isKnown = await this.#deps.isKnownAt(to.node)
     if (this.#isOver) return
-    if (isKnown) this.#world.move(to)
+    if (isKnown) this.#deps.move(to)
     this.#letGo()
     this.#beginAnew()
     this.#look()
   }
 
   #beginAnew(): void {
-    this.#sinceMs = this.#world.clock.now()
-    this.#draw = this.#world.random()
+    this.#sinceMs = this.#deps.clock.now()
+    this.#draw = this.#deps.random()
   }
 
   #letGo(): void {
     if (this.#trial === undefined || this.#home === undefined) return
     this.#trial = undefined
-    this.#world.pool.release(this.#home.node, user)
+    this.#deps.pool.release(this.#home.node, user)
   }
 }

@@ -22,7 +22,7 @@ import { SessionRebalancer } from './rebalance.js'
 
 type KnownManager = Pick<Manager, 'leading' | 'term' | 'sessions' | 'leaderWithin' | 'leaderNode' | 'managers' | 'raft'>
 
-export interface SessionFinderWorld {
+export interface SessionFinderDeps {
   readonly node: string
   readonly pool: Pick<LinkPool, 'call' | 'stream' | 'keep' | 'release' | 'link' | 'observe' | 'doubt'>
   readonly clock: Clock
@@ -78,7 +78,7 @@ interface Way {
  * In both cases `rebalance.ts` later restores the preferred route.
  */
 export class SessionFinder {
-  readonly #world: SessionFinderWorld
+  readonly #deps: SessionFinderDeps
   /** The cluster refused this node for good. */
   #refused: SkeinError | undefined
   /** The manager of the current or most recent session. */
@@ -106,14 +106,14 @@ export class SessionFinder {
     return way.isOpen && !way.closed.signal.aborted && this.#home()?.node !== way.manager.node
   }
 
-  constructor(world: SessionFinderWorld) {
-    this.#world = world
+  constructor(deps: SessionFinderDeps) {
+    this.#deps = deps
   }
 
   /** @throws {SkeinError} ERR_SKEIN_UNREACHABLE (no manager is known), ERR_SKEIN_NOT_LEADER, ERR_SKEIN_REMOVED */
   async connect(signal: AbortSignal): Promise<FoundSession> {
     if (this.#refused !== undefined) throw this.#refused
-    const manager = this.#world.manager()
+    const manager = this.#deps.manager()
     if (manager !== undefined) this.#letGo()
     if (manager?.leading) return { api: localSession(manager), closed: manager.term }
     if (manager === undefined) await this.#spread(signal)
@@ -122,7 +122,7 @@ export class SessionFinder {
     const target = leader ?? this.#nextManager(manager === undefined ? this.#line() : this.#linked())
     if (leader === undefined) this.#hold(target)
     // The fault that cut off one manager may affect all of them, so the next link may be stuck too.
-    if (wasUnanswered) this.#world.pool.doubt(target.node)
+    if (wasUnanswered) this.#deps.pool.doubt(target.node)
     const isDetour = manager !== undefined && leader === undefined
     const way: Way = { manager: target, isDetour, isOpen: false, moved: new AbortController(), closed: new AbortController() }
     this.#way = way
@@ -131,13 +131,13 @@ export class SessionFinder {
 
   /** Adds jitter, so that workers do not all reconnect at once. */
   async #spread(signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#world
+    const { clock, random } = this.#deps
     if (this.#session !== undefined) await pause(clock, random() * switchWithinMs, signal)
   }
 
   /** Picks among untried managers, preferring linked ones, in rendezvous order. */
   #nextManager(line: readonly ManagerAddress[]): ManagerAddress {
-    const { pool } = this.#world
+    const { pool } = this.#deps
     // The last manager left calls unanswered although its link may be up. Try another first.
     if (this.#session !== undefined && this.#calls.unanswered > 0) this.#tried.add(this.#session.node)
     if (line.every(({ node }) => this.#tried.has(node))) this.#tried.clear()
@@ -150,7 +150,7 @@ export class SessionFinder {
 
   /** All managers in this worker's order: rendezvous hashing, so that a manager that comes or goes moves only its own share. */
   #line(): readonly ManagerAddress[] {
-    const { node, managers } = this.#world
+    const { node, managers } = this.#deps
     return managers()
       .filter((manager) => manager.node !== node) // this node is listed while it is being promoted
       .map((manager) => ({ manager, weight: createHash('sha256').update(`${node} ${manager.node}`).digest('hex') }))
@@ -160,14 +160,14 @@ export class SessionFinder {
 
   /** Managers that may reach a leader that this one does not. */
   #linked(): readonly ManagerAddress[] {
-    return this.#line().filter(({ node }) => this.#world.pool.link(node) !== undefined)
+    return this.#line().filter(({ node }) => this.#deps.pool.link(node) !== undefined)
   }
 
   /** Undefined if no leader is known here but another manager may reach one. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   async #leaderOf(manager: KnownManager, signal: AbortSignal): Promise<ManagerAddress | undefined> {
     const leader = await manager.leaderWithin(leaderWaitMs, signal)
     // Either this node was just elected and is not serving yet, or no other manager is linked.
-    if (leader === this.#world.node || (leader === undefined && this.#linked().length === 0)) {
+    if (leader === this.#deps.node || (leader === undefined && this.#linked().length === 0)) {
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known yet', { leader: undefined })
     }
     return leader === undefined ? undefined : addressOf(manager, leader)
@@ -175,15 +175,15 @@ export class SessionFinder {
 
   /** The preferred manager: for a worker the first in rendezvous order, for a manager the leader. */
   #home(): ManagerAddress | undefined {
-    const manager = this.#world.manager()
+    const manager = this.#deps.manager()
     if (manager === undefined) return this.#line()[0]
     const leader = manager.leaderNode()
-    return leader === undefined || leader === this.#world.node ? undefined : addressOf(manager, leader)
+    return leader === undefined || leader === this.#deps.node ? undefined : addressOf(manager, leader)
   }
 
   /** Keeps the session's link open. A manager's link to the leader needs no hold, because the mesh keeps it. */
   #hold(next: ManagerAddress): void {
-    const { pool } = this.#world
+    const { pool } = this.#deps
     const before = this.#session
     this.#session = next
     // Keep before releasing: both may be the same link.
@@ -193,7 +193,7 @@ export class SessionFinder {
 
   /** Releases the links held as a worker. A manager's mesh already reaches all managers. */
   #letGo(): void {
-    const { pool } = this.#world
+    const { pool } = this.#deps
     this.#cancelStandby?.()
     if (this.#session !== undefined) pool.release(this.#session.node, 'session')
     if (this.#standby !== undefined) pool.release(this.#standby.node, 'standby')
@@ -207,9 +207,9 @@ export class SessionFinder {
     this.#leader = leader
     way.isOpen = true
     // If the route closed before the answer arrived, nothing would cancel the timers started below.
-    if (way.closed.signal.aborted || (this.#world.manager() !== undefined && !way.isDetour)) return
+    if (way.closed.signal.aborted || (this.#deps.manager() !== undefined && !way.isDetour)) return
     this.#planStandby()
-    const { clock, random, pool } = this.#world
+    const { clock, random, pool } = this.#deps
     this.#rebalancer?.stop()
     this.#rebalancer = new SessionRebalancer({
       clock,
@@ -237,7 +237,7 @@ export class SessionFinder {
   }
 
   #planStandby(): void {
-    const { clock, random, manager } = this.#world
+    const { clock, random, manager } = this.#deps
     if (manager() !== undefined) return // a manager is already linked to all other managers
     const inLine = this.#line().filter(({ node }) => node !== this.#session?.node)
     const next = inLine.find(({ node }) => node === this.#leader) ?? inLine[0]
@@ -246,7 +246,7 @@ export class SessionFinder {
     const delayMs = this.#standby === undefined ? 0 : random() * standbyWithinMs
     if (next?.node === this.#standby?.node && next?.address === this.#standby?.address) return
     this.#cancelStandby = clock.after(delayMs, () => {
-      const { pool } = this.#world
+      const { pool } = this.#deps
       const before = this.#standby
       this.#standby = next
       if (next !== undefined) pool.keep(next.node, next.address, 'standby')
@@ -256,7 +256,7 @@ export class SessionFinder {
 
   /** Moves the open session to an already linked manager. The assignment stream restarts there. */
   #move(way: Way, to: ManagerAddress): void {
-    const { clock, pool } = this.#world
+    const { clock, pool } = this.#deps
     const { manager: before, moved } = way
     this.#leave?.()
     pool.keep(to.node, to.address, 'session')
@@ -287,19 +287,19 @@ export class SessionFinder {
       closed.abort()
     }
     undo.push(
-      this.#world.pool.observe((event) => {
+      this.#deps.pool.observe((event) => {
         const { node } = way.manager
         // 'missed' is a failed dial. End the route, so that the agent tries another manager.
-        if (event.type === 'missed' && event.node === node && isRefusalOf(this.#world.node, event.error))
+        if (event.type === 'missed' && event.node === node && isRefusalOf(this.#deps.node, event.error))
           this.#refused = event.error
         if ((event.type === 'down' || event.type === 'missed') && event.node === node) end()
       }),
     )
-    const manager = this.#world.manager()
+    const manager = this.#deps.manager()
     if (manager !== undefined) {
       undo.push(
         manager.raft.observe(() => {
-          if (isOvertaken(way, manager.leaderNode(), this.#world.node)) end()
+          if (isOvertaken(way, manager.leaderNode(), this.#deps.node)) end()
         }),
       )
     }
@@ -309,13 +309,13 @@ export class SessionFinder {
   }
 
   async #call(manager: string, method: string, params: unknown): Promise<unknown> {
-    return await this.#world.pool.call(manager, method, params, { deadlineMs: callMs })
+    return await this.#deps.pool.call(manager, method, params, { deadlineMs: callMs })
   }
 
   /** Heartbeats use their own channel, so that large messages cannot make this node look silent. */
   async #beat(manager: string, session: string, observation?: Observation): Promise<unknown> {
     const params = { session, ...(observation && { observation }) }
-    return await this.#world.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
+    return await this.#deps.pool.call(manager, 'session.beat', params, { deadlineMs: callMs, channel: 'session' })
   }
 
   #remoteSession(way: Way): SessionApi {
@@ -339,7 +339,7 @@ export class SessionFinder {
         } catch (error) {
           // Retry the same manager if its link was just replaced, or if the leader is limiting registrations. Another manager
           // would need a new link and would ask the same leader.
-          const isBack = isSkeinError(error, 'ERR_SKEIN_LINK_LOST') && this.#world.pool.link(way.manager.node) !== undefined
+          const isBack = isSkeinError(error, 'ERR_SKEIN_LINK_LOST') && this.#deps.pool.link(way.manager.node) !== undefined
           if (isBack || isSkeinError(error, 'ERR_SKEIN_BUSY')) this.#tried.delete(way.manager.node)
           throw error
         }
@@ -361,7 +361,7 @@ export class SessionFinder {
       try {
         // The mark lets a manager before release 0.5.0 ignore the field.
         const params = { session, 'takesPieces?': true }
-        const pieces = this.#world.pool.stream(manager.node, 'session.assignments', params, { signal: leg })
+        const pieces = this.#deps.pool.stream(manager.node, 'session.assignments', params, { signal: leg })
         yield* joinPieces(pieces as AsyncIterable<AssignmentPiece>)
         if (way.moved === moved) return
       } catch (error) {

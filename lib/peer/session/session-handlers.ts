@@ -26,7 +26,7 @@ import { answerBeats, BeatRelay } from './heartbeat-relay.js'
 import { observationSchema } from './observation-schema.js'
 import { leaderWaitMs } from './session-finder.js'
 
-export interface SessionHandlerWorld {
+export interface SessionHandlerDeps {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER on a worker */
   manager(): Manager
   pool(): Pick<LinkPool, 'call' | 'stream' | 'ended'>
@@ -88,10 +88,10 @@ const relayMs = 5_000
 type Act = keyof SessionApi
 
 /** Fills `handlers`; called once, before the first link. */
-export function installSessionHandlers(handlers: Map<string, RpcHandler>, world: SessionHandlerWorld): void {
-  const { manager, pool } = world
+export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: SessionHandlerDeps): void {
+  const { manager, pool } = deps
 
-  const beats = new BeatRelay(world)
+  const beats = new BeatRelay(deps)
   const perform = async (act: Exclude<Act, 'assignments' | 'beat'>, node: string, params: unknown): Promise<unknown> => {
     const api = manager().sessions()
     if (act === 'open') return await api.open(node, helloOf(params))

@@ -1,7 +1,7 @@
 /** Detects that the whole cluster is stopping, so that the last peers do not wait for writes that cannot commit. */
 import type { Membership } from '../../control/dispatcher/index.js'
 
-export interface DesertionWorld {
+export interface ClusterStopDeps {
   readonly membership: Pick<Membership, 'member' | 'observe'>
   /** Node ids; undefined on a worker, which does not know who votes. */
   voters(): readonly string[] | undefined
@@ -10,7 +10,7 @@ export interface DesertionWorld {
 }
 
 /** Whether so many managers have left that no quorum remains. A silent manager does not count, because it may return. */
-export function isDeserted({ membership, voters, managers }: DesertionWorld): boolean {
+export function isDeserted({ membership, voters, managers }: ClusterStopDeps): boolean {
   const hasLeft = (node: string): boolean => membership.member(node)?.state === 'left'
   const voting = voters()
   if (voting !== undefined) return voting.filter(hasLeft).length * 2 >= voting.length && voting.length > 0
@@ -19,11 +19,11 @@ export function isDeserted({ membership, voters, managers }: DesertionWorld): bo
 }
 
 /** Calls `act` when `isDeserted` holds. Returns an unsubscribe function. */
-export function whenDeserted(world: DesertionWorld, act: () => void): () => void {
+export function whenDeserted(deps: ClusterStopDeps, act: () => void): () => void {
   const look = (): void => {
-    if (isDeserted(world)) act()
+    if (isDeserted(deps)) act()
   }
-  const undo = world.membership.observe(look)
+  const undo = deps.membership.observe(look)
   look()
   return undo
 }

@@ -10,7 +10,7 @@ import { pause } from '../../base/pause.js'
 import type { Random } from '../../base/random.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 
-export interface ShutdownWorld {
+export interface ShutdownDeps {
   readonly node: string
   readonly caller: ControlCaller
   readonly clock: Clock
@@ -37,8 +37,8 @@ export function moveBudgetMs(stopTimeoutMs: number, stopGraceMs: number): number
 }
 
 /** Resolves when the node should stop its remaining tasks, or with `unsupported` below feature level 7. Never rejects. */
-export async function drainForShutdown(world: ShutdownWorld, stopTimeoutMs: number): Promise<'done' | 'unsupported'> {
-  const { node, caller, clock, random, logger, deserted } = world
+export async function drainForShutdown(deps: ShutdownDeps, stopTimeoutMs: number): Promise<'done' | 'unsupported'> {
+  const { node, caller, clock, random, logger, deserted } = deps
   const beganMs = clock.now()
   try {
     while (!deserted.aborted) {

@@ -17,7 +17,7 @@ export interface QuorumView {
   readonly isEarly: boolean
 }
 
-export interface QuorumWorld extends Pick<QuorumView, 'leavesForGood'> {
+export interface QuorumDeps extends Pick<QuorumView, 'leavesForGood'> {
   readonly manager: Pick<Manager, 'node' | 'store' | 'vote' | 'voters'>
   readonly clock: Clock
   /** When the peer's stop began, and when its time is over. */
@@ -50,12 +50,12 @@ function isInQuorum({ self, voters }: QuorumView): boolean {
 }
 
 /** Returns at once if no other process is busy. Never rejects. */
-export async function keepQuorum(world: QuorumWorld): Promise<void> {
-  const { manager, clock, untilMs } = world
+export async function keepQuorum(deps: QuorumDeps): Promise<void> {
+  const { manager, clock, untilMs } = deps
   if (!hasHandBack(manager.store.view())) return
   const recordedByMs = clock.now() + recordedWithinMs
   while (clock.now() < untilMs) {
-    const view = viewOf(world)
+    const view = viewOf(deps)
     if (!isInQuorum(view) || view.busy.every(({ node }) => node === view.self)) return
     manager.vote.announceStop()
     // Two voters that stop together must not each count on the other. The log orders their stops, so the later one sees both.
@@ -65,7 +65,7 @@ export async function keepQuorum(world: QuorumWorld): Promise<void> {
   }
 }
 
-function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumWorld): QuorumView {
+function viewOf({ manager, clock, beganMs, leavesForGood, isPresent }: QuorumDeps): QuorumView {
   const view = manager.store.view()
   return {
     self: manager.node,

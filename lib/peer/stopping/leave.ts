@@ -12,7 +12,7 @@ import { callEnvelope } from '../../protocol/contract/envelope.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import type { Status } from '../../protocol/contract/status.js'
 
-export interface LeaveWorld {
+export interface LeaveDeps {
   readonly node: string
   readonly clock: Clock
   readonly random: Random
@@ -46,7 +46,7 @@ export async function checkLeave(peer: Pick<Cluster, 'nodes' | 'clusterStatus'> 
 }
 
 /** Removes a worker's record, or confirms that a manager has removed its own. Returns the reason if that failed. Never rejects. */
-export async function removeOwnNode({ node, clock, random, pool, managers }: LeaveWorld): Promise<unknown> {
+export async function removeOwnNode({ node, clock, random, pool, managers }: LeaveDeps): Promise<unknown> {
   const call = callEnvelope({ ref: node }, { requestId: makeId(random), deadlineMs: removeWithinMs }, 'direct')
   const addresses = managers.filter((each) => each.node !== node).map(({ address }) => address)
   try {

@@ -2,7 +2,7 @@ import { isSkeinError, messageOf } from '../../base/errors.js'
 import { pause } from '../../base/pause.js'
 import type { DrainOptions } from './drain-node.js'
 
-export interface UndrainingWorld extends Pick<DrainOptions, 'node' | 'nodes' | 'clock' | 'logger'> {
+export interface UndrainingDeps extends Pick<DrainOptions, 'node' | 'nodes' | 'clock' | 'logger'> {
   /** Called once the drain is undone, or turns out to need an operator. */
   done(): Promise<void>
 }
@@ -11,13 +11,13 @@ const againMs = 5_000
 
 /** Reactivates a node that drained itself in order to stop. Retries in the background if the write fails at startup. */
 export class Undraining {
-  readonly #world: UndrainingWorld
+  readonly #deps: UndrainingDeps
   readonly #stopping = new AbortController()
   #work: Promise<void> = Promise.resolve()
   #isActivated = false
 
-  constructor(world: UndrainingWorld) {
-    this.#world = world
+  constructor(deps: UndrainingDeps) {
+    this.#deps = deps
   }
 
   /** Resolves after the first try. */
@@ -32,7 +32,7 @@ export class Undraining {
 
   async #tryAgain(): Promise<void> {
     const { signal } = this.#stopping
-    do await pause(this.#world.clock, againMs, signal)
+    do await pause(this.#deps.clock, againMs, signal)
     while (!signal.aborted && !(await this.#try()))
   }
 
@@ -40,7 +40,7 @@ export class Undraining {
    * Activates even a node that appears active, since an unanswered drain may still commit. An operator's drain or pause stays.
    */
   async #activate(): Promise<void> {
-    const { node, nodes, logger } = this.#world
+    const { node, nodes, logger } = this.#deps
     try {
       await nodes.activate(node, { signal: this.#stopping.signal })
     } catch (error) {
@@ -54,7 +54,7 @@ export class Undraining {
 
   /** Never rejects. */
   async #try(): Promise<boolean> {
-    const { logger, done } = this.#world
+    const { logger, done } = this.#deps
     const { signal } = this.#stopping
     try {
       if (!this.#isActivated) await this.#activate()

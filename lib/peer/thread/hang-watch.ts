@@ -1,7 +1,7 @@
 /** Notices an app whose event loop no longer turns. */
 import type { Clock } from '../../base/clock.js'
 
-interface HangWorld {
+interface HangDeps {
   readonly clock: Clock
   readonly hangMs: number
   /** Resolves in a turn of the app's event loop. */
@@ -12,7 +12,7 @@ interface HangWorld {
   changed(state: 'hangs' | 'runs'): void
 }
 
-export function watchHangs({ clock, hangMs, ping, turns, changed }: HangWorld): void {
+export function watchHangs({ clock, hangMs, ping, turns, changed }: HangDeps): void {
   const everyMs = Math.min(hangMs / 10, 1_000)
   // Ticks are counted, so a pause of the whole process does not count against the app.
   const ticksMax = Math.ceil(hangMs / everyMs)

@@ -8,7 +8,7 @@ import { systemClock } from '../../base/system.js'
 import { type LeaseRenewal, leaseLost } from '../../features/coordination/lease-renewal.js'
 import { openLease } from '../../features/coordination/renewer.js'
 import { deathGraceMs } from '../../model/apps/lease.js'
-import { type ApiWorld, worldIn } from '../client/namespace-apis.js'
+import { type ApiDeps, depsIn } from '../client/namespace-apis.js'
 import { type Argument, CallChannel } from './channel.js'
 import { watchHangs } from './hang-watch.js'
 import { Outbox } from './outbox.js'
@@ -62,12 +62,12 @@ export class Host {
     })
   }
 
-  serveCluster(world: ApiWorld): void {
-    const { caller } = world
+  serveCluster(deps: ApiDeps): void {
+    const { caller } = deps
     this.channel.serve({
       call: ([verb, params, head], signal) => caller.call(verb, params as never, signal ? { ...head, signal } : head),
       stream: ({ id, verb, params, head }, signal) => this.pump(id, caller.stream(verb, params as never, signal, head), signal),
-      openLease: (request) => this.#openLease({ ...world, isInThread: true }, request),
+      openLease: (request) => this.#openLease({ ...deps, isInThread: true }, request),
       closeLease: (id) => this.leases.get(id)?.close(undefined),
       followLease: async ({ id: to, lease, verb, params }, signal) =>
         await this.leases.get(lease)?.follow(verb, params as never, signal, (item) => this.urgent({ type: 'item', to, item })),
@@ -105,8 +105,8 @@ export class Host {
     this.count('answers')
   }
 
-  async #openLease(world: ApiWorld, { id: to, terms, namespace }: Argument<ThreadCalls['openLease']>) {
-    const lease = await openLease(namespace === undefined ? world : worldIn(namespace, world), terms, this.#stopping)
+  async #openLease(deps: ApiDeps, { id: to, terms, namespace }: Argument<ThreadCalls['openLease']>) {
+    const lease = await openLease(namespace === undefined ? deps : depsIn(namespace, deps), terms, this.#stopping)
     const endBeats = this.#beats.add(() => this.#beat())
     this.#beat()
     this.leases.set(to, lease)

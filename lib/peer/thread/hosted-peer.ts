@@ -1,7 +1,7 @@
 /** Within the thread: runs the peer, and serves its members to `threaded-peer`. */
 import { deferred } from '../../base/async/deferred.js'
 import type { Holders } from '../client/app-side.js'
-import type { ApiWorld } from '../client/namespace-apis.js'
+import type { ApiDeps } from '../client/namespace-apis.js'
 import { type RemoteApp, startPeer } from '../peer.js'
 import type { Peer, PeerEvents } from '../types.js'
 import { type PeerState, started } from '../wiring/peer-state.js'
@@ -38,9 +38,9 @@ export class HostedPeer implements RemoteApp, Holders {
     return this.#readings(peer)
   }
 
-  attach(world: ApiWorld, state: PeerState): Holders {
+  attach(deps: ApiDeps, state: PeerState): Holders {
     this.#state = state
-    this.#host.serveCluster(world)
+    this.#host.serveCluster(deps)
     return this
   }
 
@@ -95,7 +95,7 @@ export class HostedPeer implements RemoteApp, Holders {
 
   #serveEndpoints(peer: Peer, state: PeerState): void {
     const [host, { endpoints, networks }, { names }] = [this.#host, state.theGossip(), started(state.ingress, 'ingress')]
-    const { catalog, silentNodes, openGateway, openAddress, countRequests } = names.clientsWorld
+    const { catalog, silentNodes, openGateway, openAddress, countRequests } = names.clientsDeps
     const announced = new Map<string, Disposable>()
     catalog.observe(() => host.count('catalog'))
     for (const source of [catalog, networks, endpoints.announcements, state.membership])

@@ -1,15 +1,15 @@
 /** What the app and its thread send each other. See docs/concepts/internals/leases.md. */
 import type { MessagePort } from 'node:worker_threads'
 import type { Logger } from '../../base/logger.js'
+import type { HolderDeps } from '../../features/coordination/deps.js'
 import type { LeaseRenewal, LeaseTerms, Renewal } from '../../features/coordination/lease-renewal.js'
-import type { HolderWorld } from '../../features/coordination/world.js'
 import type { CatalogUpdate } from '../../model/traffic/catalog.js'
 import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { CallHead, StreamHead } from '../../protocol/contract/call.js'
 import type { StreamVerb, Verb } from '../../protocol/contract/control.js'
 import type { Endpoint, EndpointFilter } from '../../protocol/contract/networks.js'
 import type { Status } from '../../protocol/contract/status.js'
-import type { ClientsWorld } from '../../runtime/ingress/app/service-clients.js'
+import type { ServiceClientsDeps } from '../../runtime/ingress/app/service-clients.js'
 import type { PeerOptions } from '../options.js'
 import type { Dashboard, Metrics, Peer, PeerEvents } from '../types.js'
 
@@ -72,7 +72,7 @@ interface StreamRequest {
 export interface ThreadCalls
   extends Pick<Peer, 'stop' | 'leave' | 'status' | 'metrics'>,
     Pick<Dashboard, 'link'>,
-    Pick<ClientsWorld, 'silentNodes' | 'openGateway' | 'openAddress' | 'countRequests'> {
+    Pick<ServiceClientsDeps, 'silentNodes' | 'openGateway' | 'openAddress' | 'countRequests'> {
   startPeer(
     start: { readonly options: PeerOptions; readonly network: string | undefined },
     signal?: AbortSignal,
@@ -80,7 +80,7 @@ export interface ThreadCalls
   startClient(
     start: { readonly url: string; readonly discover: boolean; readonly rereads: boolean },
     signal?: AbortSignal,
-  ): Promise<ReturnType<HolderWorld['self']>>
+  ): Promise<ReturnType<HolderDeps['self']>>
   ended(): Promise<{ readonly failure: unknown; readonly readings: Readings }>
   /** Resolves when the app has all notices. */
   flush(): Promise<void>

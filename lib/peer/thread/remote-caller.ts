@@ -3,7 +3,7 @@ import { whenAborted } from '../../base/async/abort.js'
 import { type Deferred, deferred } from '../../base/async/deferred.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { type ControlCaller, traitsOf, unknownOutcome } from '../../protocol/contract/control.js'
-import type { ApiWorld } from '../client/namespace-apis.js'
+import type { ApiDeps } from '../client/namespace-apis.js'
 import { callClockOver } from './call-clock.js'
 import { RemoteLease } from './remote-lease.js'
 import type { Thread } from './thread.js'
@@ -21,7 +21,7 @@ export class RemoteCaller implements ControlCaller {
     return this.#thread.ended
   }
 
-  makeWorld(): Omit<ApiWorld, 'self'> {
+  makeDeps(): Omit<ApiDeps, 'self'> {
     return {
       caller: this,
       clock: systemClock,

@@ -20,12 +20,12 @@ export function serve(): void {
       return await new HostedPeer(host).start(start, signal)
     },
     async startClient({ url, discover, rereads }, signal) {
-      const { links, choice, world } = clientParts({ clock: systemClock }, url, rereads ? rereader(host) : undefined, host.logger)
-      host.serveCluster(world)
+      const { links, choice, deps } = clientParts({ clock: systemClock }, url, rereads ? rereader(host) : undefined, host.logger)
+      host.serveCluster(deps)
       host.channel.serve({ stop: () => links.stop() })
       await links.open(signal)
       if (discover) void links.discoverManagers(choice)
-      return world.self()
+      return deps.self()
     },
   })
 }

@@ -15,7 +15,7 @@ export async function connectInThread(url: string, o: ClientOptions, hangMs: num
     await thread.close()
     throw error
   })
-  const app = new AppSide({ ...new RemoteCaller(thread).makeWorld(), self: () => self })
+  const app = new AppSide({ ...new RemoteCaller(thread).makeDeps(), self: () => self })
   const stop = async (): Promise<void> => {
     o.signal?.removeEventListener('abort', stop)
     await app.stop(thread.ended)

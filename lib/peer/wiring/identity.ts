@@ -10,7 +10,7 @@ import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
 import { type JoinToken, type KeyPair, KeyStore, parseJoinString } from '../../protocol/security/index.js'
 import { removeOpenControlFile } from '../directory/control-file-location.js'
 import { nextEpoch, readIdentity } from '../directory/state-dir.js'
-import { type JoinWatchWorld, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
+import { type JoinWatchDeps, warnOfIgnoredJoin, watchForDuplicates } from '../joining/join-watch.js'
 import { SeedKeeper } from '../joining/rediscover-managers.js'
 import { planPeer } from '../joining/startup-plan.js'
 import type { StartupWatch } from '../joining/startup-watch.js'
@@ -94,7 +94,7 @@ export async function enterCluster(peer: PeerState): Promise<void> {
 export async function startJoinWatch(peer: PeerState): Promise<void> {
   const { token, seeds, duplicates, clock, options } = peer
   if (token === undefined || seeds === undefined) return
-  const world: JoinWatchWorld = {
+  const deps: JoinWatchDeps = {
     dir: options.dir,
     token,
     seeds,
@@ -109,8 +109,8 @@ export async function startJoinWatch(peer: PeerState): Promise<void> {
     self: () => peer.known(),
     manager: () => peer.usableManager,
   }
-  if (peer.plan?.doubtful !== undefined) void warnOfIgnoredJoin(world)
-  const probed = new Promise<void>((resolve) => void watchForDuplicates(world, resolve).then(resolve))
+  if (peer.plan?.doubtful !== undefined) void warnOfIgnoredJoin(deps)
+  const probed = new Promise<void>((resolve) => void watchForDuplicates(deps, resolve).then(resolve))
   // This directory was probably copied into an image. One passed readiness check would let the deploy continue.
   if (peer.plan?.doubtful !== undefined && peer.known().standalone === true) await probed
 }

@@ -57,14 +57,14 @@ export interface AuthorityWorld {
  * @param random Must be unguessable.
  * @param before The founding token's root. It cross-signs the new root for the token's holders, and starts out retired.
  */
-export async function foundAccess(world: AuthorityWorld, random: Random, before?: FoundingRoot): Promise<Access> {
-  const root = await makeRoot(world, random, before?.issuer)
+export async function foundAccess(context: AuthorityWorld, random: Random, before?: FoundingRoot): Promise<Access> {
+  const root = await makeRoot(context, random, before?.issuer)
   const retired = before && { certificate: before.certificate, cross: undefined, key: undefined, state: 'retired' as const }
   return {
     roots: [root, ...(retired ? [retired] : [])],
     tokens: {
-      manager: sealToken(world, 'manager', before?.secret ?? makeSecret(random)),
-      worker: sealToken(world, 'worker', makeSecret(random)),
+      manager: sealToken(context, 'manager', before?.secret ?? makeSecret(random)),
+      worker: sealToken(context, 'worker', makeSecret(random)),
     },
     revoked: [],
     keyring: undefined,
@@ -74,16 +74,16 @@ export async function foundAccess(world: AuthorityWorld, random: Random, before?
 /** A certificate from the issuing root, valid from an hour ago. @throws {SkeinError} ERR_SKEIN_CORRUPT when the data key is not the record's */
 export function issueFrom(
   access: Access,
-  world: AuthorityWorld,
+  context: AuthorityWorld,
   subject: Subject,
   publicKey: Uint8Array,
   lifeMs: number,
 ): Uint8Array {
   return issueCertificate(
-    issuerOf(issuingRoot(access), world),
+    issuerOf(issuingRoot(access), context),
     subject,
     publicKey,
-    validityOf(world.nowMs, lifeMs),
+    validityOf(context.nowMs, lifeMs),
     randomBytes(serialBytes),
   )
 }
@@ -115,14 +115,14 @@ export function tokenSecret(
 /** Returns undefined if `secret` is the role's current secret, otherwise an error with the reason. */
 export function checkSecret(
   access: Access,
-  world: Pick<AuthorityWorld, 'cluster' | 'dataKey'>,
+  context: Pick<AuthorityWorld, 'cluster' | 'dataKey'>,
   role: TokenRole,
   secret: string,
 ): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined {
   const other = role === 'manager' ? 'worker' : 'manager'
   // Always run every comparison, so that timing reveals nothing.
-  const fits = secretsEqual(tokenSecret(access, world, role), secret)
-  const fitsOther = secretsEqual(tokenSecret(access, world, other), secret)
+  const fits = secretsEqual(tokenSecret(access, context, role), secret)
+  const fitsOther = secretsEqual(tokenSecret(access, context, other), secret)
   const wasRevoked = access.revoked.includes(fingerprintOfSecret(secret))
   if (fits) return undefined
   const again = `take the join string again: skein invite ${role}`
@@ -132,11 +132,11 @@ export function checkSecret(
 }
 
 /** Returns the record with a new secret for this role. Nodes that have already joined are unaffected. */
-export function rotateToken(access: Access, world: AuthorityWorld, role: TokenRole, random: Random): Access {
-  const old = fingerprintOfSecret(tokenSecret(access, world, role))
+export function rotateToken(access: Access, context: AuthorityWorld, role: TokenRole, random: Random): Access {
+  const old = fingerprintOfSecret(tokenSecret(access, context, role))
   return {
     ...access,
-    tokens: { ...access.tokens, [role]: sealToken(world, role, makeSecret(random)) },
+    tokens: { ...access.tokens, [role]: sealToken(context, role, makeSecret(random)) },
     revoked: [old, ...access.revoked].slice(0, revokedKept),
   }
 }
@@ -146,7 +146,7 @@ export function rotateToken(access: Access, world: AuthorityWorld, role: TokenRo
  * stolen token would obtain an operator certificate from the new root.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
  */
-export async function addRoot(access: Access, world: AuthorityWorld, random: Random): Promise<Access> {
+export async function addRoot(access: Access, context: AuthorityWorld, random: Random): Promise<Access> {
   const before = issuingRoot(access)
   if (access.roots.filter(({ state }) => state === 'trusted').length > 1) {
     throw new SkeinError(
@@ -155,10 +155,10 @@ export async function addRoot(access: Access, world: AuthorityWorld, random: Ran
       { what: 'root rotation', reason: 'in-progress' },
     )
   }
-  const root = await makeRoot(world, random, issuerOf(before, world))
+  const root = await makeRoot(context, random, issuerOf(before, context))
   // Only one root issues certificates, so drop the previous root's key.
   const roots = [root, ...access.roots.map((each) => ({ ...each, key: undefined }))]
-  return { ...rotateToken(access, world, 'manager', random), roots }
+  return { ...rotateToken(access, context, 'manager', random), roots }
 }
 
 /** The record with every root but the issuing one retired; the oldest of them are forgotten. Pure. */

@@ -8,18 +8,18 @@ import { seal, unseal } from './seal.js'
 type Sealing = Pick<AuthorityWorld, 'cluster' | 'dataKey'>
 
 /** Rotates the record's keyring, or creates the first one. @param removals Number of nodes removed so far. */
-export function withNextKeyring(access: Access, world: AuthorityWorld, removals: number): Access {
+export function withNextKeyring(access: Access, context: AuthorityWorld, removals: number): Access {
   const { keyring } = access
   const next =
     keyring === undefined
-      ? foundKeyring([randomBytes(keyBytes), randomBytes(keyBytes)], world.nowMs, removals)
-      : rotateKeyring(openKeyring(keyring, world), randomBytes(keyBytes), world.nowMs, removals)
-  return { ...access, keyring: eachKey(next, ({ id, secret }) => seal(world.dataKey, purposeOf(id, world), secret)) }
+      ? foundKeyring([randomBytes(keyBytes), randomBytes(keyBytes)], context.nowMs, removals)
+      : rotateKeyring(openKeyring(keyring, context), randomBytes(keyBytes), context.nowMs, removals)
+  return { ...access, keyring: eachKey(next, ({ id, secret }) => seal(context.dataKey, purposeOf(id, context), secret)) }
 }
 
 /** Unseals the keys. @throws {SkeinError} ERR_SKEIN_CORRUPT when the data key is wrong */
-export function openKeyring(sealed: Keyring, world: Sealing): Keyring {
-  return eachKey(sealed, ({ id, secret }) => unseal(world.dataKey, purposeOf(id, world), secret))
+export function openKeyring(sealed: Keyring, context: Sealing): Keyring {
+  return eachKey(sealed, ({ id, secret }) => unseal(context.dataKey, purposeOf(id, context), secret))
 }
 
 function eachKey(ring: Keyring, secretOf: (key: ClusterKey) => Uint8Array): Keyring {

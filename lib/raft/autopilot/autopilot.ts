@@ -7,7 +7,7 @@ import { type AutopilotPlan, type AutopilotStep, planAutopilot } from './plan.js
 
 const debug = createDebug('skein:autopilot')
 
-export interface AutopilotWorld {
+export interface AutopilotDeps {
   readonly clock: Clock
   readonly options: ResolvedAutopilotOptions
   /** The leader's current view; undefined when this peer is not the leader. */
@@ -18,16 +18,16 @@ export interface AutopilotWorld {
 
 /** Inspects the members while this peer leads and makes one membership change at a time. Never starts or stops processes. */
 export class Autopilot {
-  readonly #world: AutopilotWorld
+  readonly #deps: AutopilotDeps
   readonly #health: Health
   readonly #lookEveryMs: number
   #cancel: (() => void) | undefined
   #work: Promise<void> | undefined
   #plan: AutopilotPlan | undefined
 
-  constructor(world: AutopilotWorld) {
-    this.#world = world
-    const { healthyMs, lagEntriesMax } = world.options
+  constructor(deps: AutopilotDeps) {
+    this.#deps = deps
+    const { healthyMs, lagEntriesMax } = deps.options
     this.#lookEveryMs = Math.max(1, Math.floor(healthyMs / 4))
     this.#health = new Health({ lagEntriesMax, lateMs: healthyMs })
   }
@@ -38,7 +38,7 @@ export class Autopilot {
   }
 
   start(): void {
-    this.#cancel ??= this.#world.clock.every(this.#lookEveryMs, () => this.#look())
+    this.#cancel ??= this.#deps.clock.every(this.#lookEveryMs, () => this.#look())
   }
 
   /** Resolves once no step is in progress. Idempotent. */
@@ -48,13 +48,13 @@ export class Autopilot {
   }
 
   #look(): void {
-    const { clock, options } = this.#world
-    const seen = this.#world.look()
+    const { clock, options } = this.#deps
+    const seen = this.#deps.look()
     this.#plan = seen && planAutopilot(this.#health.look(seen, clock.now()), clock.now(), options)
     const step = this.#plan?.step
     if (step === undefined || this.#work !== undefined) return
     debug('%o', step)
-    this.#work = this.#world
+    this.#work = this.#deps
       .carryOut(step)
       // The change was refused or leadership was lost. The next inspection makes a new plan.
       .catch((error: unknown) => debug('%s %d: %s', step.act, step.id, messageOf(error)))

@@ -35,7 +35,7 @@ export function ruleFence(tasks: Iterable<FencedTask>, contact: Moment | undefin
   return { due, nextMs }
 }
 
-export interface FenceWorld {
+export interface FenceDeps {
   readonly clock: Clock
   /** The self-fencing tasks that have not ended and are not being stopped. */
   tasks(): Iterable<FencedTask>
@@ -48,14 +48,14 @@ const lookMs = 250
 
 /** Enforces `ruleFence` with a timer while there are self-fencing tasks. */
 export class Fence {
-  readonly #world: FenceWorld
+  readonly #deps: FenceDeps
   #contact: Moment | undefined
   #shut: HaltReason | undefined
   #cancel: (() => void) | undefined
   #isClosed = false
 
-  constructor(world: FenceWorld) {
-    this.#world = world
+  constructor(deps: FenceDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -73,7 +73,7 @@ export class Fence {
     this.#cancel?.()
     this.#cancel = undefined
     if (this.#isClosed) return
-    const { clock, stop, tasks } = this.#world
+    const { clock, stop, tasks } = this.#deps
     if (this.#shut !== undefined) for (const { id } of [...tasks()]) stop(id, this.#shut)
     const { due, nextMs } = ruleFence([...tasks()], this.#contact, momentOf(clock))
     for (const { id, afterMs } of due) stop(id, this.#why(afterMs))

@@ -8,7 +8,7 @@ import { gapWhyMax, type Observation, type ReportedGap } from '../../protocol/co
 import type { RuntimeDriver } from '../drivers/driver.js'
 import { within } from './waits.js'
 
-export interface ObserverWorld {
+export interface ObserverDeps {
   readonly clock: Clock
   drivers(): Iterable<RuntimeDriver>
   /** The ids of the driver's tasks that start or run. */
@@ -46,7 +46,7 @@ const keptMs = 3_600_000
 const longAgoMs = 365 * 86_400_000
 
 export class Observer {
-  readonly #world: ObserverWorld
+  readonly #deps: ObserverDeps
   /** By task id. */
   readonly #gaps = new Map<string, TaskGap>()
   /** By driver name. Only drivers with tasks have an entry. */
@@ -55,13 +55,13 @@ export class Observer {
   #repliedMs = 0
   #endLonePings: (() => void) | undefined
 
-  constructor(world: ObserverWorld) {
-    this.#world = world
+  constructor(deps: ObserverDeps) {
+    this.#deps = deps
   }
 
   /** Call when the leader has replied to a heartbeat. The next heartbeat vouches for this moment if the pings are answered by then. */
   replied(wanted: 'fresh' | 'recent'): void {
-    this.#repliedMs = this.#world.clock.now()
+    this.#repliedMs = this.#deps.clock.now()
     this.#endLonePings?.()
     this.#endLonePings = undefined
     this.#pingDrivers(wanted)
@@ -70,7 +70,7 @@ export class Observer {
   /** Pings go on until the next reply. Otherwise an engine could be out during an election, and nobody would notice. */
   sessionEnded(): void {
     if (this.#pings.size === 0 || this.#closed.signal.aborted) return
-    this.#endLonePings ??= this.#world.clock.every(lonePingMs, () => this.#pingDrivers('fresh'))
+    this.#endLonePings ??= this.#deps.clock.every(lonePingMs, () => this.#pingDrivers('fresh'))
   }
 
   close(): void {
@@ -86,7 +86,7 @@ export class Observer {
 
   /** The task has outlived an earlier peer. Nobody has probed it since that peer ended. */
   adopted(task: string): void {
-    this.#open(task, 'peer', this.#world.clock.now() - longAgoMs, 'its peer was restarted')
+    this.#open(task, 'peer', this.#deps.clock.now() - longAgoMs, 'its peer was restarted')
     this.#close(task, 'peer')
   }
 
@@ -95,11 +95,11 @@ export class Observer {
   }
 
   observation(): Observation {
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     let lagMs = 0
     for (const [driver, { answeredMs, why }] of this.#pings) {
       if (why === undefined) lagMs = Math.max(lagMs, this.#repliedMs - answeredMs)
-      else for (const task of this.#world.tasksOf(driver)) this.#open(task, 'driver', answeredMs, why)
+      else for (const task of this.#deps.tasksOf(driver)) this.#open(task, 'driver', answeredMs, why)
     }
     // The tasks of one engine have the same gap.
     const gaps = new Map<string, ReportedGap & { readonly tasks: string[] }>()
@@ -121,10 +121,10 @@ export class Observer {
   }
 
   #pingDrivers(wanted: 'fresh' | 'recent'): void {
-    const nowMs = this.#world.clock.now()
-    for (const driver of this.#world.drivers()) {
+    const nowMs = this.#deps.clock.now()
+    for (const driver of this.#deps.drivers()) {
       if (driver.ping === undefined) continue
-      const [task] = this.#world.tasksOf(driver.name)
+      const [task] = this.#deps.tasksOf(driver.name)
       if (task === undefined) {
         this.#pings.delete(driver.name)
         continue
@@ -138,18 +138,18 @@ export class Observer {
 
   /** Never rejects. */
   async #ping(driver: RuntimeDriver, pings: Pings): Promise<void> {
-    const [{ clock }, { signal }] = [this.#world, this.#closed]
+    const [{ clock }, { signal }] = [this.#deps, this.#closed]
     const [sentMs, over] = [clock.now(), new AbortController()]
     pings.isPending = true
     try {
       await within(clock, answerMs, Promise.resolve(driver.ping?.(over.signal)), signal, 'ping')
-      if (pings.why !== undefined) for (const task of this.#world.tasksOf(driver.name)) this.#close(task, 'driver')
+      if (pings.why !== undefined) for (const task of this.#deps.tasksOf(driver.name)) this.#close(task, 'driver')
       Object.assign(pings, { answeredMs: sentMs, why: undefined })
     } catch (error) {
       if (signal.aborted) return
       const isSlow = isSkeinError(error, 'ERR_SKEIN_TIMEOUT')
       pings.why = isSlow ? `the ${driver.name} driver gets no response within ${answerMs / 1000} s` : messageOf(error)
-      for (const task of this.#world.tasksOf(driver.name)) this.#open(task, 'driver', pings.answeredMs, pings.why)
+      for (const task of this.#deps.tasksOf(driver.name)) this.#open(task, 'driver', pings.answeredMs, pings.why)
     } finally {
       pings.isPending = false
       over.abort()
@@ -167,6 +167,6 @@ export class Observer {
 
   #close(task: string, cause: Cause): void {
     const gap = this.#gaps.get(task)
-    if (gap?.causes.delete(cause)) gap.untilMs = this.#world.clock.now()
+    if (gap?.causes.delete(cause)) gap.untilMs = this.#deps.clock.now()
   }
 }

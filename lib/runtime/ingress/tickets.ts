@@ -13,7 +13,7 @@ export interface Ticket {
   readonly key?: Uint8Array | undefined
 }
 
-export interface TicketsWorld {
+export interface TicketsDeps {
   readonly pool: LinkPool
   readonly clock: Clock
   readonly trustedNetwork: boolean
@@ -29,17 +29,17 @@ const readRequest = object({ trustedNetwork: boolean })
 const readTicket = object({ id: bytes, key: optional(bytes) })
 
 export class Tickets {
-  readonly #world: TicketsWorld
+  readonly #deps: TicketsDeps
   /** At most one for each node. */
   readonly #issued = new Map<string, Ticket & { readonly untilMs: number }>()
 
-  constructor(world: TicketsWorld) {
-    this.#world = world
+  constructor(deps: TicketsDeps) {
+    this.#deps = deps
   }
 
   /** Asks another node for a ticket. @throws {SkeinError} as `LinkPool.dial` and `Link.call` */
   async fetch(node: string, address: string): Promise<Ticket> {
-    const { pool, trustedNetwork } = this.#world
+    const { pool, trustedNetwork } = this.#deps
     const existing = pool.link(node)
     const link = existing ?? (await pool.dial(address, { deadlineMs, purpose: 'bulk' }))
     const unusable = (why: string): SkeinError => new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} ${why}`, { address })
@@ -55,7 +55,7 @@ export class Tickets {
 
   /** Answers `fetch`. @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE */
   issue(node: string, request: unknown): Ticket {
-    const { pool, clock, trustedNetwork } = this.#world
+    const { pool, clock, trustedNetwork } = this.#deps
     const isPlain = readRequest(request, 'request').trustedNetwork && trustedNetwork
     const ticket = { id: randomBytes(idBytes), ...(!isPlain && { key: randomBytes(32) }) }
     this.#issued.set(node, { ...ticket, untilMs: clock.now() + validMs })
@@ -65,15 +65,15 @@ export class Tickets {
 
   revoke(node: string): void {
     this.#issued.delete(node)
-    if (this.#issued.size === 0) this.#world.pool.divert(undefined)
+    if (this.#issued.size === 0) this.#deps.pool.divert(undefined)
   }
 
   #redeem(first: Buffer, socket: Socket): boolean {
     for (const [node, { untilMs, ...ticket }] of this.#issued) {
-      if (untilMs < this.#world.clock.now()) this.revoke(node)
+      if (untilMs < this.#deps.clock.now()) this.revoke(node)
       else if (first.length === idBytes && timingSafeEqual(first, ticket.id)) {
         this.revoke(node)
-        this.#world.admit(node, ticket, socket)
+        this.#deps.admit(node, ticket, socket)
         return true
       }
     }

@@ -8,11 +8,11 @@ export const clock = defineFault<{ readonly who: Who; readonly jump: ClockJump }
     const byMs = isWall ? Math.round((random() - 0.5) * 2 * 10 ** between(random, 2, 8)) : between(random, 10, 10_000)
     return { who: planWho(random), jump: { clock: isWall ? 'wall' : 'monotonic', byMs } }
   },
-  async make({ who, jump }, world) {
-    const [victim] = await find(who, world)
+  async make({ who, jump }, deps) {
+    const [victim] = await find(who, deps)
     if (victim === undefined) return false
-    world.say(`${jump.clock} clock of ${victim.name} jumps by ${jump.byMs} ms`)
-    world.machines.jumpClock(victim, jump)
+    deps.say(`${jump.clock} clock of ${victim.name} jumps by ${jump.byMs} ms`)
+    deps.machines.jumpClock(victim, jump)
     return true
   },
 })

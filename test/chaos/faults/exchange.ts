@@ -5,9 +5,9 @@ export const exchange = defineFault<{ readonly who: Who }>({
   // Destroying managers faster than their replacements become voters would lose the quorum permanently.
   restMs: Number.POSITIVE_INFINITY,
   plan: (random) => ({ who: planWho(random) }),
-  async make({ who }, world) {
-    const { machines, say, replace } = world
-    const [victim] = await find(who, world)
+  async make({ who }, deps) {
+    const { machines, say, replace } = deps
+    const [victim] = await find(who, deps)
     if (victim === undefined) return false
     say(`${victim.name} is gone for good`)
     victim.isAway = true

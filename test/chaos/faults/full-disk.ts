@@ -5,9 +5,9 @@ export const fullDisk = defineFault<{ readonly who: Who; readonly restBytes: num
   needs: 'disk',
   restMs: 10_000,
   plan: (random) => ({ who: planWho(random), restBytes: between(random, 0, 200_000), forMs: between(random, 2_000, 8_000) }),
-  async make({ who, restBytes, forMs }, world, signal) {
-    const { say } = world
-    const [victim] = await find(who, world)
+  async make({ who, restBytes, forMs }, deps, signal) {
+    const { say } = deps
+    const [victim] = await find(who, deps)
     if (victim?.disk === undefined) return false
     say(`the disk of ${victim.name} is full but for ${restBytes} bytes`)
     await victim.disk.fill(restBytes)

@@ -8,9 +8,9 @@ export const kill = defineFault<{ readonly who: Who; readonly forMs: number }>({
     const count = chance < 0.7 ? 1 : chance < 0.85 ? 2 : machinesCount
     return { who: planWho(random, count), forMs: between(random, 100, 2_500) }
   },
-  async make({ who, forMs }, world, signal) {
-    const { machines, say } = world
-    const victims = await find(who, world)
+  async make({ who, forMs }, deps, signal) {
+    const { machines, say } = deps
+    const victims = await find(who, deps)
     if (victims.length === 0) return false
     say(`kill ${names(victims)}`)
     await Promise.all(victims.map((victim) => machines.kill(victim)))

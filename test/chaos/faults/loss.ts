@@ -16,9 +16,9 @@ export const loss = defineFault<{
     datagrams: random() < 0.8 ? 'pass' : 'drop',
     forMs: between(random, 2_000, 10_000),
   }),
-  async make({ who, lossRate, datagrams, forMs }, world, signal) {
-    const { machines, say } = world
-    const victims = await find(who, world)
+  async make({ who, lossRate, datagrams, forMs }, deps, signal) {
+    const { machines, say } = deps
+    const victims = await find(who, deps)
     if (victims.length === 0) return false
     say(
       `lose ${Math.round(lossRate * 100)} % of the packets to ${names(victims)}${datagrams === 'drop' ? ', and all datagrams' : ''}`,

@@ -5,9 +5,9 @@ export const powerCut = defineFault<{ readonly who: Who; readonly forMs: number 
   needs: 'disk',
   restMs: 16_000,
   plan: (random) => ({ who: planWho(random, random() < 0.6 ? 1 : machinesCount), forMs: between(random, 0, 2_000) }),
-  async make({ who, forMs }, world, signal) {
-    const { machines, say } = world
-    const victims = await find(who, world)
+  async make({ who, forMs }, deps, signal) {
+    const { machines, say } = deps
+    const victims = await find(who, deps)
     if (victims.length === 0) return false
     say(`cut the power of ${names(victims)}`)
     for (const victim of victims) victim.isAway = true

@@ -4,9 +4,9 @@ import { between, defineFault, find, names, pause, planWho, type Who } from '../
 export const stall = defineFault<{ readonly who: Who; readonly forMs: number }>({
   restMs: 7_000,
   plan: (random) => ({ who: planWho(random, random() < 0.8 ? 1 : 2), forMs: between(random, 200, 4_000) }),
-  async make({ who, forMs }, world, signal) {
-    const { machines, say } = world
-    const victims = await find(who, world)
+  async make({ who, forMs }, deps, signal) {
+    const { machines, say } = deps
+    const victims = await find(who, deps)
     if (victims.length === 0) return false
     say(`pause ${names(victims)}`)
     for (const victim of victims) machines.pause(victim)

@@ -4,7 +4,7 @@ import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { createQueue } from '../../../lib/features/queues/index.js'
 import { connect, type ServiceSpec } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { freePort } from '../../support/ports.js'
 import { refuse, S3StandIn } from '../../support/s3-stand-in.js'
 import { eventually, freshDir, startPeer } from '../support.js'
@@ -88,7 +88,7 @@ t.test('no planted value reaches the report, although errors, events and logs qu
   const file = join(freshDir(t), 'report.json')
   writeFileSync(file, 'an earlier report', { mode: 0o644 })
   const doctor = (key: string, ...words: readonly string[]) =>
-    run(fakeWorld({ env: { SKEIN_CONNECT: key }, connect, clock: systemClock }), 'doctor --report', ...words)
+    run(fakeDeps({ env: { SKEIN_CONNECT: key }, connect, clock: systemClock }), 'doctor --report', ...words)
   t.equal(await doctor(keys[0], file), 1, "a worker's token is refused")
   for (const words of [[''], [file, '--host'], [join(file, 'below')]]) t.equal(await doctor(keys[2], ...words), 2)
   t.equal(readFileSync(file, 'utf8'), 'an earlier report')

@@ -3,7 +3,7 @@ import t from 'tap'
 import { systemClock } from '../../../lib/base/system.js'
 import { connect } from '../../../lib/index.js'
 import type { Finding } from '../../../lib/protocol/contract/insight/doctor.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { lacksRelease } from '../../support/earlier-releases.js'
 import { ReleaseYard } from '../releases.js'
 import { eventually, freshDir, startPeer } from '../support.js'
@@ -18,9 +18,9 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
   const m3 = await startPeer(t, { name: 'm3', dir: dirs[1], join })
 
   const examine = async (...words: readonly string[]) => {
-    const world = fakeWorld({ env: { SKEIN_CONNECT: join }, connect, clock: systemClock })
-    const code = await run(world, 'doctor --format json', ...words)
-    const { safe, findings } = JSON.parse(world.out()) as { safe: boolean; findings: Finding[] }
+    const deps = fakeDeps({ env: { SKEIN_CONNECT: join }, connect, clock: systemClock })
+    const code = await run(deps, 'doctor --format json', ...words)
+    const { safe, findings } = JSON.parse(deps.out()) as { safe: boolean; findings: Finding[] }
     t.equal(code, safe ? 0 : 1)
     return { safe, ...Object.fromEntries(findings.map((finding) => [finding.check, finding])) } as { safe: boolean } & Record<
       Finding['check'],

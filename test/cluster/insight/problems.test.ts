@@ -8,7 +8,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { type Cluster, connect, type Problem, restoreBackup, writeBackup } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { HurriedClock } from '../hurried-clock.js'
 import { found, leaderOf, type Place, realNetwork, split } from '../places.js'
 import { eventually, freshDir, startPeer } from '../support.js'
@@ -43,8 +43,8 @@ async function listOf(cluster: Cluster, deadlineMs = 60_000): Promise<readonly P
 }
 
 async function skein(words: string): Promise<{ readonly code: number; readonly out: string }> {
-  const world = fakeWorld({ env: { SKEIN_CONNECT: invitation }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(world, words), out: world.out() }
+  const deps = fakeDeps({ env: { SKEIN_CONNECT: invitation }, clock: systemClock, random: systemRandom, connect })
+  return { code: await run(deps, words), out: deps.out() }
 }
 
 t.test('only the admin sets, sees and tests the webhook, and a backup keeps it', slow, async (t) => {

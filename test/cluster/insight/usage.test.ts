@@ -7,7 +7,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { connect, createPeer, inlineDriver, type Peer, processDriver } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
 import { deploy } from '../../support/reach.js'
@@ -83,9 +83,9 @@ async function under<T>(request: () => Promise<unknown>, what: string, look: () 
 }
 
 async function skein(key: string, words: string): Promise<string> {
-  const world = fakeWorld({ env: { SKEIN_CONNECT: key }, clock: systemClock, random: systemRandom, connect })
-  if ((await run(world, words)) !== 0) throw new Error(`${words}: ${world.err()}`)
-  return world.out()
+  const deps = fakeDeps({ env: { SKEIN_CONNECT: key }, clock: systemClock, random: systemRandom, connect })
+  if ((await run(deps, words)) !== 0) throw new Error(`${words}: ${deps.err()}`)
+  return deps.out()
 }
 
 await t.test('a process is measured with its children, and what cannot be measured is absent', slow, async (t) => {

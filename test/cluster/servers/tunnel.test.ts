@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { connectThroughSsh } from '../../../lib/frontends/servers/tunnel.js'
 import { createPeer } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { eventually } from '../support.js'
 
 const dir = t.testdir()
@@ -99,8 +99,8 @@ t.test('failover survives the EPERM with which macOS refuses to signal a group o
 
 t.test('a pipeline stores such a context, and commands use it', async (t) => {
   const ran = async (line: string) => {
-    const world = fakeWorld({ cwd: dir, env: { HOME: dir }, readStdin: async () => Buffer.from(connect) })
-    return { code: await run(world, line), text: world.out() + world.err() }
+    const deps = fakeDeps({ cwd: dir, env: { HOME: dir }, readStdin: async () => Buffer.from(connect) })
+    return { code: await run(deps, line), text: deps.out() + deps.err() }
   }
   t.match(await ran('context add ci --ssh-config config'), { code: 2, text: /needs --ssh/ })
   t.match(await ran('context add ci --ssh me@dead --ssh me@h1 --ssh-config config'), { code: 0 })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { connect } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { freePort } from '../../support/ports.js'
 import { freshDir, startPeer } from '../support.js'
 
@@ -21,8 +21,8 @@ const guard = (host: string): string => `--route-rm ${host} --route-add host=${h
 const allowOf = async (name: string) => (await services.get(name)).spec.routes?.[0]?.allow
 
 async function skein(words: string) {
-  const world = fakeWorld({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(world, words), out: world.out(), err: world.err() }
+  const deps = fakeDeps({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
+  return { code: await run(deps, words), out: deps.out(), err: deps.err() }
 }
 
 t.test('each rollback of a service prints its changes, without secret values', async (t) => {

@@ -6,7 +6,7 @@ import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { clientUrl, fetchText, leaderOf } from '../../../lib/frontends/cli/demo/observe.js'
 import { foundCluster } from '../../../lib/frontends/cli/demo/story.js'
 import { connect, inlineDriver } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { openFleet } from '../../support/fleet.js'
 import { eventually, startPeer } from '../support.js'
 
@@ -54,8 +54,8 @@ await cluster.services.create(
 /** Runs a command in this process over a real connection, which saves a start of Node for each command. */
 async function skein(words: string): Promise<{ readonly code: number; readonly out: string; readonly err: string }> {
   const env = { SKEIN_CONNECT: clientUrl(fleet) }
-  const world = fakeWorld({ cwd: fleet.dir, env, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(world, words), out: world.out(), err: world.err() }
+  const deps = fakeDeps({ cwd: fleet.dir, env, clock: systemClock, random: systemRandom, connect })
+  return { code: await run(deps, words), out: deps.out(), err: deps.err() }
 }
 
 const deploy = (release: string, flags = '') => skein(`service update web --env-add RELEASE=${release} ${flags}`.trim())

@@ -6,7 +6,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { connect, createPeer } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
 import { ask, echoTask, exchange, greet } from '../../support/reach.js'
@@ -34,8 +34,8 @@ const quickly = { update: { monitorMs: 200 }, placement: { constraints: [`node.i
 const sleepy = { min: 0, max: 1, downAfterMs: 1_000 }
 
 async function skein(words: string): Promise<{ readonly code: number; readonly text: string }> {
-  const world = fakeWorld({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(world, words), text: world.out() + world.err() }
+  const deps = fakeDeps({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
+  return { code: await run(deps, words), text: deps.out() + deps.err() }
 }
 
 const visit = (host: string, sent?: string) =>

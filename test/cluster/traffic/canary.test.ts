@@ -7,7 +7,7 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { systemClock, systemRandom } from '../../../lib/base/system.js'
 import { connect, createPeer } from '../../../lib/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { eventually } from '../../support/engine.js'
 import { freePort } from '../../support/ports.js'
 import { get } from '../../support/web.js'
@@ -43,8 +43,8 @@ require('http').createServer(({ url }, response) => {
 )
 
 async function skein(words: string): Promise<{ readonly code: number; readonly text: string }> {
-  const world = fakeWorld({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(world, words), text: world.out() + world.err() }
+  const deps = fakeDeps({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
+  return { code: await run(deps, words), text: deps.out() + deps.err() }
 }
 
 function deploy(release: string, canary: string): ReturnType<typeof skein> {

@@ -183,11 +183,11 @@ t.test('a client switches to another manager when its manager is demoted', async
     return Object.assign(link, { call, close: () => Object.assign(link, { isUp: false }) }) as unknown as Link
   })
   const choice = { link: async () => links.find(({ isUp }) => isUp) as Link, better: async () => false }
-  const world = { clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal }
-  t.equal(await new LinkCaller({ ...world, isClient: true }).call('kv.put', put, head), 7)
+  const deps = { clock: instant, random: () => 0.5, choice, stopping: new AbortController().signal }
+  t.equal(await new LinkCaller({ ...deps, isClient: true }).call('kv.put', put, head), 7)
   t.same(asked, ['m1', 'm2'])
   Object.assign(links[0] as Link, { isUp: true })
-  await t.rejects(new LinkCaller(world).call('kv.put', put, head), { code: 'ERR_SKEIN_FORBIDDEN' }, 'a worker means itself')
+  await t.rejects(new LinkCaller(deps).call('kv.put', put, head), { code: 'ERR_SKEIN_FORBIDDEN' }, 'a worker means itself')
 })
 
 t.test('followed logs resume on another manager, and other logs are not retried', async (t) => {

@@ -11,7 +11,7 @@ import { node, openHarness, service } from '../../protocol/store/harness.js'
 const here = 'node00000001'
 const managers = [{ node: 'm', address: 'm:1' }]
 
-async function world() {
+async function setUp() {
   const harness = await openHarness()
   await harness.submit(...node(here), ...node('node00000002'), ...service('service00001', 'web', 3))
   await harness.submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: [here, here, 'node00000002'] })
@@ -21,7 +21,7 @@ async function world() {
 const ids = (tasks: Assignments['set']): string[] => tasks.map(({ id, desired }) => `${id} ${desired}`)
 
 t.test('the first message holds all of a worker’s tasks with their specs', async (t) => {
-  const { view, feed } = await world()
+  const { view, feed } = await setUp()
   const message = feed.complete(view, managers)
   t.match(message, { type: 'complete', appliesTo: 0, resultsIn: 1, remove: [], managers })
   t.same(ids(message.set), ['service00001.1.1 running', 'service00001.2.1 running'])
@@ -35,7 +35,7 @@ t.test('the first message holds all of a worker’s tasks with their specs', asy
 })
 
 t.test('later messages hold only changes that concern the worker', async (t) => {
-  const { view, feed, submit } = await world()
+  const { view, feed, submit } = await setUp()
   feed.complete(view, managers)
   await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'running', message: '' }] })
   t.equal(feed.difference(view, managers), undefined, 'the worker’s own report is not sent back')

@@ -3,7 +3,7 @@ import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { Confirmations, type DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 
-function world(found: DialFinding | Deferred<DialFinding>) {
+function setUp(found: DialFinding | Deferred<DialFinding>) {
   const clock = new ManualClock()
   const dialled: string[] = []
   const refused: string[] = []
@@ -24,7 +24,7 @@ function world(found: DialFinding | Deferred<DialFinding>) {
 }
 
 t.test('a refused dial is reported once and not repeated', async (t) => {
-  const { confirmations, dialled, refused, pass, clock } = world('refused')
+  const { confirmations, dialled, refused, pass, clock } = setUp('refused')
   confirmations.ask('a', 500)
   confirmations.ask('a', 500)
   confirmations.ask('unknown', 500)
@@ -38,11 +38,11 @@ t.test('a refused dial is reported once and not repeated', async (t) => {
 })
 
 t.test('an accepted dial is tried three times in all; a silent dial is not repeated', async (t) => {
-  const accepting = world('accepting')
+  const accepting = setUp('accepting')
   accepting.confirmations.ask('a', 500)
   for (let asked = 0; asked < 10; asked++) await accepting.pass(500)
   t.equal(accepting.dialled.length, 3)
-  const silent = world('silent')
+  const silent = setUp('silent')
   silent.confirmations.ask('a', 500)
   for (let asked = 0; asked < 10; asked++) await silent.pass(500)
   t.equal(silent.dialled.length, 1)
@@ -51,7 +51,7 @@ t.test('an accepted dial is tried three times in all; a silent dial is not repea
 
 t.test('a dial result is ignored if the node has made contact meanwhile', async (t) => {
   const answer = deferred<DialFinding>()
-  const { confirmations, dialled, refused, pass } = world(answer)
+  const { confirmations, dialled, refused, pass } = setUp(answer)
   confirmations.ask('a', 500)
   await pass(500)
   confirmations.drop('a')
@@ -66,7 +66,7 @@ t.test('a dial result is ignored if the node has made contact meanwhile', async 
 
 t.test('when a thousand links end together, 64 nodes are dialled at a time', async (t) => {
   const answer = deferred<DialFinding>()
-  const { confirmations, dialled, refused, pass } = world(answer)
+  const { confirmations, dialled, refused, pass } = setUp(answer)
   for (let node = 0; node < 1_000; node++) confirmations.ask(`n${node}`, 500)
   await pass(500)
   t.equal(dialled.length, 64)

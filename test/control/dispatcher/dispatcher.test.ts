@@ -22,7 +22,7 @@ const b = 'node00000002'
 const hello: SessionHello = { description, address: 'h:9', reports: [] }
 const never = new AbortController().signal
 
-async function world(
+async function setUp(
   membership?: Membership,
   rows?: Rows<TaskRow>,
   found: DialFinding = 'refused',
@@ -85,7 +85,7 @@ async function turns(): Promise<void> {
 }
 
 t.test('a manager that does not lead refuses every call', async (t) => {
-  const { dispatcher } = await world()
+  const { dispatcher } = await setUp()
   const refused = { code: 'ERR_SKEIN_NOT_LEADER' }
   await t.rejects(dispatcher.open(a, hello), refused)
   await t.rejects(dispatcher.beat(a, 's'), refused)
@@ -95,7 +95,7 @@ t.test('a manager that does not lead refuses every call', async (t) => {
 })
 
 t.test('under a new leader nodes are unknown until they register, or down after the pause tolerance', async (t) => {
-  const { dispatcher, open, states, pass, view } = await world()
+  const { dispatcher, open, states, pass, view } = await setUp()
   dispatcher.start()
   await pass(50)
   t.same(states(), ['unknown', 'unknown'])
@@ -118,7 +118,7 @@ t.test('a heartbeat reply reports the age of the last quorum confirmation, and r
   const confirm = async (): Promise<void> => {
     if (!isBehind) throw new Error('no quorum')
   }
-  const { dispatcher, open, pass } = await world(undefined, undefined, 'refused', confirm)
+  const { dispatcher, open, pass } = await setUp(undefined, undefined, 'refused', confirm)
   t.equal(dispatcher.silentMs(a), 0, 'a manager that does not lead reports no silence')
   dispatcher.start()
   await pass(400)
@@ -140,7 +140,7 @@ t.test('a heartbeat reply reports the age of the last quorum confirmation, and r
 })
 
 t.test('without a confirm function, replies carry no confirmation age', async (t) => {
-  const { dispatcher, open, pass } = await world()
+  const { dispatcher, open, pass } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
   await pass(2_000)
@@ -151,7 +151,7 @@ t.test('without a confirm function, replies carry no confirmation age', async (t
 t.test(
   'a worker silent for 4 s keeps its session and its tasks; it is degraded meanwhile, and ready at its next beat',
   async (t) => {
-    const { dispatcher, open, states, pass, submit, view } = await world()
+    const { dispatcher, open, states, pass, submit, view } = await setUp()
     dispatcher.start()
     await open(b, hello)
     const { session } = await open(a, hello)
@@ -171,7 +171,7 @@ t.test(
 )
 
 t.test('a worker that stays silent is down after the pause tolerance, and registers again', async (t) => {
-  const { dispatcher, open, report, states, pass, clock } = await world()
+  const { dispatcher, open, report, states, pass, clock } = await setUp()
   dispatcher.start()
   const other = await open(b, hello)
   const { session } = await open(a, hello)
@@ -198,7 +198,7 @@ t.test('a new leader keeps nodes that membership reports alive, and marks down n
     tell = changed
     return () => {}
   }
-  const { dispatcher, states, pass, clock } = await world({ member: (node) => members.get(node), observe })
+  const { dispatcher, states, pass, clock } = await setUp({ member: (node) => members.get(node), observe })
   clock.advance(10_000)
   dispatcher.start()
   await pass(100)
@@ -214,7 +214,7 @@ t.test('a new leader keeps nodes that membership reports alive, and marks down n
 
 for (const found of ['accepting', 'silent', 'local'] as const) {
   t.test(`a link that broke proves nothing when a dial finds the machine ${found}`, async (t) => {
-    const { dispatcher, open, states, pass } = await world(undefined, undefined, found)
+    const { dispatcher, open, states, pass } = await setUp(undefined, undefined, found)
     dispatcher.start()
     await open(a, hello)
     dispatcher.linkDown(a, 'reset')
@@ -227,7 +227,7 @@ for (const found of ['accepting', 'silent', 'local'] as const) {
 }
 
 t.test('a broken link and a refused dial mark a node down within a second, unless it makes contact', async (t) => {
-  const { dispatcher, open, states, pass } = await world()
+  const { dispatcher, open, states, pass } = await setUp()
   dispatcher.start()
   await open(a, hello)
   const { session } = await open(b, hello)
@@ -242,7 +242,7 @@ t.test('a broken link and a refused dial mark a node down within a second, unles
 })
 
 t.test('the leader marks no node down right after its own stall', async (t) => {
-  const { dispatcher, open, states, clock, pass } = await world()
+  const { dispatcher, open, states, clock, pass } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
   clock.stall(10_000)
@@ -257,7 +257,7 @@ t.test('the leader marks no node down right after its own stall', async (t) => {
 })
 
 t.test('time during which the leader was suspended does not count as silence', async (t) => {
-  const { dispatcher, open, states, clock, pass } = await world()
+  const { dispatcher, open, states, clock, pass } = await setUp()
   dispatcher.start()
   await open(a, hello)
   await open(b, hello)
@@ -277,7 +277,7 @@ t.test('time during which the leader was suspended does not count as silence', a
 
 t.test('a deposed leader redirects an unknown node instead of rejecting it', async (t) => {
   let confirmed: () => Promise<unknown> = async () => undefined
-  const { dispatcher, open, submit } = await world(undefined, undefined, 'refused', async () => void (await confirmed()))
+  const { dispatcher, open, submit } = await setUp(undefined, undefined, 'refused', async () => void (await confirmed()))
   dispatcher.start()
   confirmed = () => Promise.reject(new SkeinError('ERR_SKEIN_NO_QUORUM', 'nobody answers', { voters: 3, reachable: 1 }))
   await t.rejects(open('late00000000', hello), { code: 'ERR_SKEIN_NOT_LEADER' })
@@ -287,7 +287,7 @@ t.test('a deposed leader redirects an unknown node instead of rejecting it', asy
 })
 
 t.test('an unknown or removed node gets no session', async (t) => {
-  const { dispatcher, open, submit } = await world()
+  const { dispatcher, open, submit } = await setUp()
   dispatcher.start()
   await t.rejects(open('stranger0000', hello), { code: 'ERR_SKEIN_NOT_FOUND' })
   const { session } = await open(a, hello)
@@ -300,7 +300,7 @@ t.test('an unknown or removed node gets no session', async (t) => {
 })
 
 t.test('a node that joins later is expected like the others', async (t) => {
-  const { dispatcher, submit, pass, view } = await world()
+  const { dispatcher, submit, pass, view } = await setUp()
   dispatcher.start()
   await pass(2000)
   await submit({
@@ -321,7 +321,7 @@ t.test('a node that joins later is expected like the others', async (t) => {
 })
 
 t.test('a worker receives assignments as they are made, and a second stream ends the first', async (t) => {
-  const { dispatcher, open, submit, managers } = await world()
+  const { dispatcher, open, submit, managers } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
   await open(b, hello)
@@ -355,7 +355,7 @@ t.test('a worker receives assignments as they are made, and a second stream ends
 })
 
 t.test('a stream ends with its session, its signal or the leadership, each in its own way', async (t) => {
-  const { dispatcher, open } = await world()
+  const { dispatcher, open } = await setUp()
   dispatcher.start()
   const first = await open(a, hello)
   await t.rejects(dispatcher.assignments(a, 'wrong', never).next(), { code: 'ERR_SKEIN_SESSION_INVALID' })
@@ -382,7 +382,7 @@ t.test('a stream ends with its session, its signal or the leadership, each in it
 })
 
 t.test('reports are recorded before they are acknowledged, rise only, and unknown tasks are to be forgotten', async (t) => {
-  const { dispatcher, open, report, submit, view, log, pass } = await world()
+  const { dispatcher, open, report, submit, view, log, pass } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
   await open(b, hello)
@@ -412,7 +412,7 @@ t.test('reports are recorded before they are acknowledged, rise only, and unknow
 })
 
 t.test('a returning node’s task reports are recorded before the node is marked ready', async (t) => {
-  const { dispatcher, open, submit, store, view } = await world()
+  const { dispatcher, open, submit, store, view } = await setUp()
   dispatcher.start()
   await open(a, hello)
   await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: [a, a] })
@@ -431,7 +431,7 @@ t.test('a returning node’s task reports are recorded before the node is marked
 })
 
 t.test('a report that could not be recorded is not acknowledged, and a verdict is tried again', async (t) => {
-  const { dispatcher, open, report, submit, fail, pass, states, view } = await world()
+  const { dispatcher, open, report, submit, fail, pass, states, view } = await setUp()
   dispatcher.start()
   const { session } = await open(a, hello)
   await submit({ op: 'tasks.assign', tasks: [1], nodes: [a] })
@@ -455,7 +455,7 @@ t.test('a report that could not be recorded is not acknowledged, and a verdict i
 })
 
 t.test('repeated leadership changes leak no resources', async (t) => {
-  const { dispatcher, open, clock, states, pass } = await world()
+  const { dispatcher, open, clock, states, pass } = await setUp()
   for (let term = 0; term < 20; term++) {
     dispatcher.start()
     dispatcher.start()
@@ -493,7 +493,7 @@ t.test('a new leader records existing gossip rows at once, then follows their ch
   worker.start()
   const own = worker.table(managersScope, taskTable, readTaskRow)
 
-  const { dispatcher, submit, pass, view, fail } = await world(undefined, rows)
+  const { dispatcher, submit, pass, view, fail } = await setUp(undefined, rows)
   await submit({ op: 'node.status', id: a, state: 'ready', message: '' }, { op: 'tasks.assign', tasks: [1, 2], nodes: [a, a] })
   own.set('service00001.1.1', { state: 'running', message: 'up' })
   own.set('service00001.3.1', { state: 'failed', message: 'not given to it' })
@@ -517,7 +517,7 @@ t.test('a new leader records existing gossip rows at once, then follows their ch
 })
 
 t.test('a node that left is down, but may report its tasks until it registers again', async (t) => {
-  const { dispatcher, open, report, states, pass, submit, view } = await world()
+  const { dispatcher, open, report, states, pass, submit, view } = await setUp()
   dispatcher.start()
   const { session } = await open(a)
   await submit({ op: 'tasks.assign', tasks: [1], nodes: [a] })
@@ -538,7 +538,7 @@ t.test('a node that left is down, but may report its tasks until it registers ag
 })
 
 t.test('an only manager sends an older worker new tasks once it has dropped those with the same ids', async (t) => {
-  const { dispatcher, open, report, submit, view } = await world()
+  const { dispatcher, open, report, submit, view } = await setUp()
   const manager = { id: 'node00000003', name: 'm', availability: 'active', labels: {}, address: 'm:1', raftId: 1 } as const
   await submit({ op: 'node.create', role: 'manager', ...manager }, { op: 'tasks.assign', tasks: [1], nodes: [a] })
   dispatcher.start()

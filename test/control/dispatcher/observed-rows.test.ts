@@ -10,7 +10,7 @@ import { found, node, openHarness, service } from '../../protocol/store/harness.
 
 const nodes = ['node00000001', 'node00000002', 'node00000003']
 
-async function world() {
+async function setUp() {
   const harness = await openHarness()
   await harness.submit(found, ...nodes.flatMap((id) => node(id)), ...service('service00001', 'web', 6))
   await harness.submit(...nodes.map((id) => ({ op: 'node.status', id, state: 'ready', message: '' }) as const))
@@ -25,7 +25,7 @@ const row = (owner: string, key: string, state: TaskReport['state']): ObservedRo
 })
 
 t.test('a row of an unknown task creates nothing', async (t) => {
-  const { view } = await world()
+  const { view } = await setUp()
   const before = view.taskCount()
   t.same(findInRows([row(nodes[0] as string, 'service00009.1.1', 'running')], view), [])
   t.equal(view.taskCount(), before)
@@ -37,13 +37,13 @@ t.test('a worker cannot store more through a row than a valid report holds', asy
 })
 
 t.test('a row counts only from the node the task was given to', async (t) => {
-  const { view } = await world()
+  const { view } = await setUp()
   t.same(findInRows([row(nodes[1] as string, 'service00001.1.1', 'failed')], view), [])
   t.match(findInRows([row(nodes[0] as string, 'service00001.1.1', 'failed')], view), [{ task: 1, state: 'failed' }])
 })
 
 t.test('a row of an earlier attempt does not affect the current attempt', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   await submit({ op: 'tasks.desire', tasks: [1], desired: 'remove' }, { op: 'tasks.remove', tasks: [1] })
   await submit({ op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'running' })
   const again = [...view.tasksOfSlot('service00001', 1)].at(-1)
@@ -53,7 +53,7 @@ t.test('a row of an earlier attempt does not affect the current attempt', async 
 })
 
 t.test('a row cannot move a task back to an earlier state', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   await submit({
     op: 'tasks.observe',
     updates: [
@@ -75,7 +75,7 @@ t.test('a load report expires after three periods on the local clock', async (t)
 })
 
 t.test('for any rows: only known tasks of the row’s owner advance, and a second pass finds nothing', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   const ids = [...view.tasks()].map(taskId)
   const any = fc.record({
     owner: fc.constantFrom(...nodes, 'stranger0001'),

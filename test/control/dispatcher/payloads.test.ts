@@ -22,7 +22,7 @@ const service = (number: number, secrets: readonly string[]): Op[] => [
 ]
 
 /** Task 1 needs s1 and s2 and is here; task 2 needs s2 and is here; task 3 needs s3 and is elsewhere. */
-async function world() {
+async function setUp() {
   const harness = await openHarness()
   await harness.submit(...node(here), ...node(there), secret(1), secret(2), secret(3), secret(4))
   await harness.submit(...service(1, ['s1', 's2']), ...service(2, ['s2']), ...service(3, ['s3']))
@@ -52,7 +52,7 @@ function allOf(feed: AssignmentFeed, view: View): { readonly secrets: AssignedPa
 const idsOf = ({ secrets = [] }: Assignments): string[] => secrets.map(({ id }) => id)
 
 t.test('a node is sent the secrets of its own tasks, each once, and no other is even opened', async (t) => {
-  const { view, feedOf, opened } = await world()
+  const { view, feedOf, opened } = await setUp()
   const feed = feedOf(here)
   const message = feed.complete(view, [])
   t.same(idsOf(message), ['secret000001', 'secret000002'])
@@ -64,7 +64,7 @@ t.test('a node is sent the secrets of its own tasks, each once, and no other is 
 })
 
 t.test('a secret is dropped when its last task ends or is stopped, and sent again when needed', async (t) => {
-  const { view, feedOf, submit } = await world()
+  const { view, feedOf, submit } = await setUp()
   const feed = feedOf(here)
   feed.complete(view, [])
   await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: '' }] })
@@ -82,7 +82,7 @@ t.test('a secret is dropped when its last task ends or is stopped, and sent agai
 })
 
 t.test('a new stream sends all secrets again, except those of ended tasks', async (t) => {
-  const { view, feedOf, submit } = await world()
+  const { view, feedOf, submit } = await setUp()
   const feed = feedOf(here)
   feed.complete(view, [])
   await submit({ op: 'tasks.observe', updates: [{ task: 1, state: 'complete', message: '' }] })
@@ -90,13 +90,13 @@ t.test('a new stream sends all secrets again, except those of ended tasks', asyn
 })
 
 t.test('a secret that cannot be decrypted is reported as missing', async (t) => {
-  const { view } = await world()
+  const { view } = await setUp()
   const message = new AssignmentFeed(here, () => undefined).complete(view, [])
   t.same(message.secrets, [{ id: 'secret000001' }, { id: 'secret000002' }])
 })
 
 t.test('large secrets arrive complete and in order, with task updates between the pieces', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   await submit({
     op: 'service.update',
     id: 'service00001',
@@ -126,7 +126,7 @@ t.test('large secrets arrive complete and in order, with task updates between th
 })
 
 /** Task 1 is here and needs c1 and s1, task 2 is here and needs c1, task 3 is elsewhere and needs c2. */
-async function worldOfConfigs() {
+async function setUpConfigs() {
   const harness = await openHarness()
   const config = (number: number): Op => ({
     op: 'config.create',
@@ -152,7 +152,7 @@ async function worldOfConfigs() {
 const configsOf = ({ configs = [] }: Assignments): string[] => configs.map(({ id }) => id)
 
 t.test('a node receives its tasks’ configs once, and drops them when the last task ends', async (t) => {
-  const { view, submit } = await worldOfConfigs()
+  const { view, submit } = await setUpConfigs()
   const feed = new AssignmentFeed(here)
   const { configs } = allOf(feed, view)
   t.same([...new Set(configs.map(({ id }) => id))], ['config000001'])
@@ -167,7 +167,7 @@ t.test('a node receives its tasks’ configs once, and drops them when the last 
 })
 
 t.test('secrets and configs share the room of a message', async (t) => {
-  const { view, submit } = await worldOfConfigs()
+  const { view, submit } = await setUpConfigs()
   await submit({
     op: 'service.update',
     id: 'service00001',

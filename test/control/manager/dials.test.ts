@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { checkDiallable, checkOthersLinked } from '../../../lib/control/manager/dials/guards.js'
-import { Survey, type SurveyWorld } from '../../../lib/control/manager/dials/survey.js'
+import { Survey, type SurveyDeps } from '../../../lib/control/manager/dials/survey.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { type Pair, spareVoters } from '../../../lib/model/nodes/dials.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
@@ -59,7 +59,7 @@ function surveyOf(size: number) {
     voters: () => ids.slice(0, 3),
     answering: () => ids.slice(0, 3),
     load: () => undefined,
-  } as unknown as SurveyWorld)
+  } as unknown as SurveyDeps)
   survey.start()
   /** Resolves with the most dials in one second. */
   const pass = async (seconds: number): Promise<number> => {
@@ -127,9 +127,9 @@ t.test('a refused role change blames the port only if the node does not lag', as
     [0, /open port 1 /],
     [400, /reduce the CPU load on .* and check again$/],
   ] as const) {
-    const world = { survey, load: () => ({ sustainedLagMs }) }
-    await t.rejects(checkDiallable(world, node('n3')), { message })
-    await t.rejects(checkOthersLinked(world, { node } as unknown as View, node('n0')), { message })
+    const deps = { survey, load: () => ({ sustainedLagMs }) }
+    await t.rejects(checkDiallable(deps, node('n3')), { message })
+    await t.rejects(checkOthersLinked(deps, { node } as unknown as View, node('n0')), { message })
   }
 })
 

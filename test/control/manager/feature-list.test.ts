@@ -1,9 +1,9 @@
 import t from 'tap'
 import { managerFeature } from '../../../lib/control/manager/feature.js'
-import { type CompleteFeatures, type FeatureWorld, featureList } from '../../../lib/control/manager/feature-list.js'
+import { type CompleteFeatures, type FeatureDeps, featureList } from '../../../lib/control/manager/feature-list.js'
 import { features } from '../../features/problems/facts.js'
 
-const empty = featureList({} as FeatureWorld, {})
+const empty = featureList({} as FeatureDeps, {})
 
 t.test('a list that lacks a handler, a hook or an ending does not compile', async (t) => {
   const { 'kv.put': handler, ...handlers } = features.handlers

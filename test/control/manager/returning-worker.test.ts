@@ -13,7 +13,7 @@ import { FakeDriver } from '../../runtime/agent/fakes.js'
 const a = 'node00000001'
 const b = 'node00000002'
 
-async function world(t: { teardown(act: () => unknown): void }) {
+async function setUp(t: { teardown(act: () => unknown): void }) {
   const { store, clock, submit } = await openHarness()
   await submit(found)
   const dispatcher = new Dispatcher({
@@ -103,7 +103,7 @@ async function world(t: { teardown(act: () => unknown): void }) {
 }
 
 t.test('a returning worker keeps its task if the task was not replaced', async (t) => {
-  const { worker, pass, serve, picture, state } = await world(t)
+  const { worker, pass, serve, picture, state } = await setUp(t)
   const one = await worker(a)
   await serve(1)
   t.same(picture(), [`1.1 running running ${a}`])
@@ -121,7 +121,7 @@ t.test('a returning worker keeps its task if the task was not replaced', async (
 })
 
 t.test('a returning worker stops its task if a replacement runs', async (t) => {
-  const { worker, pass, serve, picture } = await world(t)
+  const { worker, pass, serve, picture } = await setUp(t)
   const one = await worker(a)
   await serve(1)
   const two = await worker(b)
@@ -139,7 +139,7 @@ t.test('a returning worker stops its task if a replacement runs', async (t) => {
 })
 
 t.test('a task that died with its worker does not count as running when the worker restarts', async (t) => {
-  const { worker, pass, serve, picture, submit } = await world(t)
+  const { worker, pass, serve, picture, submit } = await setUp(t)
   const one = await worker(a)
   await serve(1)
   one.cut()

@@ -3,52 +3,52 @@ import fc from 'fast-check'
 import t from 'tap'
 import { rebalancePlanOf, refuseBusyRebalance } from '../../../lib/control/orchestrator/index.js'
 import { isTerminal } from '../../../lib/model/tasks/task.js'
-import { idOf, PlacementWorld, reserving } from '../../scheduler/placement-world.js'
+import { idOf, PlacementSimulation, reserving } from '../../scheduler/placement-simulation.js'
 import type { ServiceShape } from './bench-cluster.js'
 
 const id = idOf('web')
 const policy = { placement: { rebalance: true } }
 
 /** All tasks of `web` run on `a`, and `b` has just joined. */
-function lopsided(shape: ServiceShape = {}): PlacementWorld {
-  const world = new PlacementWorld(['a', { drivers: ['process', 'docker'] }])
-  world.put('web', { replicas: 4, ...shape })
-  world.join('b', { drivers: ['process', 'docker'] })
-  return world
+function lopsided(shape: ServiceShape = {}): PlacementSimulation {
+  const sim = new PlacementSimulation(['a', { drivers: ['process', 'docker'] }])
+  sim.put('web', { replicas: 4, ...shape })
+  sim.join('b', { drivers: ['process', 'docker'] })
+  return sim
 }
 
-const planOf = (world: PlacementWorld) => rebalancePlanOf(world.tables, world.tables.service(id)!, world.nowMs)
-const recordOf = (world: PlacementWorld) => world.tables.service(id)?.rebalance
-const begin = (world: PlacementWorld): void => world.apply({ op: 'rebalance.begin', id, isAutomatic: false })
+const planOf = (sim: PlacementSimulation) => rebalancePlanOf(sim.tables, sim.tables.service(id)!, sim.nowMs)
+const recordOf = (sim: PlacementSimulation) => sim.tables.service(id)?.rebalance
+const begin = (sim: PlacementSimulation): void => sim.apply({ op: 'rebalance.begin', id, isAutomatic: false })
 
 /** Plays a requested rebalance, and returns the fewest slots that ran and the most tasks that had not ended. */
-function play(world: PlacementWorld): { least: number; most: number } {
+function play(sim: PlacementSimulation): { least: number; most: number } {
   const seen = { least: Number.POSITIVE_INFINITY, most: 0 }
-  for (begin(world); recordOf(world)?.state === 'moving'; ) {
-    world.plan()
-    seen.least = Math.min(seen.least, new Set(world.running(id).map(({ slot }) => slot)).size)
-    seen.most = Math.max(seen.most, world.tasks(id).filter(({ observed }) => !isTerminal(observed)).length)
-    if (!world.obey()) world.nowMs = world.wakeAtMs() ?? world.nowMs + 1_000
+  for (begin(sim); recordOf(sim)?.state === 'moving'; ) {
+    sim.plan()
+    seen.least = Math.min(seen.least, new Set(sim.running(id).map(({ slot }) => slot)).size)
+    seen.most = Math.max(seen.most, sim.tasks(id).filter(({ observed }) => !isTerminal(observed)).length)
+    if (!sim.obey()) sim.nowMs = sim.wakeAtMs() ?? sim.nowMs + 1_000
   }
   return seen
 }
 
 t.test('a rebalance does what its plan says, replacements first', async (t) => {
-  const world = lopsided()
-  t.same(planOf(world).moves, [
+  const sim = lopsided()
+  t.same(planOf(sim).moves, [
     { task: 'web.4', from: 'a', to: 'b' },
     { task: 'web.3', from: 'a', to: 'b' },
   ])
-  t.same(play(world), { least: 4, most: 5 })
-  t.equal(world.where('web'), 'a a b b')
-  t.same(world.events(/rebalanc/), ['web rebalancing', 'web rebalanced: 2 tasks moved'])
+  t.same(play(sim), { least: 4, most: 5 })
+  t.equal(sim.where('web'), 'a a b b')
+  t.same(sim.events(/rebalanc/), ['web rebalancing', 'web rebalanced: 2 tasks moved'])
 })
 
 t.test('stop-first moves keep to the budget, and a budget that allows none is refused', async (t) => {
   const update = { order: 'stop-first', parallelism: 0 } as const
-  const world = lopsided({ replicas: 8, update, availability: { minRunning: 6 } })
-  t.equal(play(world).least, 6)
-  t.equal(world.where('web'), 'a a a a b b b b')
+  const sim = lopsided({ replicas: 8, update, availability: { minRunning: 6 } })
+  t.equal(play(sim).least, 6)
+  t.equal(sim.where('web'), 'a a a a b b b b')
   const tight = lopsided({ update, availability: { minRunning: 4 } })
   t.throws(() => refuseBusyRebalance(tight.tables, tight.tables.service(id)!), /minRunning 4 lets none stop/)
 })
@@ -63,10 +63,10 @@ t.test('what is pinned or packed stays, with its reason', async (t) => {
     [{ mode: { job: { completions: 4, parallel: 4 } } }, /job/],
   ]
   for (const [shape, why] of cases) {
-    const world = lopsided({ ...policy, ...shape })
-    world.pause(60_000)
-    t.match(planOf(world), { count: 0, why })
-    t.equal(recordOf(world), undefined)
+    const sim = lopsided({ ...policy, ...shape })
+    sim.pause(60_000)
+    t.match(planOf(sim), { count: 0, why })
+    t.equal(recordOf(sim), undefined)
   }
 })
 
@@ -76,18 +76,18 @@ t.test('a replacement that fails, hangs or loses its node stops the rebalance, a
     ['starting', /on b did not get ready in time/],
     ['down', /on b has lost its node/],
   ] as const) {
-    const world = lopsided()
-    const before = world.running(id)
-    begin(world)
-    world.plan()
-    if (fault === 'down') world.nodeState(idOf('b'), 'down')
-    else world.observe(world.inSlot(id, 4).at(-1)!, fault)
-    world.plan()
-    world.nowMs += 61_000
-    world.plan()
-    world.pause(60_000)
-    t.match(recordOf(world), { state: 'stopped', moved: 0, reason })
-    t.same(world.running(id), before)
+    const sim = lopsided()
+    const before = sim.running(id)
+    begin(sim)
+    sim.plan()
+    if (fault === 'down') sim.nodeState(idOf('b'), 'down')
+    else sim.observe(sim.inSlot(id, 4).at(-1)!, fault)
+    sim.plan()
+    sim.nowMs += 61_000
+    sim.plan()
+    sim.pause(60_000)
+    t.match(recordOf(sim), { state: 'stopped', moved: 0, reason })
+    t.same(sim.running(id), before)
   }
 })
 
@@ -96,40 +96,40 @@ t.test('an update takes over from a rebalance, and a scale-down does not fail it
     [{ replicas: 4, task: { command: ['v2'] } }, 'stopped'],
     [{ replicas: 2 }, 'done'],
   ] as const) {
-    const world = lopsided()
-    begin(world)
-    world.plan()
-    world.put('web', shape)
-    t.equal(recordOf(world)?.state, state)
+    const sim = lopsided()
+    begin(sim)
+    sim.plan()
+    sim.put('web', shape)
+    t.equal(recordOf(sim)?.state, state)
     t.equal(
-      world.running(id).filter(({ specVersion }) => specVersion === world.tables.service(id)?.specVersion).length,
+      sim.running(id).filter(({ specVersion }) => specVersion === sim.tables.service(id)?.specVersion).length,
       shape.replicas,
     )
   }
 })
 
 t.test('the policy waits for a new node, and four times as long after each further loss', async (t) => {
-  const world = lopsided(policy)
+  const sim = lopsided(policy)
   for (const waitMs of [15_000, 15_000, 60_000, 240_000]) {
-    world.pause(waitMs - 1)
-    t.equal(world.where('web'), 'a a a a')
-    world.pause(20_000)
-    t.equal(world.where('web'), 'a a b b')
-    world.nodeState(idOf('b'), 'down')
-    world.pause(1_000)
-    world.nodeState(idOf('b'), 'ready')
+    sim.pause(waitMs - 1)
+    t.equal(sim.where('web'), 'a a a a')
+    sim.pause(20_000)
+    t.equal(sim.where('web'), 'a a b b')
+    sim.nodeState(idOf('b'), 'down')
+    sim.pause(1_000)
+    sim.nodeState(idOf('b'), 'ready')
   }
 })
 
 t.test('the policy rests for ten minutes after a failed move', async (t) => {
-  const world = lopsided(policy)
-  world.nowMs += 15_000
-  world.plan()
-  world.observe(world.inSlot(id, 4).at(-1)!, 'rejected')
-  world.pause(599_000)
-  t.equal(world.where('web'), 'a a a a')
-  world.pause(30_000)
-  t.equal(world.where('web'), 'a a b b')
+  const sim = lopsided(policy)
+  sim.nowMs += 15_000
+  sim.plan()
+  sim.observe(sim.inSlot(id, 4).at(-1)!, 'rejected')
+  sim.pause(599_000)
+  t.equal(sim.where('web'), 'a a a a')
+  sim.pause(30_000)
+  t.equal(sim.where('web'), 'a a b b')
 })
 
 t.test('a node keeps the last task that a follower needs', async (t) => {
@@ -138,13 +138,13 @@ t.test('a node keeps the last task that a follower needs', async (t) => {
     ['b', 'x'],
     ['c', 'y'],
   ] as const
-  const world = new PlacementWorld(...zones.slice(0, 2).map(([name, zone]) => [name, { labels: { zone } }] as const))
-  world.put('web', { replicas: 2, placement: { spread: ['node.labels.zone'] } })
-  world.put('side', { replicas: 2, placement: { with: ['web'] } })
-  world.join('c', { labels: { zone: 'y' } })
-  t.equal(planOf(world).count, 0)
-  world.put('side', { replicas: 0 })
-  t.equal(planOf(world).count, 1)
+  const sim = new PlacementSimulation(...zones.slice(0, 2).map(([name, zone]) => [name, { labels: { zone } }] as const))
+  sim.put('web', { replicas: 2, placement: { spread: ['node.labels.zone'] } })
+  sim.put('side', { replicas: 2, placement: { with: ['web'] } })
+  sim.join('c', { labels: { zone: 'y' } })
+  t.equal(planOf(sim).count, 0)
+  sim.put('side', { replicas: 0 })
+  t.equal(planOf(sim).count, 1)
 })
 
 /** The least number of moves to any layout in which no task could go to a node with two fewer. Tries all layouts. */
@@ -174,15 +174,15 @@ t.test('any cluster is evened out by the planned number of moves, which without 
     { spread: ['node.labels.zone'], strategy: 'binpack' },
   )
   const property = fc.property(fc.array(node, { minLength: 2, maxLength: 5 }), placements, (nodes, placement) => {
-    const world = new PlacementWorld()
+    const sim = new PlacementSimulation()
     let replicas = 0
     for (const [at, { cpus, zone, replicas: more }] of nodes.entries()) {
-      world.join(`n${at}`, { cpus, labels: { zone } })
+      sim.join(`n${at}`, { cpus, labels: { zone } })
       if (at === 0 || more === 3) replicas += cpus
-      world.put('web', { ...reserving({ cpus: 1 }), replicas, placement })
+      sim.put('web', { ...reserving({ cpus: 1 }), replicas, placement })
     }
-    const counts = nodes.map((_, at) => world.running(id).filter((task) => world.nodeOf(task) === `n${at}`).length)
-    const { count } = planOf(world)
+    const counts = nodes.map((_, at) => sim.running(id).filter((task) => sim.nodeOf(task) === `n${at}`).length)
+    const { count } = planOf(sim)
     if (placement.spread === undefined)
       assert.equal(
         count,
@@ -191,8 +191,8 @@ t.test('any cluster is evened out by the planned number of moves, which without 
           nodes.map(({ cpus }) => cpus),
         ),
       )
-    assert.equal(play(world).least, replicas)
-    assert.deepEqual([recordOf(world)?.state, recordOf(world)?.moved, planOf(world).count], ['done', count, 0])
+    assert.equal(play(sim).least, replicas)
+    assert.deepEqual([recordOf(sim)?.state, recordOf(sim)?.moved, planOf(sim).count], ['done', count, 0])
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 40, seed: 41 }))
 })

@@ -15,7 +15,7 @@ import { hasLostItsSlot } from '../../../lib/features/volumes/slots/facts.js'
 import { instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
 import { decide } from '../../../lib/protocol/store/nouns/service/decide.js'
-import { restoreOps, World } from './rollout/world.js'
+import { RolloutSimulation, restoreOps } from './rollout/simulation.js'
 import { runPlanner } from './run-planner.js'
 
 const routes = [{ host: 'web.test' }]
@@ -23,30 +23,30 @@ const update = { order: 'stop-first' } as const
 const autoscale = { min: 0, max: 3, requestsPerSecond: 10 }
 
 /** A service with three slots, unless the shape says otherwise. */
-function worldWith(shape = {}): World {
-  const world = new World({ replicas: 3, routes, update, ...shape }, { level: 6 })
-  return world.web.autoscaled ? scaled(world, 3) : world
+function simWith(shape = {}): RolloutSimulation {
+  const sim = new RolloutSimulation({ replicas: 3, routes, update, ...shape }, { level: 6 })
+  return sim.web.autoscaled ? scaled(sim, 3) : sim
 }
 
-function scaled(world: World, replicas: number): World {
-  world.apply(countOp(world.web, replicas, 'load'))
-  return world.run(10_000)
+function scaled(sim: RolloutSimulation, replicas: number): RolloutSimulation {
+  sim.apply(countOp(sim.web, replicas, 'load'))
+  return sim.run(10_000)
 }
 
 /** Acts as if the image had a VOLUME. */
-function withData(world: World): World {
-  world.tables.write({ kind: 'service', key: world.id, record: { ...world.web, imageVolumesVersion: 9 } })
-  return world
+function withData(sim: RolloutSimulation): RolloutSimulation {
+  sim.tables.write({ kind: 'service', key: sim.id, record: { ...sim.web, imageVolumesVersion: 9 } })
+  return sim
 }
 
 const slotsOf = (tasks: readonly Task[]) => tasks.map(({ slot }) => slot)
-const runningSlots = (world: World) => slotsOf(world.running(world.id))
-const taskIn = (world: World, slot: number) => world.running(world.id).find((task) => task.slot === slot) as Task
-const neededIn = ({ tables, web, nowMs }: World) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
+const runningSlots = (sim: RolloutSimulation) => slotsOf(sim.running(sim.id))
+const taskIn = (sim: RolloutSimulation, slot: number) => sim.running(sim.id).find((task) => task.slot === slot) as Task
+const neededIn = ({ tables, web, nowMs }: RolloutSimulation) => scalableOf(tables, web, nowMs, undefined)?.needed?.()
 
-function unready(world: World, ...slots: readonly number[]): World {
-  for (const slot of slots) world.observe(taskIn(world, slot), 'running', `not ready: no database`)
-  return world
+function unready(sim: RolloutSimulation, ...slots: readonly number[]): RolloutSimulation {
+  for (const slot of slots) sim.observe(taskIn(sim, slot), 'running', `not ready: no database`)
+  return sim
 }
 
 t.test('the judge lets the least missed tasks go, and keeps the last that works', async (t) => {
@@ -60,36 +60,36 @@ t.test('the judge lets the least missed tasks go, and keeps the last that works'
     [{ availability: { minRunning: 2 } }, [], [1, 2], [1]],
     [{ availability: { minRunning: 2 } }, [3], [1, 3], [3]],
   ] as const) {
-    const world = unready(worldWith(shape), ...out)
-    const candidates = asked.map((slot) => taskIn(world, slot))
-    const verdict = judgeStops(new Standings(world.tables, world.web, world.nowMs, instantReports), candidates, 'replace')
+    const sim = unready(simWith(shape), ...out)
+    const candidates = asked.map((slot) => taskIn(sim, slot))
+    const verdict = judgeStops(new Standings(sim.tables, sim.web, sim.nowMs, instantReports), candidates, 'replace')
     t.same(slotsOf(verdict.going), going, JSON.stringify([shape, out, asked]))
     t.equal(verdict.why === undefined, going.length === asked.length)
   }
 })
 
 t.test('a scale-down gets its count, and keeps the ready task', async (t) => {
-  t.same(runningSlots(unready(worldWith(), 1, 3).deploy('v1', { replicas: 1 }).run()), [2])
+  t.same(runningSlots(unready(simWith(), 1, 3).deploy('v1', { replicas: 1 }).run()), [2])
 })
 
 t.test('an update and a canary replace the unready task first', async (t) => {
   for (const policy of [{}, { canary: {} }]) {
-    const world = unready(worldWith({ replicas: 2, update: { ...update, ...policy } }), 2)
-    t.same(runningSlots(world.deploy('hangs').run(30_000)), [1])
+    const sim = unready(simWith({ replicas: 2, update: { ...update, ...policy } }), 2)
+    t.same(runningSlots(sim.deploy('hangs').run(30_000)), [1])
   }
 })
 
 t.test('a task that turns unready while its sibling is about to be replaced goes first', async (t) => {
-  const world = unready(worldWith({ replicas: 2 }).deploy('v2').run(50), 2)
-  t.same(world.run(2_000).serving, ['v1', 'v2'])
-  t.same([world.run().serving, world.rollout.phase], [['v2', 'v2'], 'completed'])
+  const sim = unready(simWith({ replicas: 2 }).deploy('v2').run(50), 2)
+  t.same(sim.run(2_000).serving, ['v1', 'v2'])
+  t.same([sim.run().serving, sim.rollout.phase], [['v2', 'v2'], 'completed'])
 })
 
 t.test('the autoscaler keeps a good task beside a stop-first trial', async (t) => {
-  const world = worldWith({ autoscale })
-  t.equal(neededIn(world), 1)
-  t.equal(neededIn(world.deploy('deaf').run(10_000)), 2)
-  t.same(scaled(world, 2).serving.toSorted(), ['deaf', 'v1'])
+  const sim = simWith({ autoscale })
+  t.equal(neededIn(sim), 1)
+  t.equal(neededIn(sim.deploy('deaf').run(10_000)), 2)
+  t.same(scaled(sim, 2).serving.toSorted(), ['deaf', 'v1'])
 })
 
 t.test('a sleeping service serves its good version while a new one is on trial', async (t) => {
@@ -98,139 +98,141 @@ t.test('a sleeping service serves its good version while a new one is on trial',
     ['deaf', 'rolled-back'],
     ['v2', 'completed'],
   ] as const) {
-    const world = scaled(worldWith({ autoscale, update: {} }), 0).deploy(command)
-    t.equal(world.run(1_000).serving[0], 'v1')
-    world.leastServing = 1
-    t.same([world.run().rollout.phase, world.leastServing], [phase, 1])
+    const sim = scaled(simWith({ autoscale, update: {} }), 0).deploy(command)
+    t.equal(sim.run(1_000).serving[0], 'v1')
+    sim.leastServing = 1
+    t.same([sim.run().rollout.phase, sim.leastServing], [phase, 1])
   }
 })
 
 t.test('a good version that no longer starts does not keep its fix from a sleeping service', async (t) => {
   for (const first of ['hangs n2', 'missing n2', 'unready n2']) {
-    const world = new World({ routes, autoscale }, { level: 6, nodes: 2, first })
-    scaled(world, 0).drain('n1').deploy('v2').run()
-    t.same([world.web.kept?.[0]?.verdict, world.serving, world.rollout.phase], ['good', ['v2'], 'completed'], first)
+    const sim = new RolloutSimulation({ routes, autoscale }, { level: 6, nodes: 2, first })
+    scaled(sim, 0).drain('n1').deploy('v2').run()
+    t.same([sim.web.kept?.[0]?.verdict, sim.serving, sim.rollout.phase], ['good', ['v2'], 'completed'], first)
   }
 })
 
 t.test('a service that an operator has scaled to zero starts with its new version', async (t) => {
-  const world = worldWith({ update: {}, replicas: 1 }).deploy('v2', { replicas: 0 }).run()
-  t.same(world.deploy('v2').run(1_000).serving, ['v2'])
+  const sim = simWith({ update: {}, replicas: 1 }).deploy('v2', { replicas: 0 }).run()
+  t.same(sim.deploy('v2').run(1_000).serving, ['v2'])
 })
 
 t.test('slots with data return to their nodes, the last to go first', async (t) => {
-  const world = worldWith({ autoscale })
-  const { id, tables } = world
-  const places = () => world.running(id).map(({ slot, node }) => `${slot} ${node}`)
+  const sim = simWith({ autoscale })
+  const { id, tables } = sim
+  const places = () => sim.running(id).map(({ slot, node }) => `${slot} ${node}`)
   const [before, isLost] = [places(), (slot: number) => hasLostItsSlot(tables, { service: id, slot })]
-  withData(world)
-  scaled(scaled(unready(world, 1, 2), 1), 0)
+  withData(sim)
+  scaled(scaled(unready(sim, 1, 2), 1), 0)
   t.same([places(), [1, 2, 3].filter(isLost)], [[], []])
-  scaled(world, 1)
+  scaled(sim, 1)
   t.same(places(), before.slice(2))
-  scaled(world, 3)
-  t.same([places(), world.web.parked], [before, undefined])
+  scaled(sim, 3)
+  t.same([places(), sim.web.parked], [before, undefined])
 })
 
 t.test('a restore starts the slot that ran, and not a parked one', async (t) => {
-  const world = scaled(unready(withData(worldWith({ autoscale })), 1, 3), 1)
-  world.apply(...restoreOps(world.tables, world.id))
-  for (const id of world.nodeIds) world.nodeState(id, 'ready')
-  t.same(runningSlots(world.run()), [2])
+  const sim = scaled(unready(withData(simWith({ autoscale })), 1, 3), 1)
+  sim.apply(...restoreOps(sim.tables, sim.id))
+  for (const id of sim.nodeIds) sim.nodeState(id, 'ready')
+  t.same(runningSlots(sim.run()), [2])
 })
 
 t.test("a restore starts the slots that an operator's scale has left", async (t) => {
-  const world = unready(withData(worldWith()), 2).deploy('v1', { replicas: 2 }).run(10_000)
-  const { id, tables } = world
-  tables.write({ kind: 'service', key: id, record: parkedForBackup(tables, world.web) })
-  world.apply(...restoreOps(tables, id))
+  const sim = unready(withData(simWith()), 2).deploy('v1', { replicas: 2 }).run(10_000)
+  const { id, tables } = sim
+  tables.write({ kind: 'service', key: id, record: parkedForBackup(tables, sim.web) })
+  sim.apply(...restoreOps(tables, id))
   t.notOk(hasLostItsSlot(tables, { service: id, slot: 3 }))
-  for (const node of world.nodeIds) world.nodeState(node, 'ready')
-  t.same([runningSlots(world.run()), world.web.parked], [[1, 3], undefined])
+  for (const node of sim.nodeIds) sim.nodeState(node, 'ready')
+  t.same([runningSlots(sim.run()), sim.web.parked], [[1, 3], undefined])
 })
 
 t.test('a scale to 0 and back returns to the slot whose volume was in use', async (t) => {
   const task = { driver: 'docker', image: 'db', mounts: [{ type: 'volume', source: 'db-{{.Task.Slot}}', target: '/d' }] } as const
-  const world = unready(new World({ replicas: 2, update, task }, { level: 6, drivers: ['docker'] }), 1)
-  const slots = [1, 0, 1].map((replicas) => runningSlots(world.deploy('v1', { replicas }).run(10_000)))
-  t.same([slots, world.web.parked], [[[2], [], [2]], undefined])
+  const sim = unready(new RolloutSimulation({ replicas: 2, update, task }, { level: 6, drivers: ['docker'] }), 1)
+  const slots = [1, 0, 1].map((replicas) => runningSlots(sim.deploy('v1', { replicas }).run(10_000)))
+  t.same([slots, sim.web.parked], [[[2], [], [2]], undefined])
 })
 
 t.test('a parked slot waits for its node, and says so, until the node is paused', async (t) => {
   const task = { command: ['true'], resources: { reserve: { cpus: 5 } } }
-  const world = scaled(withData(worldWith({ autoscale, task })), 0)
-  const { id, name } = world.named(world.web.parked?.[0]?.nodeName ?? '')
-  world.service('hog', { task, placement: { constraints: [`node.id == ${id}`] } })
-  world.run().nodeState(id, 'unknown')
-  t.same(runningSlots(scaled(world, 1)), [])
-  world.nodeState(id, 'ready')
+  const sim = scaled(withData(simWith({ autoscale, task })), 0)
+  const { id, name } = sim.named(sim.web.parked?.[0]?.nodeName ?? '')
+  sim.service('hog', { task, placement: { constraints: [`node.id == ${id}`] } })
+  sim.run().nodeState(id, 'unknown')
+  t.same(runningSlots(scaled(sim, 1)), [])
+  sim.nodeState(id, 'ready')
   t.match(
-    waitsFor(world.run().tables, world.tasks(world.id)[0] as Task, () => 0, world.nowMs),
+    waitsFor(sim.run().tables, sim.tasks(sim.id)[0] as Task, () => 0, sim.nowMs),
     `waiting for capacity on ${name}`,
   )
-  world.apply({ op: 'node.update', id, availability: 'pause' })
-  t.same(runningSlots(world.run()), [1])
+  sim.apply({ op: 'node.update', id, availability: 'pause' })
+  t.same(runningSlots(sim.run()), [1])
 })
 
 t.test("a trial does not choose whose data an operator's scale gives up, and a rollback gives up none", async (t) => {
-  const lost = ({ tables, id }: World) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { service: id, slot }))
-  t.same(lost(withData(worldWith()).deploy('v2').run(4_000).deploy('v2', { replicas: 2 }).run()), [3])
-  const world = scaled(
-    withData(worldWith({ replicas: 1 }))
+  const lost = ({ tables, id }: RolloutSimulation) => [1, 2, 3].filter((slot) => hasLostItsSlot(tables, { service: id, slot }))
+  t.same(lost(withData(simWith()).deploy('v2').run(4_000).deploy('v2', { replicas: 2 }).run()), [3])
+  const sim = scaled(
+    withData(simWith({ replicas: 1 }))
       .deploy('v2', { autoscale })
       .run(),
     3,
   )
-  world.apply(...decide(world.tables, [requestedRollback(world.tables, world.web, undefined)]))
-  t.same([runningSlots(world.run()), lost(world)], [[1], []])
+  sim.apply(...decide(sim.tables, [requestedRollback(sim.tables, sim.web, undefined)]))
+  t.same([runningSlots(sim.run()), lost(sim)], [[1], []])
 })
 
 t.test('a task that accepts no connection does not count towards minRunning', async (t) => {
-  const world = worldWith({ replicas: 4, availability: { minRunning: 3 }, update: { ...update, parallelism: 0 } })
-  t.same(world.deploy('deaf').run(50_000).serving, ['deaf', 'v1', 'v1', 'v1'])
-  t.equal(world.run().rollout.phase, 'rolled-back')
+  const sim = simWith({ replicas: 4, availability: { minRunning: 3 }, update: { ...update, parallelism: 0 } })
+  t.same(sim.deploy('deaf').run(50_000).serving, ['deaf', 'v1', 'v1', 'v1'])
+  t.equal(sim.run().rollout.phase, 'rolled-back')
 })
 
 t.test("a visitor starts the good version beside a sleeping stop-first service's bad one", async (t) => {
-  const world = scaled(worldWith({ autoscale }), 0).deploy('hangs').run(5_000)
+  const sim = scaled(simWith({ autoscale }), 0).deploy('hangs').run(5_000)
   const countAt = (requestsPerSecond: number) =>
-    decideCount(scalableOf(world.tables, world.web, world.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
+    decideCount(scalableOf(sim.tables, sim.web, sim.nowMs, undefined)!, { requestsPerSecond }, undefined, 0).replicas
   t.same([countAt(0), countAt(0.1)], [1, 2])
-  t.same([scaled(world, 2).serving, world.run().rollout.phase], [['v1'], 'rolled-back'])
+  t.same([scaled(sim, 2).serving, sim.run().rollout.phase], [['v1'], 'rolled-back'])
 })
 
 t.test('a scale to one during a stop-first canary leaves the old version serving until the promotion', async (t) => {
-  const world = worldWith({ update: { ...update, canary: { percent: 5 } } })
+  const sim = simWith({ update: { ...update, canary: { percent: 5 } } })
     .deploy('v2')
     .run()
-  t.same(world.deploy('v2', { replicas: 1 }).run().serving, ['v1'])
-  world.apply(...promotionOps(world.web))
-  t.same(world.run().serving, ['v2'])
+  t.same(sim.deploy('v2', { replicas: 1 }).run().serving, ['v1'])
+  sim.apply(...promotionOps(sim.web))
+  t.same(sim.run().serving, ['v2'])
 })
 
 t.test('a scale to one takes a starting canary away, and no timer promotes it then', async (t) => {
-  const world = worldWith({ update: { ...update, canary: { promote: 20_000 } } })
+  const sim = simWith({ update: { ...update, canary: { promote: 20_000 } } })
     .deploy('deaf')
     .run(2_000)
-  t.same(world.deploy('deaf', { replicas: 1 }).run(30_000).serving, ['v1'])
-  t.match(world.run().rollout.rollback?.failure, 'no slot is left for a canary')
+  t.same(sim.deploy('deaf', { replicas: 1 }).run(30_000).serving, ['v1'])
+  t.match(sim.run().rollout.rollback?.failure, 'no slot is left for a canary')
 })
 
 t.test('a scale-down keeps a replica that its node can observe', async (t) => {
   const keptWith = (gap: { untilMs?: number }) => {
-    const world = worldWith().deploy('v1', { replicas: 1 })
-    const gaps = new Map([[taskId(world.running(world.id)[0] as Task), { sinceMs: 0, why: 'the engine is away', ...gap }]])
+    const sim = simWith().deploy('v1', { replicas: 1 })
+    const gaps = new Map([[taskId(sim.running(sim.id)[0] as Task), { sinceMs: 0, why: 'the engine is away', ...gap }]])
     const silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
-    world.apply(...runPlanner((view, nowMs) => planServices(view, nowMs, silence), world.tables, world.nowMs).ops)
-    return runningSlots(world.run())
+    sim.apply(...runPlanner((view, nowMs) => planServices(view, nowMs, silence), sim.tables, sim.nowMs).ops)
+    return runningSlots(sim.run())
   }
   t.same([keptWith({}), keptWith({ untilMs: 1 })], [[2], [1]])
 })
 
 t.test('a canary that has no slot is not reported as ready', async (t) => {
   const stageAt = (level: number) => {
-    const world = new World({ replicas: 3, routes, update: { ...update, canary: {} } }, { level }).deploy('deaf').run(2_000)
-    return world.deploy('deaf', { replicas: 1 }).run().rollout
+    const sim = new RolloutSimulation({ replicas: 3, routes, update: { ...update, canary: {} } }, { level })
+      .deploy('deaf')
+      .run(2_000)
+    return sim.deploy('deaf', { replicas: 1 }).run().rollout
   }
   t.match(stageAt(8), {
     canary: { stage: 'watching', reason: 'no slot is left for a canary' },
@@ -240,22 +242,22 @@ t.test('a canary that has no slot is not reported as ready', async (t) => {
 })
 
 t.test('a trial keeps its slot in a shrink, and its data does not return to the old version', async (t) => {
-  const world = withData(worldWith({ autoscale, update: { ...update, monitorMs: 60_000 } }))
+  const sim = withData(simWith({ autoscale, update: { ...update, monitorMs: 60_000 } }))
     .run()
     .deploy('v2')
     .run(1_000)
   t.same(
-    [scaled(world, 2).serving, runningSlots(world)],
+    [scaled(sim, 2).serving, runningSlots(sim)],
     [
       ['v2', 'v1'],
       [1, 2],
     ],
   )
-  t.same(scaled(scaled(world.steer('pause'), 1), 3).serving, ['v2', 'v1', 'v1'])
+  t.same(scaled(scaled(sim.steer('pause'), 1), 3).serving, ['v2', 'v1', 'v1'])
 })
 
 t.test('a parked slot leaves a node that is too small for its new version', async (t) => {
-  const world = scaled(withData(worldWith({ autoscale })), 0)
-  world.node('large', { cpus: 32, supports: 6 })
-  t.equal(world.deploy('v2', { task: { resources: { reserve: { cpus: 16 } } } }).run().rollout.phase, 'completed')
+  const sim = scaled(withData(simWith({ autoscale })), 0)
+  sim.node('large', { cpus: 32, supports: 6 })
+  t.equal(sim.deploy('v2', { task: { resources: { reserve: { cpus: 16 } } } }).run().rollout.phase, 'completed')
 })

@@ -8,27 +8,27 @@ import { type Gap, instantReports } from '../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../lib/model/tasks/task.js'
 import { boundVolumesOfTask } from '../../../lib/protocol/store/nouns/volume/queries.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
-import { World } from './rollout/world.js'
+import { RolloutSimulation } from './rollout/simulation.js'
 
 const update = { order: 'stop-first' } as const
 
-const taskIn = (world: World, slot: number) => world.running(world.id).find((task) => task.slot === slot) as Task
+const taskIn = (sim: RolloutSimulation, slot: number) => sim.running(sim.id).find((task) => task.slot === slot) as Task
 
 function reportsWith(task: Task, gap: Gap) {
   return { ...instantReports, gapsOn: (node: string) => new Map(node === task.node ? [[taskId(task), gap]] : []) }
 }
 
 /** Returns the function that ends the gap. */
-function loseSightOf(world: World, slot: number): () => void {
-  const [task, gap] = [taskIn(world, slot), { sinceMs: world.nowMs, why: 'the engine is away' }]
-  world.silence = Object.assign(() => 0, { reports: reportsWith(task, gap) })
-  return () => Object.assign(gap, { untilMs: world.nowMs })
+function loseSightOf(sim: RolloutSimulation, slot: number): () => void {
+  const [task, gap] = [taskIn(sim, slot), { sinceMs: sim.nowMs, why: 'the engine is away' }]
+  sim.silence = Object.assign(() => 0, { reports: reportsWith(task, gap) })
+  return () => Object.assign(gap, { untilMs: sim.nowMs })
 }
 
 /** Lets 10 s pass, and returns the least number of running tasks besides this one. */
-function leastBesides(world: World, { handle }: Task): number {
-  const count = () => world.running(world.id).filter((task) => task.handle !== handle && task.desired === 'running').length
-  return Math.min(...Array.from({ length: 200 }, () => world.run(50) && count()))
+function leastBesides(sim: RolloutSimulation, { handle }: Task): number {
+  const count = () => sim.running(sim.id).filter((task) => task.handle !== handle && task.desired === 'running').length
+  return Math.min(...Array.from({ length: 200 }, () => sim.run(50) && count()))
 }
 
 for (const [shape, least] of [
@@ -41,41 +41,41 @@ for (const [shape, least] of [
     t.test(
       `a rollout replaces the unobserved task first, ${isLate ? 'although it chose another' : 'at once'}: ${what}`,
       async (t) => {
-        const world = new World({ ...shape, update }, { level: 8 }).deploy('v2')
-        if (isLate) world.plan()
-        const unobserved = taskIn(world, shape.replicas)
-        loseSightOf(world, shape.replicas)
-        t.equal(leastBesides(world, unobserved), least)
-        t.same([world.run().rollout.phase, new Set(world.serving)], ['completed', new Set(['v2'])])
+        const sim = new RolloutSimulation({ ...shape, update }, { level: 8 }).deploy('v2')
+        if (isLate) sim.plan()
+        const unobserved = taskIn(sim, shape.replicas)
+        loseSightOf(sim, shape.replicas)
+        t.equal(leastBesides(sim, unobserved), least)
+        t.same([sim.run().rollout.phase, new Set(sim.serving)], ['completed', new Set(['v2'])])
       },
     )
 
   t.test(`a rollout waits without a deadline while an updated task is unobserved: ${what}`, async (t) => {
-    const world = new World({ ...shape, update: { ...update, delayMs: 30_000 } }, { level: 8 }).deploy('v2').run(25_000)
-    const [unobserved, endGap] = [taskIn(world, 1), loseSightOf(world, 1)]
-    t.equal(leastBesides(world, unobserved), least)
-    t.match(world.run().rollout, { phase: 'updating', reason: /^waits until web.1 on n\d can be observed again: the engine/ })
+    const sim = new RolloutSimulation({ ...shape, update: { ...update, delayMs: 30_000 } }, { level: 8 }).deploy('v2').run(25_000)
+    const [unobserved, endGap] = [taskIn(sim, 1), loseSightOf(sim, 1)]
+    t.equal(leastBesides(sim, unobserved), least)
+    t.match(sim.run().rollout, { phase: 'updating', reason: /^waits until web.1 on n\d can be observed again: the engine/ })
     endGap()
-    t.same([world.run().rollout.phase, new Set(world.serving)], ['completed', new Set(['v2'])])
+    t.same([sim.run().rollout.phase, new Set(sim.serving)], ['completed', new Set(['v2'])])
   })
 
   t.test(`a drain waits while the other task is unobserved: ${what}`, async (t) => {
-    const world = new World({ ...shape, update }, { level: 8 })
-    const [leaving, unobserved, endGap] = [taskIn(world, 1), taskIn(world, 2), loseSightOf(world, 2)]
-    world.drain(world.tables.node(leaving.node ?? '')?.name ?? '')
-    t.equal(leastBesides(world, unobserved), least)
-    const successor = world.inSlot(world.id, 1).at(-1) as Task
-    t.match(waitsFor(world.tables, successor, world.silence, world.nowMs), /waits until web.2 on n\d can be observed/)
+    const sim = new RolloutSimulation({ ...shape, update }, { level: 8 })
+    const [leaving, unobserved, endGap] = [taskIn(sim, 1), taskIn(sim, 2), loseSightOf(sim, 2)]
+    sim.drain(sim.tables.node(leaving.node ?? '')?.name ?? '')
+    t.equal(leastBesides(sim, unobserved), least)
+    const successor = sim.inSlot(sim.id, 1).at(-1) as Task
+    t.match(waitsFor(sim.tables, successor, sim.silence, sim.nowMs), /waits until web.2 on n\d can be observed/)
     endGap()
-    t.not(taskIn(world.run(), 1).node, leaving.node)
+    t.not(taskIn(sim.run(), 1).node, leaving.node)
   })
 }
 
 t.test('a rollout goes on if the task that it stops is unobserved too', async (t) => {
-  const world = new World({ replicas: 2, update }, { level: 8 }).deploy('v2')
-  const gaps = new Map(world.running(world.id).map((task) => [taskId(task), { sinceMs: world.nowMs, why: 'away' }]))
-  world.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
-  t.same([world.run().rollout.phase, world.serving, world.leastServing], ['completed', ['v2', 'v2'], 1])
+  const sim = new RolloutSimulation({ replicas: 2, update }, { level: 8 }).deploy('v2')
+  const gaps = new Map(sim.running(sim.id).map((task) => [taskId(task), { sinceMs: sim.nowMs, why: 'away' }]))
+  sim.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
+  t.same([sim.run().rollout.phase, sim.serving, sim.leastServing], ['completed', ['v2', 'v2'], 1])
 })
 
 t.test('a move of data waits while the other task is unobserved', async (t) => {
@@ -93,31 +93,31 @@ t.test('a move of data waits while the other task is unobserved', async (t) => {
 })
 
 t.test('a scale-down names the task whose report it awaits, and then keeps the task that is seen', async (t) => {
-  const world = new World({ replicas: 2, update }, { level: 9 })
-  const [silent, lostAtMs] = [taskIn(world, 1), world.nowMs]
-  const reportedUntilMs = (node: string): number => (node === silent.node ? lostAtMs : world.nowMs)
-  world.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
-  world.run(100).deploy('v1', { replicas: 1 }).run(2_000)
-  t.match(waitsFor(world.tables, taskIn(world, 2), world.silence, world.nowMs), /^the scale-down waits until web.1 on n1/)
+  const sim = new RolloutSimulation({ replicas: 2, update }, { level: 9 })
+  const [silent, lostAtMs] = [taskIn(sim, 1), sim.nowMs]
+  const reportedUntilMs = (node: string): number => (node === silent.node ? lostAtMs : sim.nowMs)
+  sim.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
+  sim.run(100).deploy('v1', { replicas: 1 }).run(2_000)
+  t.match(waitsFor(sim.tables, taskIn(sim, 2), sim.silence, sim.nowMs), /^the scale-down waits until web.1 on n1/)
   t.strictSame(
-    world
+    sim
       .run(2_000)
-      .running(world.id)
+      .running(sim.id)
       .map(({ slot }) => slot),
     [2],
   )
 })
 
 t.test('a new leader knows the tasks of a worker that sends no observations', async (t) => {
-  const world = new World({ replicas: 1 }, { level: 9 })
-  const [task, marks] = [taskIn(world, 1), new ReportWatermarks(world.nowMs, () => {})]
+  const sim = new RolloutSimulation({ replicas: 1 }, { level: 9 })
+  const [task, marks] = [taskIn(sim, 1), new ReportWatermarks(sim.nowMs, () => {})]
   const reports = {
     ...instantReports,
     assumedUntilMs: marks.assumedUntilMs,
     reportedUntilMs: (node: string) => marks.untilMs(node),
   }
-  const works = () => new Standings(world.tables, world.web, world.nowMs, reports).works(task)
+  const works = () => new Standings(sim.tables, sim.web, sim.nowMs, reports).works(task)
   t.equal(works(), 'unknown')
-  for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', world.nowMs + afterMs, 1_000)
+  for (const afterMs of [1_000, 2_000]) marks.beat(task.node ?? '', sim.nowMs + afterMs, 1_000)
   t.equal(works(), 'yes')
 })

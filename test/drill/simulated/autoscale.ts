@@ -11,26 +11,26 @@ const spec = {
 }
 
 export async function autoscale(operator: Operator): Promise<void> {
-  const { world, terminal } = operator
-  const { journal } = world.judge
+  const { sim, terminal } = operator
+  const { journal } = sim.judge
   const { services } = terminal.cluster
-  const count = (): number => world.containers().filter((each) => each.program.role === 'kiosk' && isRunning(each)).length
+  const count = (): number => sim.containers().filter((each) => each.program.role === 'kiosk' && isRunning(each)).length
   const has = (wanted: number, perSecond: number): Promise<void> => {
-    world.tell(`the kiosk gets ${perSecond} requests a second`)
+    sim.tell(`the kiosk gets ${perSecond} requests a second`)
     return operator.until(async () => {
-      world.kiosk = { perSecond, visitedAtMs: perSecond + world.kiosk.perSecond > 0 ? world.time.nowMs : world.kiosk.visitedAtMs }
+      sim.kiosk = { perSecond, visitedAtMs: perSecond + sim.kiosk.perSecond > 0 ? sim.time.nowMs : sim.kiosk.visitedAtMs }
       if (count() === wanted) return undefined
       if (perSecond > 0)
-        await Promise.all(world.hosts.flatMap(({ peer }) => (peer?.isServing ? [peer.wake(spec.name).catch(rethrowBug)] : [])))
+        await Promise.all(sim.hosts.flatMap(({ peer }) => (peer?.isServing ? [peer.wake(spec.name).catch(rethrowBug)] : [])))
       else if (
         count() < 3 &&
-        world.time.nowMs - world.kiosk.visitedAtMs < spec.autoscale.downAfterMs - 1_000 &&
+        sim.time.nowMs - sim.kiosk.visitedAtMs < spec.autoscale.downAfterMs - 1_000 &&
         !journal.excuse('wrong containers', {
-          hosts: world.hosts.filter(lacksKiosk).map(({ name }) => name),
-          startMs: world.time.nowMs,
+          hosts: sim.hosts.filter(lacksKiosk).map(({ name }) => name),
+          startMs: sim.time.nowMs,
         })
       )
-        world.judge.breaks('service', 'the kiosk has shrunk before its time')
+        sim.judge.breaks('service', 'the kiosk has shrunk before its time')
       return `the kiosk has ${count()} containers, not ${wanted}`
     })
   }
@@ -41,7 +41,7 @@ export async function autoscale(operator: Operator): Promise<void> {
   await operator.insist(() =>
     terminal.call('service rm', () => services.remove(spec.name, { wait: true }), 'ERR_SKEIN_NOT_FOUND'),
   )
-  world.kiosk = { ...world.kiosk, perSecond: 0 }
+  sim.kiosk = { ...sim.kiosk, perSecond: 0 }
 }
 
 /** The next visitor repeats a wake that has failed. */

@@ -15,8 +15,8 @@ import { type Files, otherName, stackOf, type Wanted } from './shop.js'
 import { hostTenant } from './tenant.js'
 
 export async function change(operator: Operator, action: Change): Promise<void> {
-  const { files, world } = operator
-  const serial = world.serial()
+  const { files, sim } = operator
+  const serial = sim.serial()
   const edited = (role: Server, edit: Partial<Wanted>): Files => ({ ...files, [role]: { ...files[role], ...edit } })
   switch (action.kind) {
     case 'deploy':
@@ -66,8 +66,8 @@ export async function change(operator: Operator, action: Change): Promise<void> 
   }
 }
 
-function command({ world, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
-  return judgeCommand(world, () => terminal.run(line), wanted)
+function command({ sim, terminal }: Operator, line: string, ...wanted: readonly Wanted[]): Promise<boolean> {
+  return judgeCommand(sim, () => terminal.run(line), wanted)
 }
 
 function wantedBy({ name, spec, desired }: Service): Wanted {
@@ -75,12 +75,12 @@ function wantedBy({ name, spec, desired }: Service): Wanted {
 }
 
 async function pauseRollout(operator: Operator, files: Files, seconds: number): Promise<void> {
-  const { world, terminal } = operator
+  const { sim, terminal } = operator
   const name = `shop_${files.app.name}`
   operator.files = files
   operator.wanted = undefined
-  if (!(await judgeCommand(world, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
-  await operator.sleep(world.time.between(0, 6_000))
+  if (!(await judgeCommand(sim, () => terminal.deploy(stackOf(files), { detach: true }), []))) return
+  await operator.sleep(sim.time.between(0, 6_000))
   const { isDone: isPaused } = await terminal.run(`rollout pause ${name}`)
   await operator.sleep(seconds * 1_000)
   const service = await terminal.cluster.services.get(name).catch(() => undefined)
@@ -101,16 +101,16 @@ async function scale(operator: Operator, replicas: number): Promise<void> {
 }
 
 async function updateWithDocker(operator: Operator, label: string): Promise<void> {
-  const { world, wanted = operator.files, files } = operator
+  const { sim, wanted = operator.files, files } = operator
   const app = { ...wanted.app, label }
   operator.files = { ...files, app: { ...files.app, label } }
-  const isDone = await judgeCommand(world, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
+  const isDone = await judgeCommand(sim, () => relabelWithDocker(operator, `shop_${app.name}`, label), [app])
   operator.wanted = isDone ? { ...wanted, app } : undefined
 }
 
 /** Only skein knows which version is the earlier one. The engines show whether that version runs. */
 async function rollBack(operator: Operator): Promise<void> {
-  const { world, terminal, wanted = operator.files } = operator
+  const { sim, terminal, wanted = operator.files } = operator
   const { name } = wanted.app
   const asked: Wanted[] = []
   const run = async () => {
@@ -123,7 +123,7 @@ async function rollBack(operator: Operator): Promise<void> {
     if (service !== undefined) asked.push(wantedBy(service))
     return outcome
   }
-  await judgeCommand(world, run, asked)
+  await judgeCommand(sim, run, asked)
   operator.wanted = asked[0] && { ...wanted, app: asked[0] }
 }
 
@@ -138,22 +138,22 @@ async function rollBackStack(operator: Operator, earlier: Files, serial: number)
 }
 
 async function drain(operator: Operator, { host: target, seconds }: Extract<Change, { kind: 'drain' }>): Promise<void> {
-  const { world, terminal } = operator
+  const { sim, terminal } = operator
   const host = operator.hostOf(target)
-  const [{ length }, startMs] = [world.story, world.time.nowMs]
+  const [{ length }, startMs] = [sim.story, sim.time.nowMs]
   const isDone = await command(operator, `node drain ${host.name}`)
-  const hasWarned = world.story
+  const hasWarned = sim.story
     .slice(length)
     .some((line) => new RegExp(`not waiting for \\S+: its node ${host.name} is down$`).test(line))
   const isLeft = isDone && [...host.engine.containers].some(isRunning)
-  if (isLeft && !(hasWarned && world.judge.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
-    world.judge.breaks('truth', `${host.name} was drained, but a container still runs there`)
+  if (isLeft && !(hasWarned && sim.judge.journal.excuse('wrong containers', { hosts: [host.name], startMs })))
+    sim.judge.breaks('truth', `${host.name} was drained, but a container still runs there`)
   await operator.sleep(seconds * 1_000)
   await operator.insist(() => terminal.run(`node activate ${host.name}`))
 }
 
 async function runJob(operator: Operator): Promise<void> {
-  const { judge } = operator.world
+  const { judge } = operator.sim
   const { length } = judge.completed
   if ((await command(operator, 'job run shop_report')) && !judge.completed.slice(length).some(({ role }) => role === 'report'))
     judge.breaks('truth', 'the run was reported successful, but no container did the work')

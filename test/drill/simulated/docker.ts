@@ -1,15 +1,15 @@
 /** Makes the two requests of `docker service update`. Virtual time allows no socket, so they go straight to the routes. */
 import { silentLogger } from '../../../lib/base/logger.js'
 import { routerOf } from '../../../lib/frontends/docker-api/http/router.js'
-import { worldOf } from '../../../lib/frontends/docker-api/serve.js'
+import { dockerApiDeps } from '../../../lib/frontends/docker-api/serve.js'
 import { serviceRoutes } from '../../../lib/frontends/docker-api/services/services.js'
 import type { Operator } from './operator.js'
 import { noteLabel } from './programs.js'
 import type { Outcome } from './terminal.js'
 
-export async function relabelWithDocker({ world, terminal }: Operator, service: string, label: string): Promise<Outcome> {
-  const [{ cluster }, { clock }, { signal }] = [terminal, world.time, new AbortController()]
-  const find = routerOf(serviceRoutes(worldOf({ cluster, node: undefined, clock, logger: silentLogger, stopping: signal })))
+export async function relabelWithDocker({ sim, terminal }: Operator, service: string, label: string): Promise<Outcome> {
+  const [{ cluster }, { clock }, { signal }] = [terminal, sim.time, new AbortController()]
+  const find = routerOf(serviceRoutes(dockerApiDeps({ cluster, node: undefined, clock, logger: silentLogger, stopping: signal })))
   const ask = async (method: string, url: string, sent?: unknown) => {
     const { route, ...parts } = find(method, url)
     const answer = await route.handle({
@@ -21,7 +21,7 @@ export async function relabelWithDocker({ world, terminal }: Operator, service: 
     })
     return JSON.parse(JSON.stringify(answer)).json
   }
-  world.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
+  sim.tell(`$ docker service update --container-label-add ${noteLabel}=${label} ${service}`)
   const updated = await terminal.call('service update', async () => {
     const { Version, Spec } = await ask('GET', `/services/${service}`)
     Spec.TaskTemplate.ContainerSpec.Labels[noteLabel] = label

@@ -25,7 +25,7 @@ const anonymousPrefix = 'anonymous-'
 export class PretendedDriver implements RuntimeDriver {
   readonly name = 'docker'
   readonly store: EngineStore
-  readonly #world: Site
+  readonly #sim: Site
   readonly #host: Host
   readonly #clock: Clock
   readonly #leader: EngineStoreHost
@@ -38,8 +38,8 @@ export class PretendedDriver implements RuntimeDriver {
   /** The engine's `halts` at the last ping, or when the driver last had no container. */
   #halts = 0
 
-  constructor(world: Site, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
-    this.#world = world
+  constructor(sim: Site, host: Host, clock: Clock, leader: EngineStoreHost, confirm: TransferParts['confirm']) {
+    this.#sim = sim
     this.#host = host
     this.#clock = clock
     this.#leader = leader
@@ -49,14 +49,14 @@ export class PretendedDriver implements RuntimeDriver {
       this.#pull(spec.image ?? '', signal).then(
         () =>
           withVolumes && !this.#isOld
-            ? [world.programOf({ spec, secrets: new Map() } as unknown as Assigned).volumePath ?? []].flat()
+            ? [sim.programOf({ spec, secrets: new Map() } as unknown as Assigned).volumePath ?? []].flat()
             : null,
         (error: Error) => Promise.reject(new SkeinError('ERR_SKEIN_TASK_REJECTED', error.message, { task: '' })),
       )
-    const data = dataCallsOf(world, host, { ...leader, clock, confirm, fetchImage })
-    const slots = slotCallsOf(world, host.engine, leader.cluster, () => (this.#isRecorded = true))
+    const data = dataCallsOf(sim, host, { ...leader, clock, confirm, fetchImage })
+    const slots = slotCallsOf(sim, host.engine, leader.cluster, () => (this.#isRecorded = true))
     this.store = {
-      ...engineStoreOf(world, host.engine, leader),
+      ...engineStoreOf(sim, host.engine, leader),
       data: async () => data,
       ...(host.release === 'present' && { slots }),
     }
@@ -65,7 +65,7 @@ export class PretendedDriver implements RuntimeDriver {
   attach({ statusChanged }: DriverHost): void {
     let known = this.status().trouble
     this.#host.engine.observe(() =>
-      this.#clock.after(this.#world.takesMs(10, 1_000), () => {
+      this.#clock.after(this.#sim.takesMs(10, 1_000), () => {
         this.#sweep()
         if (known !== this.status().trouble) statusChanged()
         known = this.status().trouble
@@ -100,13 +100,13 @@ export class PretendedDriver implements RuntimeDriver {
     const source = mount?.type === 'tmpfs' ? undefined : mount?.source
     this.#refuseInTrouble()
     await this.#pull(task.spec.image ?? '', signal)
-    const program = this.#world.programOf(task)
+    const program = this.#sim.programOf(task)
     const paths = imagePathsOf(program.volumePath === undefined ? [] : [program.volumePath], task.spec.mounts)
     const isAnonymous = mount?.type === 'volume' && source === undefined && paths.length === 0
     const mayAsk =
       (source ?? paths[0]) !== undefined || ((isAnonymous || task.hasSlotVolumes) && this.#host.release === 'present')
     const { existing = [], volumes = {} } = mayAsk && !this.#isOld ? await this.#admitted(task, paths, signal) : {}
-    await pauseOrThrow(this.#clock, this.#world.takesMs(20, 300), signal)
+    await pauseOrThrow(this.#clock, this.#sim.takesMs(20, 300), signal)
     this.#refuseInTrouble()
     if (existing.some((path) => !engine.data.has(path))) throw new Error('bind source path does not exist')
     // An earlier start of this peer may have prepared the same task.
@@ -145,8 +145,8 @@ export class PretendedDriver implements RuntimeDriver {
   async #pull(image: string, signal: AbortSignal): Promise<void> {
     const { engine } = this.#host
     if (engine.images.has(image)) return
-    await pauseOrThrow(this.#clock, this.#world.takesMs(100, 1_500), signal)
-    if (!this.#world.reachesRegistry(engine.host)) throw new Error(`image ${image}: the registry cannot be reached`)
+    await pauseOrThrow(this.#clock, this.#sim.takesMs(100, 1_500), signal)
+    if (!this.#sim.reachesRegistry(engine.host)) throw new Error(`image ${image}: the registry cannot be reached`)
     engine.images.add(image)
   }
 
@@ -156,7 +156,7 @@ export class PretendedDriver implements RuntimeDriver {
         const admission = await this.#leader.admit(id, paths, signal)
         if (admission.type === 'go') return admission
       } catch (error) {
-        if (!(error instanceof SkeinError)) this.#world.judge.escaped(error)
+        if (!(error instanceof SkeinError)) this.#sim.judge.escaped(error)
         if (!this.#host.engine.isUp) this.#refuseInTrouble()
       }
       await pauseOrThrow(this.#clock, pauseMs, signal)

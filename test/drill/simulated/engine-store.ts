@@ -7,7 +7,7 @@ import { type Engine, isRunning } from './engine.js'
 import type { Site } from './site.js'
 import { listSlotVolumes } from './slot-volumes.js'
 
-export function engineStoreOf(world: Site, engine: Engine, { cluster, node }: EngineStoreHost): EngineStore {
+export function engineStoreOf(sim: Site, engine: Engine, { cluster, node }: EngineStoreHost): EngineStore {
   const unused = (): never => {
     throw new Error('the shop needs no such call')
   }
@@ -23,7 +23,7 @@ export function engineStoreOf(world: Site, engine: Engine, { cluster, node }: En
     findImage: async ({ image }) =>
       engine.images.has(`${image}@${digestOf(image)}`) ? { id: digestOf(`id of ${image}`), digest: digestOf(image) } : {},
     askRegistry: async ({ image }) =>
-      world.reachesRegistry(engine.host)
+      sim.reachesRegistry(engine.host)
         ? { type: 'found', digest: digestOf(image) }
         : { type: 'unreachable', why: 'connection refused' },
     inspectData: async ({ sources }) => sources.map(inspect),

@@ -51,7 +51,7 @@ export class Engine {
   readonly containers = new Set<Container>()
   readonly images = new Set<string>()
   readonly data = new Map<string, Data>()
-  readonly #world: Site
+  readonly #sim: Site
   readonly #observers = new Set<() => void>()
   /** The node's records of the layers that outlast their tasks. */
   retained: readonly ContainerRecord[] = []
@@ -61,8 +61,8 @@ export class Engine {
   /** How often the engine has ended its containers. */
   halts = 0
 
-  constructor(world: Site, host: HostName) {
-    this.#world = world
+  constructor(sim: Site, host: HostName) {
+    this.#sim = sim
     this.host = host
   }
 
@@ -79,13 +79,13 @@ export class Engine {
     const { source } = facts
     if (source !== undefined && !this.data.has(source)) {
       this.data.set(source, {
-        id: this.#world.serial(),
+        id: this.#sim.serial(),
         cluster,
         isEmpty: true,
-        content: this.#world.serial(),
+        content: this.#sim.serial(),
         ...(labels && { labels }),
       })
-      this.#world.tell(`${this.host}: ${source} is created`)
+      this.#sim.tell(`${this.host}: ${source} is created`)
     }
     const container: Container = { ...facts, state: 'created', endedWithEngine: false, exit: deferred<number>() }
     this.containers.add(container)
@@ -93,12 +93,12 @@ export class Engine {
   }
 
   start(container: Container): void {
-    const { time, judge } = this.#world
+    const { time, judge } = this.#sim
     const data = this.data.get(container.source ?? '')
     if (data !== undefined) judge.mounted(this, container, data)
     this.#write(container)
     this.#enter(container, 'starting', 'starts')
-    const { afterMs, outcome, work } = this.#world.behaviourOf(container.program, this.host)
+    const { afterMs, outcome, work } = this.#sim.behaviourOf(container.program, this.host)
     time.clock.after(afterMs, () => {
       if (container.state !== 'starting' || outcome === 'hangs') return
       if (outcome === 'serves') return this.#enter(container, 'healthy', 'is healthy')
@@ -110,7 +110,7 @@ export class Engine {
     if (container.state === 'stopping' || !isRunning(container)) return
     const code = container.state === 'healthy' ? 0 : 143
     this.#enter(container, 'stopping', undefined)
-    this.#world.time.clock.after(this.#world.takesMs(20, 800), () => this.#exit(container, code))
+    this.#sim.time.clock.after(this.#sim.takesMs(20, 800), () => this.#exit(container, code))
   }
 
   crash(container: Container): void {
@@ -120,7 +120,7 @@ export class Engine {
   /** Returns false if a container holds the volume. */
   removeVolume(name: string): boolean {
     if ([...this.containers].some(({ source }) => source === name)) return false
-    if (this.data.delete(name)) this.#world.tell(`${this.host}: ${name} is removed`)
+    if (this.data.delete(name)) this.#sim.tell(`${this.host}: ${name} is removed`)
     return true
   }
 
@@ -144,7 +144,7 @@ export class Engine {
   freeze(): () => void {
     const set = (isFrozen: boolean): void => {
       this.isFrozen = isFrozen
-      this.#world.judge.look()
+      this.#sim.judge.look()
     }
     set(true)
     return () => set(false)
@@ -157,9 +157,9 @@ export class Engine {
   #write({ source = '' }: Container): void {
     const data = this.data.get(source)
     if (data === undefined) return
-    const content = this.#world.serial()
-    const files = this.#world.files.get(data.content)
-    if (files !== undefined) this.#world.files.set(content, files)
+    const content = this.#sim.serial()
+    const files = this.#sim.files.get(data.content)
+    if (files !== undefined) this.#sim.files.set(content, files)
     Object.assign(data, { isEmpty: false, content, written: content })
   }
 
@@ -172,9 +172,9 @@ export class Engine {
 
   #enter(container: Container, state: Container['state'], words: string | undefined): void {
     container.state = state
-    if (state === 'healthy') this.#world.healed.push(container)
+    if (state === 'healthy') this.#sim.healed.push(container)
     const { name, version } = container.program
-    if (words !== undefined) this.#world.tell(`${this.host}: ${name}.${container.slot} (${version}) ${words}`)
-    this.#world.judge.look()
+    if (words !== undefined) this.#sim.tell(`${this.host}: ${name}.${container.slot} (${version}) ${words}`)
+    this.#sim.judge.look()
   }
 }

@@ -7,12 +7,12 @@ import { interrupt } from './outages.js'
 import { joinAgain, restoreCluster } from './renewals.js'
 
 export async function inflict(operator: Operator, fault: Fault, host: Host): Promise<void> {
-  const { world } = operator
-  if (fault.kind !== 'reinstall') return await interrupt(world, fault, host)
+  const { sim } = operator
+  if (fault.kind !== 'reinstall') return await interrupt(sim, fault, host)
   const repair = host.cutPower()
-  world.judge.data.destroyed(host.engine)
+  sim.judge.data.destroyed(host.engine)
   host.destroyDisk()
-  await operator.sleep(Math.max(operator.rejoinAfterMs, world.time.between(2_000, 10_000)))
+  await operator.sleep(Math.max(operator.rejoinAfterMs, sim.time.between(2_000, 10_000)))
   repair()
   await replaceNode(operator, host)
 }
@@ -22,14 +22,14 @@ const restoring = new WeakSet<Operator>()
 
 /** Removes the old node and joins again. After the loss of two voters only a restore helps. */
 async function replaceNode(operator: Operator, host: Host): Promise<void> {
-  const { world, terminal } = operator
+  const { sim, terminal } = operator
   const { engine } = host
   // A second reinstall of the same host takes the work over.
   const isDue = (): boolean => host.engine === engine && host.directory === undefined
   await operator.until(async () => {
     if (!isDue()) return undefined
-    const lost = world.hosts.filter(({ directory }) => directory === undefined)
-    if (restoring.has(operator) || (lost.length > 1 && world.leader === undefined)) {
+    const lost = sim.hosts.filter(({ directory }) => directory === undefined)
+    if (restoring.has(operator) || (lost.length > 1 && sim.leader === undefined)) {
       if (!restoring.has(operator)) {
         restoring.add(operator)
         await restoreCluster(operator)

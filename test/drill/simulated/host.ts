@@ -15,7 +15,7 @@ export class Host {
   readonly address: string
   readonly writeMs: number
   isHung = false
-  readonly #world: Site
+  readonly #sim: Site
   /** Whether the peer runs with `--keep-tasks`, which decides what a failing peer does. */
   readonly usualStop: Tasks
   engine: Engine
@@ -28,13 +28,13 @@ export class Host {
   #stopped: Promise<void> | undefined
   #killed = (): void => undefined
 
-  constructor(world: Site, name: HostName) {
-    this.#world = world
+  constructor(sim: Site, name: HostName) {
+    this.#sim = sim
     this.name = name
     this.address = `${name}:7946`
-    this.writeMs = world.time.between(1, 8)
-    this.usualStop = world.time.random() < 0.5 ? 'keep-tasks' : 'stop-tasks'
-    this.engine = new Engine(world, name)
+    this.writeMs = sim.time.between(1, 8)
+    this.usualStop = sim.time.random() < 0.5 ? 'keep-tasks' : 'stop-tasks'
+    this.engine = new Engine(sim, name)
   }
 
   get isFull(): boolean {
@@ -45,16 +45,16 @@ export class Host {
   startPeer(): void {
     if (this.peer !== undefined || this.directory === undefined || this.#obstacles.peer > 0) return
     // A start writes the peer's identity file.
-    if (this.isFull) return void this.#world.time.clock.after(restartMs, () => this.startPeer())
-    const peer = new Peer(this.#world, this, this.directory)
+    if (this.isFull) return void this.#sim.time.clock.after(restartMs, () => this.startPeer())
+    const peer = new Peer(this.#sim, this, this.directory)
     this.peer = peer
-    this.#world.tell(`${this.name}: the peer starts`)
+    this.#sim.tell(`${this.name}: the peer starts`)
     peer.start()
     void peer.failed.promise.then(async (error) => {
       if (this.peer !== peer) return
-      this.#world.tell(`${this.name}: the peer fails: ${messageOf(error)}`)
-      if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#world.judge.escaped(error)
-      this.#world.time.clock.after(restartMs, await this.stopPeer('keep-tasks'))
+      this.#sim.tell(`${this.name}: the peer fails: ${messageOf(error)}`)
+      if (!isSkeinError(error, 'ERR_SKEIN_STORAGE')) this.#sim.judge.escaped(error)
+      this.#sim.time.clock.after(restartMs, await this.stopPeer('keep-tasks'))
     })
   }
 
@@ -65,11 +65,11 @@ export class Host {
     if (peer === undefined) return allow
     this.#stopped ??= new Promise<void>((resolve) => {
       this.#killed = resolve
-      peer.stop(tasks).then(resolve, (error: unknown) => this.#world.judge.escaped(error))
+      peer.stop(tasks).then(resolve, (error: unknown) => this.#sim.judge.escaped(error))
     }).then(() => {
       if (this.peer === peer) this.peer = undefined
       this.#stopped = undefined
-      this.#world.tell(`${this.name}: the peer has stopped`)
+      this.#sim.tell(`${this.name}: the peer has stopped`)
     })
     await this.#stopped
     return allow
@@ -96,18 +96,18 @@ export class Host {
   }
 
   cutPower(): () => void {
-    const repairs = [this.#world.cutCable(this.name), this.stopEngine()]
+    const repairs = [this.#sim.cutCable(this.name), this.stopEngine()]
     const allowPeer = this.killPeer()
     return () => {
       for (const repair of repairs) repair()
-      this.#world.time.clock.after(this.#world.time.between(300, 1_500), allowPeer)
+      this.#sim.time.clock.after(this.#sim.time.between(300, 1_500), allowPeer)
     }
   }
 
   /** Only while the power is cut. */
   destroyDisk(): void {
     this.directory = undefined
-    this.engine = new Engine(this.#world, this.name)
+    this.engine = new Engine(this.#sim, this.name)
     this.engine.halt()
   }
 

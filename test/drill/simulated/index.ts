@@ -13,7 +13,7 @@ import { Operator } from './operator.js'
 import { firstFiles, loadShop } from './shop.js'
 import { withCollectableSignals } from './signals.js'
 import { simplerYears } from './simpler-years.js'
-import { World } from './world.js'
+import { DrillSimulation } from './simulation.js'
 
 export interface Played {
   readonly steps: readonly Step[]
@@ -28,7 +28,7 @@ const inTurn = limited(1)
 
 /** The same seed and steps give the same story. Without `steps`, the seed draws them. */
 export function simulate({ seed, steps = yearOf(seed) }: { seed: number; steps?: readonly Step[] }): Promise<Played> {
-  return inTurn(() => withCollectableSignals(() => playInWorld(new World(seed), steps, seed % 5 === 0)))
+  return inTurn(() => withCollectableSignals(() => playInSimulation(new DrillSimulation(seed), steps, seed % 5 === 0)))
 }
 
 /** The shortest list, with the simplest actions, that breaks the same promise with this seed. */
@@ -46,26 +46,26 @@ export function yearOf(seed: number): readonly Step[] {
   return Array.from({ length: seed % 10 === 0 ? 8 : 2 + (seed % 3) }, () => year.next().value)
 }
 
-async function playInWorld(world: World, steps: readonly Step[], hasJobs: boolean): Promise<Played> {
-  const { time, judge } = world
+async function playInSimulation(sim: DrillSimulation, steps: readonly Step[], hasJobs: boolean): Promise<Played> {
+  const { time, judge } = sim
   await loadShop()
   const [keys, ...spareKeys] = await clusterKeys(steps.length + 1)
   const escaped = (error: unknown): void => judge.escaped(error)
   process.on('unhandledRejection', escaped)
   try {
-    if (keys !== undefined) found(world, keys)
-    const operator = new Operator(world, spareKeys)
+    if (keys !== undefined) found(sim, keys)
+    const operator = new Operator(sim, spareKeys)
     const played = Promise.race([
       playYear(operator, steps, hasJobs),
       operator.attend(),
-      watchCandour(world, operator.terminal.cluster),
+      watchCandour(sim, operator.terminal.cluster),
     ])
     const ended = Promise.race([judge.broken.promise, played.then(() => undefined)])
     const broken = await time.run(ended).catch((error: unknown) => {
       escaped(error)
       return judge.broken.promise
     })
-    return { steps, story: world.story, broken, uses: judge.journal.uses }
+    return { steps, story: sim.story, broken, uses: judge.journal.uses }
   } finally {
     process.off('unhandledRejection', escaped)
   }
@@ -73,17 +73,17 @@ async function playInWorld(world: World, steps: readonly Step[], hasJobs: boolea
 
 /** @param hasJobs A worker's renewals make a year slower, so only some years have one. */
 async function playYear(operator: Operator, steps: readonly Step[], hasJobs: boolean): Promise<void> {
-  const { world } = operator
-  for (const host of world.hosts) {
+  const { sim } = operator
+  for (const host of sim.hosts) {
     if (steps[0]?.action.kind === 'upgrade') host.release = 'previous'
     host.startPeer()
   }
-  await operator.until(() => clusterUnrest(world))
+  await operator.until(() => clusterUnrest(sim))
   await operator.deploy(firstFiles)
   await backUp(operator)
-  world.time.clock.every(1_000, () => world.judge.look())
+  sim.time.clock.every(1_000, () => sim.judge.look())
   const mailroom = hasJobs ? new Mailroom(operator) : undefined
   for (const step of steps) await (mailroom?.during(() => operator.play(step)) ?? operator.play(step))
   await mailroom?.stop()
-  await judgeEnd(world, operator)
+  await judgeEnd(sim, operator)
 }

@@ -5,26 +5,26 @@ import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 import type { Alert } from '../judge/findings.js'
 import { alertOf, explains } from '../judge/problems.js'
 import { type Server, servers } from './programs.js'
-import type { World } from './world.js'
+import type { DrillSimulation } from './simulation.js'
 
 const patienceMs = 10_000
 /** After a repair the cause is gone, and skein gets this long to start a container. */
 const reactionMs = 5_000
 
 /** Never resolves. */
-export async function watchCandour(world: World, cluster: Cluster): Promise<never> {
-  const { time, judge } = world
+export async function watchCandour(sim: DrillSimulation, cluster: Cluster): Promise<never> {
+  const { time, judge } = sim
   const { journal, service } = judge
   const isAway = (role: Server): boolean => time.nowMs - (service.gaps.get(role) ?? time.nowMs) > patienceMs - reactionMs
   const isExplained = (role: Server, alerts: readonly Alert[]): boolean => {
     if (alerts.some((each) => explains(each, { needs: [role] }, journal.disturbances))) return true
-    const isStarting = world.containers().some(({ program, state }) => program.role === role && state === 'starting')
+    const isStarting = sim.containers().some(({ program, state }) => program.role === role && state === 'starting')
     return journal.excuse('unexplained outage', { isStarting }, `unexplained ${role} ${service.gaps.get(role)}`) !== undefined
   }
   const unexplainedSince = new Map<Server, number>()
   for (; ; await pause(time.clock, unexplainedSince.size > 0 ? 500 : reactionMs)) {
     for (const role of servers) {
-      const alerts = isAway(role) ? await readAlerts(world, cluster) : undefined
+      const alerts = isAway(role) ? await readAlerts(sim, cluster) : undefined
       const sinceMs = unexplainedSince.get(role) ?? time.nowMs
       if (alerts === undefined || !isAway(role) || isExplained(role, alerts)) unexplainedSince.delete(role)
       else if (time.nowMs - sinceMs < reactionMs) unexplainedSince.set(role, sinceMs)
@@ -34,7 +34,7 @@ export async function watchCandour(world: World, cluster: Cluster): Promise<neve
   }
 }
 
-export async function readAlerts({ hosts }: World, cluster: Cluster): Promise<readonly Alert[]> {
+export async function readAlerts({ hosts }: DrillSimulation, cluster: Cluster): Promise<readonly Alert[]> {
   const { items } = await cluster.problems()
   const names = new Map<string, string>()
   for (const view of hosts.flatMap(({ peer }) => (peer?.isOpen ? peer.manager.store.view() : []))) {

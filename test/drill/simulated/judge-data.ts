@@ -2,7 +2,7 @@
 import type { HostName } from '../steps.js'
 import { type Container, type Data, type Engine, isRunning } from './engine.js'
 import type { Program } from './programs.js'
-import type { World } from './world.js'
+import type { DrillSimulation } from './simulation.js'
 
 interface Home {
   readonly host: HostName
@@ -11,11 +11,11 @@ interface Home {
 }
 
 export class DataJudge {
-  readonly #world: World
+  readonly #sim: DrillSimulation
   readonly #homes = new Map<Program['role'], Home>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: DrillSimulation) {
+    this.#sim = sim
   }
 
   homeOf(role: Program['role']): Home | undefined {
@@ -24,13 +24,13 @@ export class DataJudge {
 
   /** Called just before the container starts. */
   mounted({ host }: Engine, { program: { role } }: Container, data: Data): void {
-    const { judge } = this.#world
+    const { judge } = this.#sim
     judge.journal.place(role, host)
     const home = this.#homes.get(role) ?? { host, data, isDestroyed: false }
     this.#homes.set(role, home.data === data ? home : { host, data, isDestroyed: false })
     if (home.data.content !== data.content)
       judge.breaks('data', `${role} starts on ${host} without its data, which was on ${home.host}`)
-    if (this.#world.containers().some((other) => other.program.role === role && isRunning(other)))
+    if (this.#sim.containers().some((other) => other.program.role === role && isRunning(other)))
       judge.breaks('data', `${role} starts on ${host} while another container of it runs`)
   }
 
@@ -40,7 +40,7 @@ export class DataJudge {
 
   /** The operator accepts a fresh start. */
   givenUp(role: Program['role']): void {
-    const [{ judge }, home] = [this.#world, this.#homes.get(role)]
+    const [{ judge }, home] = [this.#sim, this.#homes.get(role)]
     if (home !== undefined && !judge.journal.excuse('lost data', { hosts: [home.host], startMs: judge.journal.calmAtMs }))
       judge.breaks('data', `${role} has lost its data on ${home.host}`)
     this.#homes.delete(role)

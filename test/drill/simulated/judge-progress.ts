@@ -5,19 +5,19 @@ import { jsonFailure } from '../../../lib/frontends/cli/failure.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import type { Task } from '../../../lib/protocol/contract/tasks.js'
 import { failureCode, findOverdue, judgeExit, migrationReason, type Typed } from '../judge/commands.js'
+import type { DrillSimulation } from './simulation.js'
 import { type Outcome, Terminal } from './terminal.js'
-import type { World } from './world.js'
 
 export class JudgedTerminal extends Terminal {
-  readonly #world: World
+  readonly #sim: DrillSimulation
   readonly #open = new Set<Typed>()
 
-  constructor(world: World) {
-    super(world)
-    this.#world = world
-    world.time.clock.every(10_000, () => {
-      const overdue = findOverdue(this.#open, world.judge.journal)
-      if (overdue !== undefined) world.judge.breaks('progress', overdue)
+  constructor(sim: DrillSimulation) {
+    super(sim)
+    this.#sim = sim
+    sim.time.clock.every(10_000, () => {
+      const overdue = findOverdue(this.#open, sim.judge.journal)
+      if (overdue !== undefined) sim.judge.breaks('progress', overdue)
     })
   }
 
@@ -46,7 +46,7 @@ export class JudgedTerminal extends Terminal {
   }
 
   async #judge(line: string, command: () => Promise<Outcome>, given?: Typed['given']): Promise<Outcome> {
-    const { judge, time } = this.#world
+    const { judge, time } = this.#sim
     const typed = { line, given, startMs: time.nowMs }
     this.#open.add(typed)
     const outcome = await command().finally(() => this.#open.delete(typed))

@@ -5,8 +5,8 @@ import { runs } from './judge-truth.js'
 import type { Operator } from './operator.js'
 import { servers } from './programs.js'
 import type { Files } from './shop.js'
+import type { DrillSimulation } from './simulation.js'
 import type { Site } from './site.js'
-import type { World } from './world.js'
 
 const quietMs = 5_000
 
@@ -23,9 +23,9 @@ export function clusterUnrest({ hosts, leader }: Site): string | undefined {
 }
 
 /** How the engines differ from `wanted`. Without it, after a failed command, every server only has to be back. */
-export function shopUnrest(world: World, wanted: Files | undefined): string | undefined {
+export function shopUnrest(sim: DrillSimulation, wanted: Files | undefined): string | undefined {
   for (const role of servers) {
-    const all = world.containers().filter((each) => each.program.role === role && isRunning(each))
+    const all = sim.containers().filter((each) => each.program.role === role && isRunning(each))
     const fit = all.filter((each) => each.state === 'healthy' && (wanted === undefined || runs(each, wanted[role])))
     const isRight = wanted === undefined ? fit.length > 0 : fit.length === all.length && fit.length === wanted[role].replicas
     if (!isRight)
@@ -34,8 +34,8 @@ export function shopUnrest(world: World, wanted: Files | undefined): string | un
   return undefined
 }
 
-export async function judgeEnd(world: World, operator: Operator): Promise<void> {
-  const { judge, hosts, time } = world
+export async function judgeEnd(sim: DrillSimulation, operator: Operator): Promise<void> {
+  const { judge, hosts, time } = sim
   const stores = () => hosts.flatMap(({ peer }) => peer?.manager.store ?? [])
   const reports = (): number => judge.completed.filter(({ role }) => role === 'report').length
   const reportsBefore = reports()
@@ -58,9 +58,9 @@ export async function judgeEnd(world: World, operator: Operator): Promise<void> 
   await operator.awaitEmptyList('at the end')
   judge.service.close()
   if (!(await operator.terminal.run('stack rm shop')).isDone) judge.breaks('rest', 'the stack could not be removed')
-  if (world.containers().some(isRunning)) judge.breaks('truth', 'the stack was removed, but a container still runs')
+  if (sim.containers().some(isRunning)) judge.breaks('truth', 'the stack was removed, but a container still runs')
   await operator.until(() => {
-    if (world.containers().length > 0) return 'a container is left'
+    if (sim.containers().length > 0) return 'a container is left'
     return stores().some((store) => [...store.view().tasks(), ...store.view().services()].length > 0)
       ? 'a row is left'
       : undefined

@@ -2,18 +2,18 @@
 import type { HostName } from '../steps.js'
 import type { Container } from './engine.js'
 import { type Server, servers } from './programs.js'
-import type { World } from './world.js'
+import type { DrillSimulation } from './simulation.js'
 
 export class ServiceJudge {
-  readonly #world: World
+  readonly #sim: DrillSimulation
   /** Since when each server has had no healthy container. */
   readonly gaps = new Map<Server, number>()
   /** Also for containers that are gone. */
   readonly hostOf = new WeakMap<Container, HostName>()
   #isOpen = false
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: DrillSimulation) {
+    this.#sim = sim
   }
 
   open(): void {
@@ -28,7 +28,7 @@ export class ServiceJudge {
 
   look(): void {
     if (!this.#isOpen) return
-    const { time, judge, hosts } = this.#world
+    const { time, judge, hosts } = this.#sim
     for (const { name, engine } of hosts) for (const container of engine.containers) this.hostOf.set(container, name)
     judge.journal.see(
       hosts.flatMap(({ name: host, engine }) =>
@@ -36,7 +36,7 @@ export class ServiceJudge {
       ),
     )
     for (const role of servers) {
-      const isServed = this.#world.reaches('desk', role)
+      const isServed = this.#sim.reaches('desk', role)
       if (!isServed && !this.gaps.has(role)) this.gaps.set(role, time.nowMs)
       const gapStartMs = this.gaps.get(role)
       if (isServed) this.gaps.delete(role)

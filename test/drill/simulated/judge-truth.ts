@@ -1,8 +1,8 @@
 /** Truth: a command succeeds only if the engines run what it asked for. */
 import type { Container } from './engine.js'
 import type { Wanted } from './shop.js'
+import type { DrillSimulation } from './simulation.js'
 import type { Outcome } from './terminal.js'
-import type { World } from './world.js'
 
 export function runs({ program }: Container, { name, version, secret, label }: Wanted): boolean {
   const settings = program.settings.split(' ')
@@ -14,17 +14,21 @@ export function isBad({ version }: Wanted): boolean {
 }
 
 /** Runs a command that asks for `wanted`, and resolves with whether it succeeded. */
-export async function judgeCommand(world: World, command: () => Promise<Outcome>, wanted: readonly Wanted[]): Promise<boolean> {
-  const { judge, time } = world
-  const healthy = () => world.containers().filter(({ state }) => state === 'healthy')
-  const [before, from, startMs] = [healthy(), world.healed.length, time.nowMs]
+export async function judgeCommand(
+  sim: DrillSimulation,
+  command: () => Promise<Outcome>,
+  wanted: readonly Wanted[],
+): Promise<boolean> {
+  const { judge, time } = sim
+  const healthy = () => sim.containers().filter(({ state }) => state === 'healthy')
+  const [before, from, startMs] = [healthy(), sim.healed.length, time.nowMs]
   const { isDone } = await command()
   const isExcused = (container: Container): boolean =>
     judge.journal.excuse('wrong containers', { hosts: [judge.service.hostOf.get(container) ?? ''], startMs }) !== undefined
   for (const each of isDone ? wanted : []) {
     if (each.version.endsWith('faulty')) judge.breaks('truth', `the canary ${each.version} was promoted`)
     const { length } = healthy().filter((container) => runs(container, each))
-    const lost = [...before, ...world.healed.slice(from)].filter(
+    const lost = [...before, ...sim.healed.slice(from)].filter(
       (container) => runs(container, each) && container.state !== 'healthy',
     )
     if (length < each.replicas && length + lost.filter(isExcused).length < each.replicas)

@@ -6,7 +6,7 @@ import type { Container, Data, Engine } from './engine.js'
 import { DataJudge } from './judge-data.js'
 import { ServiceJudge } from './judge-service.js'
 import type { Program } from './programs.js'
-import type { World } from './world.js'
+import type { DrillSimulation } from './simulation.js'
 
 export interface Broken {
   readonly promise: PromiseName
@@ -14,22 +14,22 @@ export interface Broken {
 }
 
 export class Judge {
-  readonly journal = new Journal(() => this.#world.time.nowMs)
+  readonly journal = new Journal(() => this.#sim.time.nowMs)
   readonly data: DataJudge
   readonly service: ServiceJudge
   /** The programs of jobs that did their work. */
   readonly completed: Program[] = []
   readonly broken = deferred<Broken>()
-  readonly #world: World
+  readonly #sim: DrillSimulation
 
-  constructor(world: World) {
-    this.#world = world
-    this.data = new DataJudge(world)
-    this.service = new ServiceJudge(world)
+  constructor(sim: DrillSimulation) {
+    this.#sim = sim
+    this.data = new DataJudge(sim)
+    this.service = new ServiceJudge(sim)
   }
 
   breaks(promise: Broken['promise'], text: string): void {
-    this.#world.tell(`BROKEN ${promise}: ${text}`)
+    this.#sim.tell(`BROKEN ${promise}: ${text}`)
     this.broken.resolve({ promise, text })
   }
 

@@ -6,7 +6,7 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { noAnswer } from '../../../lib/overlay/transport/lateness.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 
-export interface LinkWorld<Far> {
+export interface SimLinkDeps<Far> {
   /** The process at the other end, and its node. */
   readonly far: Far
   readonly node: string
@@ -23,22 +23,22 @@ export interface CallOptions {
 }
 
 export class Link<Far> {
-  readonly #world: LinkWorld<Far>
+  readonly #deps: SimLinkDeps<Far>
   readonly #closing = new AbortController()
   readonly #asked = new Set<Pick<Deferred<never>, 'reject'>>()
   readonly #streams = new Set<AbortController>()
   #other: Link<Far> = this
   isUp = true
 
-  static pair<Far>(near: LinkWorld<Far>, far: LinkWorld<Far>): readonly [Link<Far>, Link<Far>] {
+  static pair<Far>(near: SimLinkDeps<Far>, far: SimLinkDeps<Far>): readonly [Link<Far>, Link<Far>] {
     const [one, other] = [new Link(near), new Link(far)]
     one.#other = other
     other.#other = one
     return [one, other]
   }
 
-  private constructor(world: LinkWorld<Far>) {
-    this.#world = world
+  private constructor(deps: SimLinkDeps<Far>) {
+    this.#deps = deps
   }
 
   get closed(): AbortSignal {
@@ -46,7 +46,7 @@ export class Link<Far> {
   }
 
   send(arrive: (far: Far) => void): void {
-    if (this.isUp) this.#world.carry(() => this.#other.isUp && arrive(this.#world.far))
+    if (this.isUp) this.#deps.carry(() => this.#other.isUp && arrive(this.#deps.far))
   }
 
   /** Runs `serve` at the other end. */
@@ -55,7 +55,7 @@ export class Link<Far> {
     const answer = deferred<T>()
     const aborted = (): void => answer.reject(new SkeinError('ERR_SKEIN_ABORTED', 'the call was aborted', { what: 'call' }))
     const unlisten = signal && whenAborted(signal, aborted)
-    const cancel = deadlineMs && this.#world.clock.after(deadlineMs, () => answer.reject(noAnswer('call', deadlineMs)))
+    const cancel = deadlineMs && this.#deps.clock.after(deadlineMs, () => answer.reject(noAnswer('call', deadlineMs)))
     this.#asked.add(answer)
     this.send(async (far) => {
       try {
@@ -121,12 +121,12 @@ export class Link<Far> {
   end(evidence: Evidence): void {
     if (!this.isUp) return
     this.isUp = false
-    this.#world.ended(evidence)
+    this.#deps.ended(evidence)
     for (const each of this.#asked) each.reject(this.#lost())
     for (const each of [...this.#streams, this.#closing]) each.abort()
   }
 
   #lost(): SkeinError {
-    return new SkeinError('ERR_SKEIN_LINK_LOST', 'the link was lost', { node: this.#world.node })
+    return new SkeinError('ERR_SKEIN_LINK_LOST', 'the link was lost', { node: this.#deps.node })
   }
 }

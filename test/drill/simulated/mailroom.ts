@@ -22,7 +22,7 @@ export class Mailroom {
   #places = 0
 
   constructor(operator: Operator) {
-    const [{ caller, cluster }, { clock, random }] = [operator.terminal, operator.world.time]
+    const [{ caller, cluster }, { clock, random }] = [operator.terminal, operator.sim.time]
     this.#operator = operator
     this.#app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node: 'mailroom' }) })
     this.#queue = createQueue({ duties: this.#app.api.duties, queues: cluster.queues }, 'mail')
@@ -30,10 +30,10 @@ export class Mailroom {
 
   /** Adds jobs, plays the step while they run, and judges them. */
   async during(play: () => Promise<void>): Promise<void> {
-    const [operator, { world }] = [this.#operator, this.#operator]
-    if (world.hosts.some(({ release }) => release === 'previous')) return await play()
+    const [operator, { sim }] = [this.#operator, this.#operator]
+    if (sim.hosts.some(({ release }) => release === 'previous')) return await play()
     this.#startWork()
-    const startMs = world.time.nowMs
+    const startMs = sim.time.nowMs
     const jobs = Array.from({ length: jobsPerStep }, (_, at) => {
       const place = ++this.#places
       return { id: `mail${place}`, data: place, group: groups[at % groups.length], attemptsMax: 10 }
@@ -42,15 +42,15 @@ export class Mailroom {
     const [dropped, edited] = groups.map((group) => ({ id: `draft${this.#places}${group}`, data: draft, group, attemptsMax: 10 }))
     const untilDone = (call: () => Promise<unknown>) => operator.until(() => call().then(() => undefined, String))
     await untilDone(() => this.#queue.addMany([dropped!, edited!, ...jobs]))
-    await pause(world.time.clock, 200)
+    await pause(sim.time.clock, 200)
     await untilDone(() => this.#queue.cancel(dropped!.id))
     await untilDone(() => this.#queue.add(this.#places, { id: edited!.id, group: edited!.group, attemptsMax: 10, replace: true }))
     await this.#promote(untilDone)
     await play()
     await operator.until(() => this.#unrest().catch(String))
     for (const { id } of [...jobs, edited!])
-      if ((await this.#queue.get(id))?.state !== 'completed' && !world.judge.journal.excuse('lost job', { startMs }))
-        world.judge.breaks('data', `the acknowledged job ${id} is lost`)
+      if ((await this.#queue.get(id))?.state !== 'completed' && !sim.judge.journal.excuse('lost job', { startMs }))
+        sim.judge.breaks('data', `the acknowledged job ${id} is lost`)
   }
 
   stop(): Promise<void> {
@@ -59,43 +59,42 @@ export class Mailroom {
 
   /** The delay is short, because a restore may bring it back. */
   async #promote(untilDone: (call: () => Promise<unknown>) => Promise<unknown>): Promise<void> {
-    const { world, terminal } = this.#operator
+    const { sim, terminal } = this.#operator
     const id = `reminder${this.#places}`
     await untilDone(async () => {
       if (((await terminal.cluster.clusterStatus()).level ?? 1) < handBackLevel) return
       await this.#queue.add(this.#places, { id, delayMs: 20_000, attemptsMax: 10 })
       await this.#queue.promote(id)
       const job = await this.#queue.get(id)
-      if (job?.state === 'delayed' && job.attempts === 0) world.judge.breaks('data', `the promoted job ${id} is still delayed`)
+      if (job?.state === 'delayed' && job.attempts === 0) sim.judge.breaks('data', `the promoted job ${id} is still delayed`)
     })
   }
 
   async #unrest(): Promise<string | undefined> {
-    const { world, terminal } = this.#operator
+    const { sim, terminal } = this.#operator
     const { counts } = await this.#queue.status()
     if (counts.waiting + counts.delayed + counts.blocked + counts.active > 0) return `jobs are left: ${JSON.stringify(counts)}`
     const sent = Number((await terminal.cluster.kv.getText('mail/sent')) ?? 0)
-    if (sent !== counts.completed)
-      world.judge.breaks('data', `${counts.completed} jobs are completed, and the counter is ${sent}`)
+    if (sent !== counts.completed) sim.judge.breaks('data', `${counts.completed} jobs are completed, and the counter is ${sent}`)
     return undefined
   }
 
   #startWork(): void {
     if (this.#isWorking) return
     this.#isWorking = true
-    const { world, spareKeys } = this.#operator
+    const { sim, spareKeys } = this.#operator
     const restoresLeft = spareKeys.length
     this.#queue.work(
       async ({ id, data: place, group, signal, commit }) => {
-        if (place === draft) return await pause(world.time.clock, 3_600_000, signal)
+        if (place === draft) return await pause(sim.time.clock, 3_600_000, signal)
         const [last, own] = [this.#running.get(group), { place, signal, isOver: false }]
         // After a restore, the jobs of the backup run again.
         if (last !== undefined && spareKeys.length === restoresLeft) {
-          if (!last.isOver && !last.signal.aborted) world.judge.breaks('data', `the job ${id} began beside another of its group`)
-          if (place < last.place) world.judge.breaks('data', `the job ${id} began after a later job of its group`)
+          if (!last.isOver && !last.signal.aborted) sim.judge.breaks('data', `the job ${id} began beside another of its group`)
+          if (place < last.place) sim.judge.breaks('data', `the job ${id} began after a later job of its group`)
         }
         this.#running.set(group, own)
-        await pause(world.time.clock, jobMs, signal)
+        await pause(sim.time.clock, jobMs, signal)
         own.isOver = true
         commit([], [{ key: 'mail/sent', increment: 1 }])
       },

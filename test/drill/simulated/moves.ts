@@ -7,13 +7,13 @@ const names = { db: 'shop_db-data', cache: '/srv/shop/data' }
 
 /** A move that fails is repeated after the step's faults. It must succeed then, which clears its alert. */
 export async function moveData(operator: Operator, role: 'db' | 'cache'): Promise<void> {
-  const { terminal, world } = operator
-  const { data, journal } = world.judge
-  const [to, startMs] = [hostAfter(data.homeOf(role)?.host), world.time.nowMs]
+  const { terminal, sim } = operator
+  const { data, journal } = sim.judge
+  const [to, startMs] = [hostAfter(data.homeOf(role)?.host), sim.time.nowMs]
   journal.place(role, to)
   const { isDone } = await operator.disturbing([role], () => terminal.run(`volume move ${names[role]} --to ${to}`))
   if (isDone && data.homeOf(role)?.host !== to && !journal.excuse('wrong containers', { hosts: [to], startMs }))
-    world.judge.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
+    sim.judge.breaks('truth', `the move succeeded, but ${role} has not started on ${to}`)
   operator.followUp = async () => {
     await tidyUp(operator)
     if (isDone) return
@@ -24,8 +24,8 @@ export async function moveData(operator: Operator, role: 'db' | 'cache'): Promis
 
 /** A destroyed disk may hold the copy or the database, so only the copy is taken in such a step. */
 export async function restoreCopy(operator: Operator): Promise<void> {
-  const { world, terminal } = operator
-  const home = world.judge.data.homeOf('db')?.host
+  const { sim, terminal } = operator
+  const home = sim.judge.data.homeOf('db')?.host
   const copy = () => terminal.run(`volume copy ${names.db}`)
   const { isDone } = await copy()
   operator.followUp = async () => {
@@ -38,13 +38,13 @@ export async function restoreCopy(operator: Operator): Promise<void> {
 
 /** Waits for the transfers, and deletes the spare copies. */
 async function tidyUp(operator: Operator): Promise<void> {
-  const { world, terminal } = operator
+  const { sim, terminal } = operator
   const isOpen = ({ phase }: VolumeTransfer): boolean => !['done', 'failed', 'cancelled'].includes(phase)
   await operator.until(async () => {
     const open = (await terminal.cluster.volumes.transfers()).items.find(isOpen)
     if (open !== undefined) return `a ${open.kind} is ${open.phase}: ${open.reason}`
     for (const { id } of (await terminal.cluster.volumes.copies()).items) await terminal.run(`volume discard ${id}`)
-    const kept = world.hosts.flatMap(({ name, engine }) => [...engine.data.keys()].map((source) => `${source} on ${name}`))
+    const kept = sim.hosts.flatMap(({ name, engine }) => [...engine.data.keys()].map((source) => `${source} on ${name}`))
     return kept.length > Object.keys(names).length ? `the hosts have ${kept.join(', ')}` : undefined
   })
 }

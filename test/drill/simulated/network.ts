@@ -3,7 +3,7 @@ import type { Clock } from '../../../lib/base/clock.js'
 import type { DialFinding } from '../../../lib/control/dispatcher/confirmations.js'
 import type { Evidence } from '../../../lib/overlay/transport/transport.js'
 import type { NodeLoad } from '../../../lib/protocol/contract/nodes.js'
-import { Link, type LinkWorld } from './link.js'
+import { Link, type SimLinkDeps } from './link.js'
 import type { Time } from './time.js'
 
 /** A process on the network. */
@@ -113,7 +113,7 @@ export class Network<Far> {
     other.linkChanged(one, undefined)
   }
 
-  #end(near: Socket<Far>, far: Socket<Far>, timeOut: () => void): LinkWorld<Far> {
+  #end(near: Socket<Far>, far: Socket<Far>, timeOut: () => void): SimLinkDeps<Far> {
     const { clock } = this.#time
     const queue: (() => void)[] = []
     let cancelTimeOut: (() => void) | undefined

@@ -25,8 +25,8 @@ import { clusterUnrest, shopUnrest } from './judge-rest.js'
 import { isBad, judgeCommand } from './judge-truth.js'
 import { renew } from './renewals.js'
 import { type Files, firstFiles, stackOf } from './shop.js'
+import type { DrillSimulation } from './simulation.js'
 import type { Outcome } from './terminal.js'
-import type { World } from './world.js'
 
 /** The longest wait for anything to converge. */
 const patienceMs = 150_000
@@ -34,7 +34,7 @@ const lookEveryMs = 500
 const attendEveryMs = 3_000
 
 export class Operator {
-  readonly world: World
+  readonly sim: DrillSimulation
   readonly terminal: JudgedTerminal
   /** The keys for the clusters that restores will found. */
   readonly spareKeys: PlannedFounder[]
@@ -53,22 +53,22 @@ export class Operator {
   #isOverlapped = false
   #receiver: HostName = 'h1'
 
-  constructor(world: World, spareKeys: PlannedFounder[]) {
-    this.world = world
+  constructor(sim: DrillSimulation, spareKeys: PlannedFounder[]) {
+    this.sim = sim
     this.spareKeys = spareKeys
-    this.terminal = new JudgedTerminal(world)
+    this.terminal = new JudgedTerminal(sim)
   }
 
   async play(step: Step): Promise<void> {
     const { action, meanwhile } = step
-    this.world.tell(`STEP ${formatStep(step)}`)
-    this.world.judge.service.open()
-    this.world.judge.journal.action = action.kind
+    this.sim.tell(`STEP ${formatStep(step)}`)
+    this.sim.judge.service.open()
+    this.sim.judge.journal.action = action.kind
     this.#isOverlapped = meanwhile !== undefined
     if (action.kind !== 'rollback' && !isFault(action)) this.hasEarlierVersion = false
     this.rejoinAfterMs = secondsBeforeRejoin(step) * 1_000
     this.losesDisk = meanwhile?.action.kind === 'reinstall'
-    this.#receiver = hostAfter(this.world.judge.data.homeOf(action.kind === 'move' ? action.service : 'db')?.host)
+    this.#receiver = hostAfter(this.sim.judge.data.homeOf(action.kind === 'move' ? action.service : 'db')?.host)
     const later = meanwhile && this.sleep(meanwhile.afterSeconds * 1_000).then(() => this.#act(meanwhile.action))
     await Promise.all([this.#act(action), later])
     await this.settle()
@@ -80,7 +80,7 @@ export class Operator {
       await backUp(this)
     }
     if (this.wanted !== undefined) return
-    const repaired = action.kind === 'update-db' ? this.world.judge.journal.disturb('db') : undefined
+    const repaired = action.kind === 'update-db' ? this.sim.judge.journal.disturb('db') : undefined
     await this.deploy(this.files)
     repaired?.()
     await this.settle()
@@ -90,7 +90,7 @@ export class Operator {
     const bad = Object.values(files).find(isBad)
     const given = bad && (Object.values(this.files).some(({ name }) => name === bad.name) ? 'bad version' : 'bad first version')
     const command = () => this.terminal.deploy(stackOf(files), { prune: true }, given)
-    const isDone = await judgeCommand(this.world, command, Object.values(files))
+    const isDone = await judgeCommand(this.sim, command, Object.values(files))
     this.hasEarlierVersion = isDone && files.app.name === this.files.app.name && files.app !== this.files.app
     if (bad === undefined) this.files = files
     this.wanted = isDone ? files : undefined
@@ -98,8 +98,8 @@ export class Operator {
 
   /** Afterwards the faults so far excuse no failure. */
   async settle(): Promise<void> {
-    await this.until(() => clusterUnrest(this.world) ?? shopUnrest(this.world, this.wanted))
-    this.world.judge.journal.declareCalm()
+    await this.until(() => clusterUnrest(this.sim) ?? shopUnrest(this.sim, this.wanted))
+    this.sim.judge.journal.declareCalm()
     if (this.wanted !== undefined) await this.awaitEmptyList('after a step')
   }
 
@@ -107,9 +107,9 @@ export class Operator {
   async awaitEmptyList(when: Moment): Promise<void> {
     for (let listed = 0; ; await this.sleep(30_000)) {
       await this.until(async () => {
-        const alerts = await readAlerts(this.world, this.terminal.cluster)
+        const alerts = await readAlerts(this.sim, this.terminal.cluster)
         listed = alerts.length
-        return findFalseAlarm(alerts, when, this.world.judge.journal)
+        return findFalseAlarm(alerts, when, this.sim.judge.journal)
       })
       if (listed === 0 || when === 'after a step') return
     }
@@ -117,7 +117,7 @@ export class Operator {
 
   /** Runs `work` as a disturbance, from its beginning to its repair. */
   async disturbing<T>(what: Parameters<Journal['disturb']>, work: () => Promise<T>): Promise<T> {
-    const repaired = this.world.judge.journal.disturb(...what)
+    const repaired = this.sim.judge.journal.disturb(...what)
     return await work().finally(repaired)
   }
 
@@ -133,13 +133,13 @@ export class Operator {
   async attend(): Promise<never> {
     for (; ; await this.sleep(attendEveryMs)) {
       for (const role of ['db', 'cache'] as const)
-        if (this.world.judge.service.gaps.has(role) && clusterUnrest(this.world) === undefined) await this.#followAdvice(role)
+        if (this.sim.judge.service.gaps.has(role) && clusterUnrest(this.sim) === undefined) await this.#followAdvice(role)
     }
   }
 
   /** Waits until `unrest` finds nothing. */
   async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
-    const { time, judge } = this.world
+    const { time, judge } = this.sim
     for (const endMs = time.nowMs + patienceMs; ; await this.sleep(lookEveryMs)) {
       const words = await unrest()
       if (words === undefined) return
@@ -148,38 +148,38 @@ export class Operator {
   }
 
   sleep(ms: number): Promise<void> {
-    return pause(this.world.time.clock, ms)
+    return pause(this.sim.time.clock, ms)
   }
 
   hostOf(target: Target): Host {
-    const { world } = this
-    if (target === 'leader') return world.leader ?? world.host('h1')
-    if (target === 'receiver') return world.host(this.#receiver)
-    return world.host(target === 'db' || target === 'cache' ? (world.judge.data.homeOf(target)?.host ?? 'h1') : target)
+    const { sim } = this
+    if (target === 'leader') return sim.leader ?? sim.host('h1')
+    if (target === 'receiver') return sim.host(this.#receiver)
+    return sim.host(target === 'db' || target === 'cache' ? (sim.judge.data.homeOf(target)?.host ?? 'h1') : target)
   }
 
   async #act(action: Action): Promise<void> {
     if (isRenewal(action)) return await renew(this, action)
     if (!isFault(action)) return await change(this, action)
     const host = this.hostOf('host' in action ? action.host : 'h1')
-    this.world.tell(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
+    this.sim.tell(`FAULT ${formatAction('host' in action ? { ...action, host: host.name } : action)}`)
     const work = () => inflict(this, action, host)
     if (action.kind === 'registry-away') await this.disturbing(['registry', undefined, action.kind], work)
     else if (action.kind !== 'restart-peer') await this.disturbing(['host', host.name, action.kind], work)
     else if (action.tasks !== 'keep-tasks' || this.#isOverlapped) await this.disturbing(['peer', host.name, action.kind], work)
     else await work()
-    this.world.tell(`REPAIRED ${action.kind}`)
+    this.sim.tell(`REPAIRED ${action.kind}`)
   }
 
   /** The operator knows where the data is, or that it is lost, but acts only when skein asks for that. */
   async #followAdvice(role: 'db' | 'cache'): Promise<void> {
-    const { data } = this.world.judge
+    const { data } = this.sim.judge
     // A question that a fault cuts off is asked again.
     const why = await this.terminal.cluster.tasks.why(`shop_${role}.1`).catch(() => undefined)
     const [, name] = /`skein volume bind (\S+)/.exec(why?.text ?? '') ?? []
     const home = data.homeOf(role)
     if (name === undefined || home === undefined) return
-    this.world.tell(`  | ${why?.text}`)
+    this.sim.tell(`  | ${why?.text}`)
     if (home.isDestroyed) data.givenUp(role)
     const [, back] = home.isDestroyed ? [] : (/`skein (volume move \S+ --back)`/.exec(why?.text ?? '') ?? [])
     const line = back ?? `volume bind ${name} ${home.host}${home.isDestroyed ? ' --empty' : ''}`

@@ -5,32 +5,32 @@ import type { Host } from './host.js'
 import type { Site } from './site.js'
 
 /** Resolves at the repair. */
-export async function interrupt(world: Site, fault: Fault, host: Host): Promise<void> {
+export async function interrupt(sim: Site, fault: Fault, host: Host): Promise<void> {
   const repairAfter = async (ms: number, repair: () => void): Promise<void> => {
-    await pause(world.time.clock, ms)
+    await pause(sim.time.clock, ms)
     repair()
   }
   switch (fault.kind) {
     case 'restart-peer':
-      if (fault.tasks === 'crash') return await repairAfter(world.time.between(2_300, 3_500), host.killPeer())
-      return await repairAfter(world.time.between(300, 1_500), await host.stopPeer(fault.tasks))
+      if (fault.tasks === 'crash') return await repairAfter(sim.time.between(2_300, 3_500), host.killPeer())
+      return await repairAfter(sim.time.between(300, 1_500), await host.stopPeer(fault.tasks))
     case 'restart-engine':
-      return await repairAfter(world.time.between(1_000, 6_000), host.stopEngine())
+      return await repairAfter(sim.time.between(1_000, 6_000), host.stopEngine())
     case 'reboot': {
       const allowPeer = await host.stopPeer(host.usualStop)
       const repair = host.cutPower()
       allowPeer()
-      return await repairAfter(world.time.between(2_000, 10_000), repair)
+      return await repairAfter(sim.time.between(2_000, 10_000), repair)
     }
     case 'power-cut':
       return await repairAfter(fault.seconds * 1_000, host.cutPower())
     case 'cut-cable':
-      return await repairAfter(fault.seconds * 1_000, world.cutCable(host.name))
+      return await repairAfter(fault.seconds * 1_000, sim.cutCable(host.name))
     case 'fill-disk':
       return await repairAfter(fault.seconds * 1_000, host.fillDisk())
     case 'registry-away':
-      world.registryOutages++
-      return await repairAfter(fault.seconds * 1_000, () => world.registryOutages--)
+      sim.registryOutages++
+      return await repairAfter(fault.seconds * 1_000, () => sim.registryOutages--)
     case 'reinstall':
       throw new Error('a reinstall needs an operator')
   }

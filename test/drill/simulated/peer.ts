@@ -32,7 +32,7 @@ export class Peer {
   readonly failed = deferred<unknown>()
   /** The clock of the agent and its driver. */
   readonly workerClock: StallingClock
-  readonly #world: Site
+  readonly #sim: Site
   readonly #host: Host
   readonly #directory: Directory
   readonly #clock: ProcessClock
@@ -47,23 +47,23 @@ export class Peer {
   #unobserve: (() => void) | undefined
   hasLeft = false
 
-  constructor(world: Site, host: Host, directory: Directory) {
+  constructor(sim: Site, host: Host, directory: Directory) {
     const { node, cluster } = directory.identity
-    const [clock, stopping] = [world.time.processClock(), this.#stopping.signal]
+    const [clock, stopping] = [sim.time.processClock(), this.#stopping.signal]
     this.node = node
-    this.proxy = world.proxyOf(this, host)
-    this.#world = world
+    this.proxy = sim.proxyOf(this, host)
+    this.#sim = sim
     this.#host = host
     this.#directory = directory
     this.#clock = clock
     this.workerClock = stallingClock(clock)
-    this.links = new PeerLinks(world.network, { host: host.name, node, clock, owner: this })
-    this.#membership = new PretendedMembership(world.time, world.network, this.links)
-    const relay = callerOver(this.links, world.time.random, stopping)
+    this.links = new PeerLinks(sim.network, { host: host.name, node, clock, owner: this })
+    this.#membership = new PretendedMembership(sim.time, sim.network, this.links)
+    const relay = callerOver(this.links, sim.time.random, stopping)
     const caller = new OwnCaller({ clock, manager: () => this.#manager, relay, stopping })
     this.#caller = caller
     this.#driver = new PretendedDriver(
-      world,
+      sim,
       host,
       this.workerClock,
       engineStoreHost(caller, cluster, node, () => host.name),
@@ -95,11 +95,11 @@ export class Peer {
 
   /** What precedes `stop` when the host shuts down. Also resolves if the process ends meanwhile. */
   async drainForShutdown(): Promise<void> {
-    const [{ time }, node, caller, clock] = [this.#world, this.node, this.#caller, this.#clock]
-    const logger = this.#world.loggerOf(this.#host.name)
+    const [{ time }, node, caller, clock] = [this.#sim, this.node, this.#caller, this.#clock]
+    const logger = this.#sim.loggerOf(this.#host.name)
     this.#agent?.announceShutdown()
-    const world = { node, caller, clock, random: time.random, logger, deserted: this.#stopping.signal }
-    await Promise.race([drainForShutdown(world, 90_000), this.#ended.promise])
+    const deps = { node, caller, clock, random: time.random, logger, deserted: this.#stopping.signal }
+    await Promise.race([drainForShutdown(deps, 90_000), this.#ended.promise])
   }
 
   /** Stops in the order of `lib/peer/peer`. */
@@ -108,7 +108,7 @@ export class Peer {
     await this.#started
     await this.#agent?.stop({ drain: tasks === 'keep-tasks' ? 'keep-containers' : 'stop-tasks' })
     this.hasLeft = true
-    this.#world.network.announce()
+    this.#sim.network.announce()
     await this.#manager?.stop()
     this.end('closed')
   }
@@ -118,14 +118,14 @@ export class Peer {
     this.#clock.end()
     this.#ended.resolve()
     this.#unobserve?.()
-    this.#world.network.close(this.links, evidence)
+    this.#sim.network.close(this.links, evidence)
   }
 
   /** Does what this node's proxy does for a waiting client. */
   async wake(name: string): Promise<void> {
     const { id, autoscaled } = this.manager.store.view().serviceByName(name) ?? {}
     if (id === undefined || autoscaled?.replicas !== 0) return
-    const head = { requestId: `wake${this.#world.serial()}`, deadlineMs: 2_000 }
+    const head = { requestId: `wake${this.#sim.serial()}`, deadlineMs: 2_000 }
     await this.#caller.call('services.wake', { ref: this.node, service: id }, head)
   }
 
@@ -144,12 +144,12 @@ export class Peer {
   /** Watches the disk until the returned function is called. */
   watchDisk(): () => void {
     this.#disk.follow(() => this.#host.isHung || undefined)
-    this.#disk.onChange(() => this.#world.network.reportDisk(this.node, this.#disk.writeAgeMs))
+    this.#disk.onChange(() => this.#sim.network.reportDisk(this.node, this.#disk.writeAgeMs))
     return this.#disk.start(this.#clock, async () => {})
   }
 
   #diskReports(): Pick<ManagerOptions, 'load' | 'onLoad'> {
-    const { loads, loadListeners } = this.#world.network
+    const { loads, loadListeners } = this.#sim.network
     return {
       load: (node) => loads.get(node),
       onLoad: (listener) => {
@@ -160,14 +160,14 @@ export class Peer {
   }
 
   async #start(): Promise<void> {
-    const [{ time, network, pace, figures }, host, clock] = [this.#world, this.#host, this.#clock]
+    const [{ time, network, pace, figures }, host, clock] = [this.#sim, this.#host, this.#clock]
     const { files, storage } = this.#directory.open(
       clock,
       host.writeMs,
       () => host.isFull,
       () => host.isHung,
     )
-    const logger = this.#world.loggerOf(host.name)
+    const logger = this.#sim.loggerOf(host.name)
     const common = { clock, random: time.random, storage, logger }
     const options = {
       founding: undefined,
@@ -183,7 +183,7 @@ export class Peer {
       votersWanted: undefined,
       ...(figures && { usageSources: { ...figures, chores: clock } }),
     }
-    const manager = await Manager.open(options, (world) => managerFeatures(world, options))
+    const manager = await Manager.open(options, (deps) => managerFeatures(deps, options))
     this.#manager = manager
     // Gossip takes no part, so the site's visitors stand for its figures.
     const sums = manager.offers.usage.of
@@ -192,10 +192,10 @@ export class Peer {
       of: (id: string) =>
         manager.store.view().service(id)?.autoscaled === undefined
           ? sums(id)
-          : { ...sums(id), traffic: { ...noTraffic, requestsPerSecond: this.#world.requestsPerSecond() } },
+          : { ...sums(id), traffic: { ...noTraffic, requestsPerSecond: this.#sim.requestsPerSecond() } },
     })
     void manager.failed.then(this.failed.resolve)
-    manager.observeLeader((leader) => leader === this.node && this.#world.tell(`${host.name} leads`))
+    manager.observeLeader((leader) => leader === this.node && this.#sim.tell(`${host.name} leads`))
     manager.start()
     this.#unobserve = network.observe(() => this.#membership.look())
     network.open(this.links)

@@ -3,34 +3,32 @@
 import { type CanaryReport, openCanaryOf, periodOf } from '../../../lib/model/tasks/canary.js'
 import type { ProxyAnswer, ProxyRequest } from '../../../lib/protocol/contract/peers/proxy.js'
 import type { View } from '../../../lib/protocol/store/view.js'
-import type { World } from './world.js'
+import type { DrillSimulation } from './simulation.js'
 
 export class PretendedProxy {
-  readonly #world: World
+  readonly #sim: DrillSimulation
   readonly #view: () => View
   readonly #counter: string
   /** By service and period. */
   readonly #requests = new Map<string, number>()
 
-  constructor(world: World, view: () => View) {
+  constructor(sim: DrillSimulation, view: () => View) {
     this.#view = view
-    this.#world = world
-    this.#counter = String(world.time.nowMs)
+    this.#sim = sim
+    this.#counter = String(sim.time.nowMs)
   }
 
   answer(request: ProxyRequest): ProxyAnswer | undefined {
     if (request.type === 'canaries' || request.type === 'idle') return this.#figures(this.#view())
     if (request.type === 'routes') return {}
     if (request.type !== 'probe') return undefined
-    const listens = this.#world.containers().some(({ task, state }) => task === request.task && state === 'healthy')
+    const listens = this.#sim.containers().some(({ task, state }) => task === request.task && state === 'healthy')
     return listens ? {} : { problem: 'nothing listens on the port' }
   }
 
   /** A faulty version fails a third of its requests. */
   #figures(view: View): ProxyAnswer {
-    const serves = this.#world
-      .containers()
-      .some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))
+    const serves = this.#sim.containers().some(({ program, state }) => state === 'healthy' && program.version.endsWith('faulty'))
     const canaries = [...view.services()].filter(openCanaryOf).map((service): CanaryReport => {
       const period = periodOf(service)
       const requests = (this.#requests.get(service.id + period) ?? 0) + (serves ? 10 : 0)
@@ -38,7 +36,7 @@ export class PretendedProxy {
       const canary = { requests, errors: Math.floor(requests / 3) }
       return { service: service.id, period, counter: this.#counter, canary, old: { requests, errors: 0 } }
     })
-    const { kiosk, time } = this.#world
+    const { kiosk, time } = this.#sim
     return { canaries, idleMs: [kiosk.perSecond > 0 ? 0 : Math.floor(time.nowMs - kiosk.visitedAtMs)] }
   }
 }

@@ -5,7 +5,7 @@ import type { Operator } from './operator.js'
 
 /** @param scale Scales the app and waits. */
 export async function rebalance(operator: Operator, target: Target, scale: (replicas: number) => Promise<void>): Promise<void> {
-  const { world, terminal, files } = operator
+  const { sim, terminal, files } = operator
   const [service, { replicas }] = [`shop_${files.app.name}`, files.app]
   const others = hostNames.filter((name) => name !== operator.hostOf(target).name)
   for (const name of others) await terminal.run(`node pause ${name}`)
@@ -13,14 +13,14 @@ export async function rebalance(operator: Operator, target: Target, scale: (repl
   await operator.sleep(500)
   for (const name of others) await operator.insist(() => terminal.run(`node activate ${name}`))
   await scale(crowdedReplicas)
-  const startMs = world.time.nowMs
+  const startMs = sim.time.nowMs
   const { isDone } = await terminal.run(`service rebalance ${service}`)
   const counts = hostNames.map(
-    (name) => [...world.host(name).engine.containers].filter((each) => isRunning(each) && each.program.role === 'app').length,
+    (name) => [...sim.host(name).engine.containers].filter((each) => isRunning(each) && each.program.role === 'app').length,
   )
   const hosts = hostNames.filter((_, at) => (counts[at] ?? 0) < Math.max(...counts) - 1)
-  if (isDone && hosts.length > 0 && !world.judge.journal.excuse('wrong containers', { hosts, startMs }))
-    world.judge.breaks('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas`)
+  if (isDone && hosts.length > 0 && !sim.judge.journal.excuse('wrong containers', { hosts, startMs }))
+    sim.judge.breaks('truth', `the rebalance exited 0, but the hosts run ${counts.join(', ')} replicas`)
   if (operator.wanted !== undefined) await scale(replicas)
   else operator.files = files
 }

@@ -12,60 +12,58 @@ import type { Operator } from './operator.js'
 const joinWithinMs = 10_000
 
 export async function renew(operator: Operator, { kind }: Renewal): Promise<void> {
-  const { world } = operator
+  const { sim } = operator
   if (kind === 'restore') return await restoreCluster(operator)
-  const upgraded = kind === 'upgrade' ? world.judge.journal.disturb('upgrade') : undefined
-  for (const host of shuffle(world.time.random, world.hosts)) {
-    const repaired = kind === 'upgrade' ? world.judge.journal.disturb('peer', host.name) : undefined
+  const upgraded = kind === 'upgrade' ? sim.judge.journal.disturb('upgrade') : undefined
+  for (const host of shuffle(sim.time.random, sim.hosts)) {
+    const repaired = kind === 'upgrade' ? sim.judge.journal.disturb('peer', host.name) : undefined
     const allowPeer = await host.stopPeer(kind === 'upgrade' ? host.usualStop : 'keep-tasks')
     host.release = 'present'
-    await operator.sleep(world.time.between(300, 1_500))
+    await operator.sleep(sim.time.between(300, 1_500))
     allowPeer()
     repaired?.()
     await operator.settle()
   }
   upgraded?.()
-  await operator.until(() =>
-    world.leader?.peer?.manager.status().level === releaseLevel ? undefined : 'the level has not risen',
-  )
+  await operator.until(() => (sim.leader?.peer?.manager.status().level === releaseLevel ? undefined : 'the level has not risen'))
 }
 
 /** Follows docs/guides/backup.md. Any host may be the first, and the others join some seconds later. */
 export async function restoreCluster(operator: Operator): Promise<void> {
-  const { world, backup } = operator
-  const [first, ...others] = shuffle(world.time.random, world.hosts)
+  const { sim, backup } = operator
+  const [first, ...others] = shuffle(sim.time.random, sim.hosts)
   const keys = operator.spareKeys.shift()
   assert(backup !== undefined && first !== undefined && keys !== undefined, 'a restore has a backup, a host and keys')
-  const repaired = world.judge.journal.disturb('cluster')
-  const allowPeers = await Promise.all(world.hosts.map((host) => host.stopPeer('stop-tasks')))
-  for (const host of world.hosts) host.directory = undefined
-  world.tell(`${first.name}: the backup is restored`)
-  first.directory = await restore(world, first, backup.bytes, keys)
+  const repaired = sim.judge.journal.disturb('cluster')
+  const allowPeers = await Promise.all(sim.hosts.map((host) => host.stopPeer('stop-tasks')))
+  for (const host of sim.hosts) host.directory = undefined
+  sim.tell(`${first.name}: the backup is restored`)
+  first.directory = await restore(sim, first, backup.bytes, keys)
   operator.hasEarlierVersion = false
   operator.files = backup.files
   operator.wanted = backup.wanted
   for (const allow of allowPeers) allow()
   for (const host of others) {
-    await operator.sleep(world.time.between(500, 6_000))
+    await operator.sleep(sim.time.between(500, 6_000))
     await operator.until(async () => ((await joinAgain(operator, host)) ? undefined : `${host.name} cannot join`))
   }
   repaired()
 }
 
 /** Resolves with false if no leader admitted the host. */
-export async function joinAgain({ world }: Operator, host: Host): Promise<boolean> {
-  const { leader } = world
-  if (leader?.peer === undefined || !world.network.reaches(host.name, leader.name) || host.isFull) return false
+export async function joinAgain({ sim }: Operator, host: Host): Promise<boolean> {
+  const { leader } = sim
+  if (leader?.peer === undefined || !sim.network.reaches(host.name, leader.name) || host.isFull) return false
   try {
     // A leader that is killed never answers.
-    const directory = await Promise.race([join(world, host, leader.peer), pause(world.time.clock, joinWithinMs)])
+    const directory = await Promise.race([join(sim, host, leader.peer), pause(sim.time.clock, joinWithinMs)])
     if (directory === undefined) return false
     host.directory = directory
     host.startPeer()
     return true
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error
-    world.tell(`${host.name} is not admitted: ${messageOf(error)}`)
+    sim.tell(`${host.name} is not admitted: ${messageOf(error)}`)
     return false
   }
 }

@@ -39,7 +39,7 @@ export function listSlotVolumes(engine: Engine): readonly SlotVolume[] {
 }
 
 /** @param recorded Called when the leader takes the volumes over. */
-export function slotCallsOf(world: Site, engine: Engine, cluster: string, recorded: () => void): EngineStore['slots'] & {} {
+export function slotCallsOf(sim: Site, engine: Engine, cluster: string, recorded: () => void): EngineStore['slots'] & {} {
   return () => ({
     async findSlotVolumes({ slot }) {
       recorded()
@@ -63,7 +63,7 @@ export function slotCallsOf(world: Site, engine: Engine, cluster: string, record
       names.map((name) => {
         const data = engine.data.get(name)
         if (data === undefined || data.isEmpty) return { state: data === undefined ? 'missing' : 'empty' }
-        const isDatabase = world.files.get(data.content)?.some((file) => databaseMarkers.includes(file))
+        const isDatabase = sim.files.get(data.content)?.some((file) => databaseMarkers.includes(file))
         return { state: 'data', sizeBytes: data.sizeBytes ?? 1e6, diskBytes: 1e9, ...(isDatabase && { database: '' }) }
       }),
     holdVolumes: async () => null,

@@ -7,9 +7,9 @@ import type { Operator } from './operator.js'
 const spec = { name: 'shop_db', mode: { replicas: 0 }, task: { image: 'registry.test/postgres:v0' } }
 
 export async function hostTenant(operator: Operator, name: string): Promise<void> {
-  const { world, terminal } = operator
+  const { sim, terminal } = operator
   const { namespaces } = terminal.cluster
-  const team = clusterOver(callerIn(name, terminal.caller), world.time.clock)
+  const team = clusterOver(callerIn(name, terminal.caller), sim.time.clock)
   /** Repeats a call until it is done. An earlier attempt may have done it already. */
   const insist = (call: () => Promise<unknown>, done?: 'ERR_SKEIN_ALREADY_EXISTS' | 'ERR_SKEIN_NOT_FOUND') =>
     operator.insist(() => terminal.call(`namespace ${name}`, call, done))
@@ -18,15 +18,14 @@ export async function hostTenant(operator: Operator, name: string): Promise<void
     await team.services.create(spec)
   }
   await insist(moveIn, 'ERR_SKEIN_ALREADY_EXISTS')
-  await operator.until(() => clusterUnrest(world))
+  await operator.until(() => clusterUnrest(sim))
   await insist(async () => {
     const { items, stale } = await team.services.list()
-    if (!stale && items.some(({ namespace }) => namespace !== name))
-      world.judge.breaks('wall', "the team sees the shop's services")
+    if (!stale && items.some(({ namespace }) => namespace !== name)) sim.judge.breaks('wall', "the team sees the shop's services")
     const actions: string[] = []
     for await (const entry of team.audit()) if (entry.stale !== true) actions.push(entry.action)
     if (!stale && actions.length > 0 && actions.includes('services.create') !== (items.length === 1))
-      world.judge.breaks('wall', 'the audit trail and the services differ')
+      sim.judge.breaks('wall', 'the audit trail and the services differ')
   }, 'ERR_SKEIN_NOT_FOUND')
   await insist(() => team.services.remove(spec.name), 'ERR_SKEIN_NOT_FOUND')
   await insist(() => namespaces.remove(name), 'ERR_SKEIN_NOT_FOUND')

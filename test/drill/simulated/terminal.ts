@@ -11,7 +11,7 @@ import { addRolloutCommands } from '../../../lib/frontends/cli/commands/services
 import { addServiceCommands } from '../../../lib/frontends/cli/commands/services/service.js'
 import { addStackCommands } from '../../../lib/frontends/cli/commands/stacks/stack.js'
 import { type DeployFlags, deployStack } from '../../../lib/frontends/cli/commands/stacks/stack-deploy.js'
-import type { CliWorld } from '../../../lib/frontends/cli/world.js'
+import type { CliDeps } from '../../../lib/frontends/cli/deps.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import type { Cluster } from '../../../lib/protocol/contract/cluster.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
@@ -28,7 +28,7 @@ export interface Outcome {
   readonly error?: unknown
 }
 
-type AddCommands = (program: Command, act: Act, world: CliWorld) => void
+type AddCommands = (program: Command, act: Act, deps: CliDeps) => void
 
 /** Building the whole parser would cost more than most commands. */
 const nouns: Readonly<Record<string, AddCommands>> = {
@@ -43,23 +43,23 @@ const nouns: Readonly<Record<string, AddCommands>> = {
 export class Terminal {
   readonly caller: ControlCaller
   readonly cluster: Cluster
-  readonly #world: Site
-  readonly #cli: CliWorld
+  readonly #sim: Site
+  readonly #cli: CliDeps
 
-  constructor(world: Site) {
-    const { clock, random } = world.time
-    const links = new PeerLinks(world.network, { host: 'desk', node: 'operator', clock, owner: undefined })
-    world.network.open(links)
-    this.#world = world
+  constructor(sim: Site) {
+    const { clock, random } = sim.time
+    const links = new PeerLinks(sim.network, { host: 'desk', node: 'operator', clock, owner: undefined })
+    sim.network.open(links)
+    this.#sim = sim
     this.caller = callerOver(links, random, new AbortController().signal)
     const cluster = Object.assign(clusterOver(this.caller, clock), { async [Symbol.asyncDispose]() {} })
     this.cluster = cluster as unknown as Cluster
     const write = (text: string | Uint8Array): void => {
-      for (const line of String(text).split('\n').filter(Boolean)) world.tell(`  | ${line}`)
+      for (const line of String(text).split('\n').filter(Boolean)) sim.tell(`  | ${line}`)
     }
     const sink = { write, ready: async () => undefined, isTTY: false, columns: undefined, rows: undefined }
     const used = { cwd: '/', env: { SKEIN_CONNECT: 'skein://' }, stdout: sink, stderr: sink, clock, random }
-    this.#cli = { ...used, onSignal: () => () => undefined, connect: async () => cluster } as unknown as CliWorld
+    this.#cli = { ...used, onSignal: () => () => undefined, connect: async () => cluster } as unknown as CliDeps
   }
 
   run(line: string): Promise<Outcome> {
@@ -72,20 +72,20 @@ export class Terminal {
   }
 
   async #run(line: string, words: readonly string[], add: AddCommands): Promise<Outcome> {
-    const [world, program] = [this.#world, new Command().exitOverride().enablePositionalOptions()]
+    const [sim, program] = [this.#sim, new Command().exitOverride().enablePositionalOptions()]
     let isDone = false
     const finish = (code: number): void => {
       isDone = code === 0
     }
-    world.tell(`$ skein ${line}`)
+    sim.tell(`$ skein ${line}`)
     try {
       add(program, actIn(this.#cli, finish), this.#cli)
       await program.parseAsync(words, { from: 'user' })
-      world.tell(`  ${isDone ? 'done' : 'failed'}`)
+      sim.tell(`  ${isDone ? 'done' : 'failed'}`)
       return { isDone }
     } catch (error) {
-      world.tell(`  failed: ${messageOf(error)}`)
-      if (!(error instanceof SkeinError)) world.judge.escaped(error)
+      sim.tell(`  failed: ${messageOf(error)}`)
+      if (!(error instanceof SkeinError)) sim.judge.escaped(error)
       return { isDone: false, error }
     }
   }

@@ -22,33 +22,33 @@ export interface TransferParts extends Pick<DataHost, 'confirm'>, Pick<Calls, 'f
 /** By ticket, what an offer leads to. Undefined once the peer that made the offer has ended. */
 const offers = new WeakMap<Site, Map<string, () => string | undefined>>()
 
-export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, confirm, fetchImage }: TransferParts): Calls {
+export function dataCallsOf(sim: Site, host: Host, { node, cluster, clock, confirm, fetchImage }: TransferParts): Calls {
   const { engine } = host
-  const offered = offers.get(world) ?? new Map<string, () => string | undefined>()
-  offers.set(world, offered)
+  const offered = offers.get(sim) ?? new Map<string, () => string | undefined>()
+  offers.set(sim, offered)
   const passes = new Map<string, { readonly pass: number; readonly ending: AbortController; report: PassReport }>()
 
   async function copy({ id, pass, from, places: [place] }: DataCalls['startPass'][0], signal: AbortSignal): Promise<void> {
     if (!(await confirm(id, pass, signal))) throw new Error('the pass is no longer wanted')
-    const sender = world.host(from.address as HostName)
+    const sender = sim.host(from.address as HostName)
     const read = (): number => {
       const data = sender.engine.data.get(offered.get(from.ticket)?.() ?? '')
-      if (data === undefined || !sender.engine.isUp || !world.network.reaches(host.name, sender.name))
+      if (data === undefined || !sender.engine.isUp || !sim.network.reaches(host.name, sender.name))
         throw new Error(`${sender.name} does not send`)
       if (!engine.isUp || host.isFull) throw new Error(`${host.name} cannot write`)
       return data.content
     }
     const [content, { source = '', labels } = {}] = [read(), place]
     const data = engine.data.get(source) ?? {
-      id: world.serial(),
+      id: sim.serial(),
       cluster,
       isEmpty: false,
       content,
       ...(labels?.[volumeLabel.slot] && { labels }),
     }
     // Until the pass ends, the data is neither the old nor the new.
-    engine.data.set(source, Object.assign(data, { content: world.serial() }))
-    await pause(clock, world.takesMs(300, 3_000), signal)
+    engine.data.set(source, Object.assign(data, { content: sim.serial() }))
+    await pause(clock, sim.takesMs(300, 3_000), signal)
     signal.throwIfAborted()
     read()
     data.content = content
@@ -69,7 +69,7 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
     },
     checkCopy: async () => null,
     offerPass: async ({ places: [place] }) => {
-      const [ticket, { peer }] = [String(world.serial()), host]
+      const [ticket, { peer }] = [String(sim.serial()), host]
       offered.set(ticket, () => (host.peer === peer ? place?.source : undefined))
       return offerExport({ node, address: host.name, ticket }, () => {
         const data = engine.data.get(offered.get(ticket)?.() ?? '')
@@ -106,7 +106,7 @@ export function dataCallsOf(world: Site, host: Host, { node, cluster, clock, con
     },
     offerUpload: async ({ id, places: [place] }) =>
       offerUpload({ node, address: host.name, ticket: id }, (content) =>
-        engine.data.set(place?.source ?? '', { id: world.serial(), cluster, isEmpty: false, content }),
+        engine.data.set(place?.source ?? '', { id: sim.serial(), cluster, isEmpty: false, content }),
       ),
   }
 }

@@ -7,7 +7,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { pause } from '../../../lib/base/pause.js'
 import { type Random, seededRandom } from '../../../lib/base/random.js'
 import { cacheOver } from '../../../lib/features/cache/cache.js'
-import { type CacheWorld, cacheHandlers } from '../../../lib/features/cache/handlers.js'
+import { type CacheDeps, cacheHandlers } from '../../../lib/features/cache/handlers.js'
 import type { Cache } from '../../../lib/features/cache/index.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { CacheAnswer, CacheBatch } from '../../../lib/model/apps/cache.js'
@@ -84,8 +84,8 @@ export class Simulation {
       if (!isConfirmed) throw notLeader
     }
     const store = { view: () => ({ cluster: { level: 8 } }) }
-    const world = { clock, random: this.#random, store, leading: () => true, term: () => term, linearizable }
-    const { 'cache.batch': handler } = cacheHandlers(world as unknown as CacheWorld)
+    const deps = { clock, random: this.#random, store, leading: () => true, term: () => term, linearizable }
+    const { 'cache.batch': handler } = cacheHandlers(deps as unknown as CacheDeps)
     const handle: Leader = (batch) => handler(readParams('cache.batch', batch), { namespace: 'default' } as never)
     const leader = this.#withBug(handle)
     this.counts.elections++

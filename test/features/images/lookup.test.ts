@@ -23,8 +23,8 @@ for (const [why, delaysMs, questions] of [
       await pause(clock, delaysMs[asked++] ?? 0)
       return { type: 'found', digest }
     })
-    const world = { store: { view } as never, engines, clock, logger: silentLogger, openSecret: () => new Uint8Array() }
-    const found = findImagePin(world, { name: 'web', task: { image } }, { namespace: 'default', deadlineMs: 60_000 })
+    const deps = { store: { view } as never, engines, clock, logger: silentLogger, openSecret: () => new Uint8Array() }
+    const found = findImagePin(deps, { name: 'web', task: { image } }, { namespace: 'default', deadlineMs: 60_000 })
     await clock.advance(30_000)
     t.strictSame([(await found).spec.task.image, asked], [`${image}@${digest}`, questions])
   })

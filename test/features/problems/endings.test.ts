@@ -14,13 +14,13 @@ import type { ReportedLoad } from '../../../lib/protocol/contract/nodes.js'
 import { TrafficCounter } from '../../../lib/runtime/discovery/index.js'
 import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
-import { World } from '../../control/orchestrator/rollout/world.js'
+import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation.js'
 import { mounting } from '../../scheduler/data-cluster.js'
 import { factsOf, features, findAll } from './facts.js'
 
 const dayMs = 86_400_000
 const site = { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] }
-const web = (first = 'v1', shape = {}) => new World({ replicas: 1, ...shape }, { level: 5, first })
+const web = (first = 'v1', shape = {}) => new RolloutSimulation({ replicas: 1, ...shape }, { level: 5, first })
 const loaded = (more: Partial<ReportedLoad>) => ({ load: () => ({ cpu: 0, memoryFreeBytes: 0, lagMs: 0, ...more }) })
 
 /** A new leader that owes the webhook the end of this problem. Each call of the result is a look. */
@@ -37,43 +37,43 @@ function follow(cluster: BenchCluster, id: string) {
 }
 
 /** The list after the grace times. */
-function lastingList(world: World, more?: Partial<Facts>, seesCluster = true) {
+function lastingList(sim: RolloutSimulation, more?: Partial<Facts>, seesCluster = true) {
   const open = new OpenProblems(features.endings)
   const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster })
-  for (let step = 0; step < 40; step++) look(factsOf(world.run(250), more))
-  return look(factsOf(world, more))
+  for (let step = 0; step < 40; step++) look(factsOf(sim.run(250), more))
+  return look(factsOf(sim, more))
 }
 
 t.test('what was removed has not recovered', async (t) => {
   const topics = 'node tasks reach listener route rollout autoscale job copies volumeBytes of-a-later-release'
   const others =
     'host/x/disks ports/x/http duty/a/x queue/dead/a/x certificate/acme/x volume/x/move blobs/a/lost disk/x/y namespace/a/x'
-  const world = web()
+  const sim = web()
   for (const id of [...topics.split(' ').map((topic) => `${topic}/x`), ...others.split(' '), 'volume/x/unmeasured'])
-    t.match(follow(world, id)(), /^closed: /, id)
-  world.deploy('v1', { replicas: 0 }).run(5_000)
+    t.match(follow(sim, id)(), /^closed: /, id)
+  sim.deploy('v1', { replicas: 0 }).run(5_000)
   for (const topic of ['tasks', 'reach', 'route', 'rollout'])
-    t.equal(follow(world, `${topic}/${world.id}`)(), 'closed: the service was scaled to 0')
+    t.equal(follow(sim, `${topic}/${sim.id}`)(), 'closed: the service was scaled to 0')
 })
 
 t.test('a full disk is unknown while its node is down, and a drain closes both', async (t) => {
-  const world = web()
-  const { id } = world.named('n2')
-  const [disk, node] = [follow(world, `host/${id}/disks`), follow(world, `node/${id}`)]
+  const sim = web()
+  const { id } = sim.named('n2')
+  const [disk, node] = [follow(sim, `host/${id}/disks`), follow(sim, `node/${id}`)]
   t.equal(disk(loaded({ diskFreeBytes: 1 })), 'bad')
   t.match(disk(), /^unknown: n2 has not reported/)
   t.equal(disk(loaded({ diskFreeBytes: 2 ** 40 })), 'recovered')
   disk(loaded({ diskFreeBytes: 1 }))
-  world.nodeState(id, 'down')
+  sim.nodeState(id, 'down')
   t.same([disk(), node()], ['unknown: n2 does not respond', 'bad'])
-  t.match(lastingList(world), { length: 1, 0: { kind: 'node', detail: /last known: host/ } })
-  t.match(disk({ nowMs: world.nowMs + dayMs }), /^closed: nothing has been known for a day/)
-  world.drain('n2').run(10_000)
-  t.same([follow(world, `host/${id}/disks`)(), node()], Array(2).fill('closed: n2 is down, and drained'))
+  t.match(lastingList(sim), { length: 1, 0: { kind: 'node', detail: /last known: host/ } })
+  t.match(disk({ nowMs: sim.nowMs + dayMs }), /^closed: nothing has been known for a day/)
+  sim.drain('n2').run(10_000)
+  t.same([follow(sim, `host/${id}/disks`)(), node()], Array(2).fill('closed: n2 is down, and drained'))
 })
 
 t.test('a quiet site is judged by its last requests', async (t) => {
-  const world = web('v1', site)
+  const sim = web('v1', site)
   // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs, a is abandoned, and w opens a WebSocket.
   for (const [words, agoMs, answer] of [
     ['', 0, /^unknown: this manager has seen too few/],
@@ -103,31 +103,31 @@ t.test('a quiet site is judged by its last requests', async (t) => {
       if (word === 'w') counter.served('s')
       for (let tick = 0; tick < 2; tick++) {
         const traffic = counter.report(++seconds * 1_000, /[hw]/.test(word) ? [{ service: 's', kind: 'inFlight' }] : []).get('s')
-        if (traffic) last = withTraffic(last, traffic, 1, world.nowMs - agoMs)
+        if (traffic) last = withTraffic(last, traffic, 1, sim.nowMs - agoMs)
       }
     }
-    t.match(follow(world, `route/${world.id}`)({ lastRequestsOf: () => last }), answer, `${words}, ${agoMs} ms ago`)
+    t.match(follow(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), answer, `${words}, ${agoMs} ms ago`)
   }
 })
 
 t.test('the first success after a silent night does not close the problem before the next ones end it', async (t) => {
-  const world = web('v1', site)
-  const look = follow(world, `route/${world.id}`)
+  const sim = web('v1', site)
+  const look = follow(sim, `route/${sim.id}`)
   const served = { ...noTraffic, requestsPerSecond: 1 }
-  let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, world.nowMs - dayMs / 2)
+  let last = withTraffic(undefined, { ...served, errorsPerSecond: 1 }, 5, sim.nowMs - dayMs / 2)
   for (const answer of [/^unknown/, /^unknown/, /^recovered/]) {
-    last = withTraffic(last, served, 1, world.nowMs)
+    last = withTraffic(last, served, 1, sim.nowMs)
     t.match(look({ lastRequestsOf: () => last }), answer)
   }
 })
 
 /** The leader's probes of `web`. Each node gives `state.answer`. */
 function probed(shape: object) {
-  const world = web('v1', shape).run(10_000)
+  const sim = web('v1', shape).run(10_000)
   const state = { answer: {}, probes: 0, last: undefined as LastRequests | undefined }
   const watch = new ListenerWatch({
-    clock: { wallMs: () => world.nowMs },
-    store: { view: () => world.tables },
+    clock: { wallMs: () => sim.nowMs },
+    store: { view: () => sim.tables },
     usage: { lastRequests: () => state.last },
     proxies: {
       async ask(node) {
@@ -136,16 +136,16 @@ function probed(shape: object) {
       },
     },
   })
-  const look = follow(world, `listener/${world.id}`)
+  const look = follow(sim, `listener/${sim.id}`)
   async function after(seconds: number, answer: object): Promise<string> {
     state.answer = answer
     for (let second = 0; second < seconds; second++) {
-      world.run(1_000)
+      sim.run(1_000)
       await watch.step(new Set())
     }
     return look({ listeningOf: (id) => watch.of(id) })
   }
-  return { world, state, after }
+  return { sim, state, after }
 }
 const refusal = { problem: 'nobody listens' }
 
@@ -161,43 +161,43 @@ t.test('a site that stops listening is listed without a visitor, until a task ac
 })
 
 t.test('a port without a route is tried only from a failed connection to the first success', async (t) => {
-  const { after, state, world } = probed({ ports: [{ published: 3306 }] })
+  const { after, state, sim } = probed({ ports: [{ published: 3306 }] })
   await after(30, {})
   t.equal(state.probes, 0)
-  state.last = withTraffic(undefined, { ...noTraffic, errorsPerSecond: 1 }, 1, world.nowMs)
+  state.last = withTraffic(undefined, { ...noTraffic, errorsPerSecond: 1 }, 1, sim.nowMs)
   t.equal(await after(10, refusal), 'bad')
   state.probes = 0
   t.same([await after(60, {}), state.probes], ['recovered', 1])
 })
 
 t.test('datagrams that pass for a moment behind NAT end no problem', async (t) => {
-  const world = web()
-  const { id: to, address } = world.named('n2')
-  const [look, passing] = [follow(world, `host/${to}/datagrams`), loaded({ datagrams: true })]
+  const sim = web()
+  const { id: to, address } = sim.named('n2')
+  const [look, passing] = [follow(sim, `host/${to}/datagrams`), loaded({ datagrams: true })]
   t.match(look({ ...passing, dialOf: () => ({ from: '', to, address, fault: 'no answer' }) }), /^unknown/)
   t.equal(look({ ...passing, dialOf: () => ({ from: '', to, address }) }), 'recovered')
 })
 
 t.test('a task that has crashed again and again must last a minute', async (t) => {
-  const world = web()
-  const look = follow(world, `tasks/${world.id}`)
+  const sim = web()
+  const look = follow(sim, `tasks/${sim.id}`)
   for (let crashes = 0; crashes < 3; crashes++) {
-    for (const task of world.running(world.id)) world.observe(task, 'failed')
-    while (world.running(world.id).length === 0) world.run(250)
+    for (const task of sim.running(sim.id)) sim.observe(task, 'failed')
+    while (sim.running(sim.id).length === 0) sim.run(250)
   }
   t.equal(look(), 'bad')
-  t.match(lastingList(world), [{ crash: { service: world.id, task: `${world.id}.1.3`, at: Date } }])
-  world.run(25_000)
-  t.match([look(), follow(world, `tasks/${world.id}`)()], [/^unknown/, /^unknown/])
-  world.run(35_000)
+  t.match(lastingList(sim), [{ crash: { service: sim.id, task: `${sim.id}.1.3`, at: Date } }])
+  sim.run(25_000)
+  t.match([look(), follow(sim, `tasks/${sim.id}`)()], [/^unknown/, /^unknown/])
+  sim.run(35_000)
   t.equal(look(), 'recovered')
 })
 
 t.test('a service without ports that exits with 0 at every start never counts as recovered', async (t) => {
-  const world = web('exits').run(20_000)
-  while (world.running(world.id).length > 0) world.run(100)
-  const look = follow(world, `tasks/${world.id}`)
-  const answers = new Set(Array.from({ length: 200 }, () => world.run(100) && look().split(':')[0]))
+  const sim = web('exits').run(20_000)
+  while (sim.running(sim.id).length > 0) sim.run(100)
+  const look = follow(sim, `tasks/${sim.id}`)
+  const answers = new Set(Array.from({ length: 200 }, () => sim.run(100) && look().split(':')[0]))
   t.same([...answers].sort(), ['bad', 'unknown'])
 })
 
@@ -205,8 +205,8 @@ t.test('a site is listed when no task serves, or no node listens', async (t) => 
   const titles = (...given: Parameters<typeof lastingList>) =>
     lastingList(...given).map((each) => `${each.severity}: ${each.title}`)
   t.same(titles(web('exits', { ...site, restart: { when: 'on-failure' } })), ['critical: web has no task serving traffic'])
-  const world = web('v1', site)
-  const { id } = world.named('n1')
+  const sim = web('v1', site)
+  const { id } = sim.named('n1')
   const [taken, off] = [false, true].map((isIntended) => [{ name: 'http', why: 'why', isIntended }])
   const nodes = (first = taken, others: typeof taken = undefined) => ({
     load: (node: string) => {
@@ -214,23 +214,23 @@ t.test('a site is listed when no task serves, or no node listens', async (t) => 
       return closedPorts && loaded({ closedPorts }).load()
     },
   })
-  t.same(titles(world, nodes(taken, [])), ['warning: Node n1 cannot open its http port'])
-  t.same(titles(world, nodes(taken, off)), ['critical: Node n1 cannot open its http port'])
-  t.same(titles(world, nodes(taken, off), false), ['critical: No node accepts traffic for web'])
-  t.same(titles(world, nodes(off, off)), ['critical: No node accepts traffic for web'])
-  t.same(titles(world, nodes([], off)), [])
-  const answers = (problem: string) => [{}, nodes(off), nodes([])].map((facts) => follow(world, problem)(facts).split(':')[0])
+  t.same(titles(sim, nodes(taken, [])), ['warning: Node n1 cannot open its http port'])
+  t.same(titles(sim, nodes(taken, off)), ['critical: Node n1 cannot open its http port'])
+  t.same(titles(sim, nodes(taken, off), false), ['critical: No node accepts traffic for web'])
+  t.same(titles(sim, nodes(off, off)), ['critical: No node accepts traffic for web'])
+  t.same(titles(sim, nodes([], off)), [])
+  const answers = (problem: string) => [{}, nodes(off), nodes([])].map((facts) => follow(sim, problem)(facts).split(':')[0])
   t.same(answers(`ports/${id}/http`), ['unknown', 'closed', 'recovered'])
-  t.same(answers(`reach/${world.id}`), ['unknown', 'unknown', 'recovered'])
+  t.same(answers(`reach/${sim.id}`), ['unknown', 'unknown', 'recovered'])
 })
 
 t.test('a failed update has recovered only when a later one is complete', async (t) => {
-  const world = web()
+  const sim = web()
     .deploy('missing', { update: { onFailure: 'rollback' } })
     .run(60_000)
-  const look = follow(world, `rollout/${world.id}`)
+  const look = follow(sim, `rollout/${sim.id}`)
   t.same(
-    [look(), world.deploy('v2').run(100) && look(), world.run(60_000) && look()],
+    [look(), sim.deploy('v2').run(100) && look(), sim.run(60_000) && look()],
     ['bad', 'unknown: a rollout is in progress', 'recovered'],
   )
 })
@@ -255,27 +255,21 @@ t.test('work has recovered only when a run succeeds', async (t) => {
 })
 
 t.test('a new leader does not take an order, or a certificate that is due, for a renewal', async (t) => {
-  const world = web()
+  const sim = web()
   for (const [source, state, answer] of [
     ['acme', 'ordered', /^unknown/],
     ['acme', 'valid', /^unknown/],
     ['secret', 'valid', /^recovered/],
   ] as const)
-    t.match(
-      follow(world, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }),
-      answer,
-    )
+    t.match(follow(sim, 'certificate/acme/a.test')({ certificates: [{ host: 'a.test', service: 'web', source, state }] }), answer)
 })
 
 t.test('a move or a copy has recovered only when one is done', async (t) => {
-  const world = web()
-  const at = { node: world.named('n1').id, nodeName: 'n1' }
+  const sim = web()
+  const at = { node: sim.named('n1').id, nodeName: 'n1' }
   const spec = { name: 'db', mode: { replicas: 0 }, task: mounting(0, ['data']).task, backup: { cron: '0 0 1 1 *' } }
-  world.apply(
-    { op: 'service.create', id: 'db0000000000', spec },
-    { op: 'volume.bind', name: 'data', node: at.node, hasData: true },
-  )
-  const counts = { pass: 0, interruptions: 0, copiedBytes: 0, totalBytes: 0, startedAtMs: 1, phaseAtMs: world.nowMs }
+  sim.apply({ op: 'service.create', id: 'db0000000000', spec }, { op: 'volume.bind', name: 'data', node: at.node, hasData: true })
+  const counts = { pass: 0, interruptions: 0, copiedBytes: 0, totalBytes: 0, startedAtMs: 1, phaseAtMs: sim.nowMs }
   for (const [id, kind, phase, answer] of [
     ['volume/data/move', 'move', 'failed', 'closed: the move was not repeated'],
     ['volume/data/move', 'move', 'cancelled', 'closed: the move was cancelled'],
@@ -298,15 +292,15 @@ t.test('a move or a copy has recovered only when one is done', async (t) => {
       to: at,
       ...counts,
     }
-    world.tables.write({ kind: 'transfer', key: 'c', record })
-    t.equal(follow(world, id)({ nowMs: world.nowMs + 600_000 }), answer, `${id} ${phase}`)
+    sim.tables.write({ kind: 'transfer', key: 'c', record })
+    t.equal(follow(sim, id)({ nowMs: sim.nowMs + 600_000 }), answer, `${id} ${phase}`)
   }
 })
 
 t.test('the status has no tick while nodes do not report', async (t) => {
-  const world = web().run(10_000)
+  const sim = web().run(10_000)
   const lines = (more: Partial<Facts>) =>
-    problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(factsOf(world, more), []) }, 0)
+    problemLines({ items: [], omitted: 0, stale: false, unchecked: findUnchecked(factsOf(sim, more), []) }, 0)
   t.same(lines(loaded({ closedPorts: [] })), ['problems ✔ none'])
   t.same(lines(loaded({})), ['problems none found', '? not checked because reports are missing: the ports of n1, n2, n3'])
 })
@@ -322,39 +316,45 @@ t.test("a keeper's problem ends only when a leader's keeper has succeeded", asyn
 })
 
 t.test('an overloaded node is listed instead of its disk and its firewall', async (t) => {
-  const world = web()
-  const id = world.node('m2', { role: 'manager' })
+  const sim = web()
+  const id = sim.node('m2', { role: 'manager' })
   const symptoms = (sustainedLagMs: number, syncMs = 600): Partial<Facts> => ({
     load: (node) => (node === id ? loaded({ sustainedLagMs, syncMs, datagrams: false }).load() : undefined),
-    dialOf: (to) => (to === id ? { from: world.named('n1').id, to, address: '', fault: 'no answer' } : undefined),
+    dialOf: (to) => (to === id ? { from: sim.named('n1').id, to, address: '', fault: 'no answer' } : undefined),
   })
   const listAfter = (ms: number, more: Partial<Facts>) => {
     const open = new OpenProblems(features.endings)
     const look = (facts: Facts) => listFor(open.look(facts, findAll(facts)), { seesCluster: true })
-    look(factsOf(world, more))
-    return look(factsOf(world.run(ms), more)).filter(({ kind }) => kind === 'host')
+    look(factsOf(sim, more))
+    return look(factsOf(sim.run(ms), more)).filter(({ kind }) => kind === 'host')
   }
   t.match(listAfter(30_000, symptoms(200)), { length: 1, 0: { id: `lag/${id}`, severity: 'critical', detail: /lags by 200 ms/ } })
   t.match(listAfter(120_000, symptoms(40, 120)), { length: 1, 0: { id: `lag/${id}`, severity: 'warning' } })
   t.match(listAfter(60_000, symptoms(200, 5)), { length: 1, 0: { id: `dial/${id}`, remedy: /^event loop lag/ } })
   t.match(listAfter(30_000, symptoms(10)), [{ remedy: /faster disk/ }, { remedy: /^open port/ }])
-  const lag = follow(world, `lag/${id}`)
+  const lag = follow(sim, `lag/${id}`)
   t.match(
     [200, 70, 10].map((ms) => lag(symptoms(ms, 5))),
     ['bad', /^unknown/, 'recovered'],
   )
 })
 
-function crashing(times: number, everyMs: number, state: 'failed' | 'complete' = 'failed', shape = {}, message?: string): World {
-  const world = web('v1', shape)
+function crashing(
+  times: number,
+  everyMs: number,
+  state: 'failed' | 'complete' = 'failed',
+  shape = {},
+  message?: string,
+): RolloutSimulation {
+  const sim = web('v1', shape)
   for (let count = 0; count < times; count++)
-    for (const task of world.run(everyMs).running(world.id)) world.observe(task, state, message)
-  return world.run(300_000)
+    for (const task of sim.run(everyMs).running(sim.id)) sim.observe(task, state, message)
+  return sim.run(300_000)
 }
 
 t.test('three crashes within a day are listed until they age out or the service is updated', async (t) => {
   const quarterMs = 900_000
-  for (const [what, world, count] of [
+  for (const [what, sim, count] of [
     ['a leak', crashing(3, quarterMs), 1],
     ['a server that exits with 0', crashing(3, quarterMs, 'complete', site), 1],
     ['work that repeats on purpose', crashing(3, quarterMs, 'complete'), 0],
@@ -364,14 +364,14 @@ t.test('three crashes within a day are listed until they age out or the service 
     ['restarts of the peer', crashing(3, quarterMs, 'failed', {}, 'the peer restarted'), 0],
   ] as const)
     t.same(
-      lastingList(world).map(({ title }) => title),
+      lastingList(sim).map(({ title }) => title),
       Array(count).fill('web crashes repeatedly'),
       what,
     )
-  const world = crashing(5, quarterMs)
-  t.match(lastingList(world), [{ severity: 'warning', detail: /^web.1 crashed 5 times in 65 min/, crash: { service: world.id } }])
-  const look = follow(world, `crashes/${world.id}`)
-  t.same([look(), look({ nowMs: world.nowMs + dayMs }), look()], ['bad', 'recovered', 'bad'])
-  world.deploy('v2').run(60_000)
+  const sim = crashing(5, quarterMs)
+  t.match(lastingList(sim), [{ severity: 'warning', detail: /^web.1 crashed 5 times in 65 min/, crash: { service: sim.id } }])
+  const look = follow(sim, `crashes/${sim.id}`)
+  t.same([look(), look({ nowMs: sim.nowMs + dayMs }), look()], ['bad', 'recovered', 'bad'])
+  sim.deploy('v2').run(60_000)
   t.equal(look(), 'closed: the service was updated or restarted')
 })

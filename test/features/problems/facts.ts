@@ -5,7 +5,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Store } from '../../../lib/protocol/store/store.js'
 import type { BenchCluster } from '../../control/orchestrator/bench-cluster.js'
 
-/** Finders and endings read only their facts, so the features need next to no world. */
+/** Finders and endings read only their facts, so the features need next to no dependencies. */
 export const features = managerFeatures(
   {
     clock: new ManualClock(),

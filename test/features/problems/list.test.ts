@@ -5,7 +5,7 @@ import type { Run } from '../../../lib/model/apps/lease.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import { type BenchCluster, specOf } from '../../control/orchestrator/bench-cluster.js'
 import { JobCluster } from '../../control/orchestrator/job-cluster.js'
-import { World } from '../../control/orchestrator/rollout/world.js'
+import { RolloutSimulation } from '../../control/orchestrator/rollout/simulation.js'
 import { clusterOfThree, mounting } from '../../scheduler/data-cluster.js'
 import { factsOf, findAll } from './facts.js'
 
@@ -15,43 +15,43 @@ function listOf(cluster: BenchCluster, more?: Partial<Facts>, audience: Audience
 
 const titlesOf = (...given: Parameters<typeof listOf>) => listOf(...given).map(({ severity, title }) => `${severity}: ${title}`)
 const five = { level: 5 }
-const web = (replicas: number, first = 'v1', shape = {}) => new World({ replicas, ...shape }, { ...five, first })
+const web = (replicas: number, first = 'v1', shape = {}) => new RolloutSimulation({ replicas, ...shape }, { ...five, first })
 
 t.test('a sound service is no problem at any moment of its update, scaling and drain', async (t) => {
-  const world = web(6)
+  const sim = web(6)
   const seen = new Set<string>()
   const changes = [
-    () => world.deploy('v2'),
-    () => world.deploy('v2', { replicas: 9 }),
-    () => world.drain('n1'),
-    () => world.deploy('v2', { replicas: 0 }),
+    () => sim.deploy('v2'),
+    () => sim.deploy('v2', { replicas: 9 }),
+    () => sim.drain('n1'),
+    () => sim.deploy('v2', { replicas: 0 }),
   ]
   for (const change of changes) {
     change()
-    for (let step = 0; step < 120; step++) for (const title of titlesOf(world.run(250))) seen.add(title)
+    for (let step = 0; step < 120; step++) for (const title of titlesOf(sim.run(250))) seen.add(title)
   }
   t.same([...seen], [])
 })
 
 t.test('a crash loop is one entry with one id and one beginning, also in the moments when its tasks run', async (t) => {
-  const world = web(3, 'crashes').run(20_000)
+  const sim = web(3, 'crashes').run(20_000)
   let before: ReadonlyMap<string, number> = new Map()
   const seen = new Set<string>()
   for (let step = 0; step < 400; step++) {
-    const { problems, sinceMs } = dated(findAll(factsOf(world.run(1_000))), before, world.nowMs)
+    const { problems, sinceMs } = dated(findAll(factsOf(sim.run(1_000))), before, sim.nowMs)
     before = sinceMs
     seen.add(JSON.stringify(listFor(problems, { seesCluster: true }).map(({ id, severity, since }) => [id, severity, since])))
   }
   t.equal(seen.size, 1, [...seen].join())
-  t.match(listOf(world), [
-    { id: `tasks/${world.id}`, severity: 'critical', detail: /web\.1 failed on n\d: now failed/, remedy: /task logs/ },
+  t.match(listOf(sim), [
+    { id: `tasks/${sim.id}`, severity: 'critical', detail: /web\.1 failed on n\d: now failed/, remedy: /task logs/ },
   ])
-  t.same(titlesOf(world.deploy('v2').run(60_000)), [])
+  t.same(titlesOf(sim.deploy('v2').run(60_000)), [])
 })
 
 t.test('each way in which tasks do not work has its words', async (t) => {
   const ready = { task: { ready: { command: ['true'] } } }
-  for (const [world, title, detail] of [
+  for (const [sim, title, detail] of [
     [web(2, 'missing'), 'critical: web runs 0 of 2 tasks', /was rejected/],
     [web(2, 'missing 2'), 'warning: web runs 1 of 2 tasks', /web\.2 was rejected/],
     [web(1, 'pulls'), 'warning: web runs 0 of 1 task', /is assigned on n\d/],
@@ -62,8 +62,8 @@ t.test('each way in which tasks do not work has its words', async (t) => {
     [web(1, 'v1', { placement: { constraints: ['node.labels.a==b'] } }), 'critical: web runs 0 of 1 task', /no suitable node/],
     [web(1, 'exits', { ports: [{ name: 'http' }] }).run(30_000), /critical: web (runs 0|keeps crashing)/, /now complete/],
   ] as const) {
-    t.match([titlesOf(world).join(), listOf(world)[0]?.detail], [title, detail])
-    t.equal(listOf(world).length, 1)
+    t.match([titlesOf(sim).join(), listOf(sim)[0]?.detail], [title, detail])
+    t.equal(listOf(sim).length, 1)
   }
   t.same(titlesOf(web(2, 'pulls 2')), [], 'a slow start beside a task that serves')
   t.same(titlesOf(web(1, 'exits', { restart: { when: 'on-failure' } })), [], 'work that has finished')
@@ -71,9 +71,9 @@ t.test('each way in which tasks do not work has its words', async (t) => {
 })
 
 t.test('a slow start is critical at once for a service that has served before', async (t) => {
-  const world = web(1, 'pulls n2 n3').deploy('pulls n2 n3', { replicas: 0 }).run(5_000)
-  world.drain('n1')
-  t.same(titlesOf(world.deploy('pulls n2 n3').run(9_000)), ['critical: web runs 0 of 1 task'])
+  const sim = web(1, 'pulls n2 n3').deploy('pulls n2 n3', { replicas: 0 }).run(5_000)
+  sim.drain('n1')
+  t.same(titlesOf(sim.deploy('pulls n2 n3').run(9_000)), ['critical: web runs 0 of 1 task'])
 })
 
 t.test('a dead node is one entry, and a namespace sees its own services instead', async (t) => {
@@ -99,21 +99,21 @@ t.test('a dead node is one entry, and a namespace sees its own services instead'
 })
 
 t.test('a drained worker may be down', async (t) => {
-  const world = web(2).drain('n1').run(10_000)
-  world.nodeState(world.named('n1').id, 'down')
-  t.same(titlesOf(world), [])
+  const sim = web(2).drain('n1').run(10_000)
+  sim.nodeState(sim.named('n1').id, 'down')
+  t.same(titlesOf(sim), [])
 })
 
 t.test('a lost quorum comes first, names the silent managers, and marks what may be old', async (t) => {
-  const world = web(1, 'missing')
-  for (const name of ['m1', 'm2', 'm3']) world.node(name, { role: 'manager' })
+  const sim = web(1, 'missing')
+  for (const name of ['m1', 'm2', 'm3']) sim.node(name, { role: 'manager' })
   const isSilent: Facts['isSilent'] = ({ name }) => ['m2', 'm3'].includes(name)
   const lost = { leaderlessSinceMs: 5, quorum: { voters: 3, reachable: 1 }, isSilent }
-  const [quorum, tasks, ...rest] = listOf(world, lost).filter(({ kind }) => kind !== 'releases')
+  const [quorum, tasks, ...rest] = listOf(sim, lost).filter(({ kind }) => kind !== 'releases')
   t.match(quorum, { title: 'm1 is cut off and reaches no quorum: m2, m3 do not respond', since: new Date(5), stale: undefined })
   t.match([tasks?.kind, tasks?.stale, rest.length], ['tasks', true, 0])
   t.same(
-    listOf(world, lost, { seesCluster: false, namespace: 'shop' }).map(({ id }) => id),
+    listOf(sim, lost, { seesCluster: false, namespace: 'shop' }).map(({ id }) => id),
     ['quorum'],
   )
 })
@@ -135,13 +135,13 @@ t.test('a failed rollout holds its failing tasks, and an old rollback hides noth
 })
 
 t.test('a service that waits for a failing dependency is part of that entry', async (t) => {
-  const world = web(1, 'missing')
-  const id = world.service('front', { dependsOn: ['web'] })
-  const { sinceMs } = dated(findAll(factsOf(world)), new Map(), world.nowMs)
-  const { problems } = dated(findAll(factsOf(world.run(5_000))), sinceMs, world.nowMs)
+  const sim = web(1, 'missing')
+  const id = sim.service('front', { dependsOn: ['web'] })
+  const { sinceMs } = dated(findAll(factsOf(sim)), new Map(), sim.nowMs)
+  const { problems } = dated(findAll(factsOf(sim.run(5_000))), sinceMs, sim.nowMs)
   t.same(
     listFor(problems, { seesCluster: true }).map(({ service, affects }) => [service, affects]),
-    [[world.id, [id]]],
+    [[sim.id, [id]]],
   )
 })
 
@@ -179,7 +179,7 @@ t.test('duties are listed while they throw', async (t) => {
 })
 
 t.test('errors count from three requests and a twentieth on', async (t) => {
-  const world = web(1, 'v1', { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] })
+  const sim = web(1, 'v1', { ports: [{ name: 'http' }], routes: [{ host: 'shop.test' }] })
   const title = 'web responds with errors at shop.test'
   for (const [requests, errors, titles] of [
     [2, 2, []],
@@ -187,19 +187,19 @@ t.test('errors count from three requests and a twentieth on', async (t) => {
     [1_000, 50, [`warning: ${title}`]],
     [50, 50, [`critical: ${title}`]],
   ] as const)
-    t.same(titlesOf(world, { requestsOf: () => ({ requests, errors }) }), titles)
+    t.same(titlesOf(sim, { requestsOf: () => ({ requests, errors }) }), titles)
 })
 
 t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the worst first', async (t) => {
-  const world = web(1, 'v1')
-  const [{ id: node }, { tables }] = [world.named('n1'), world]
-  world.apply({ op: 'host.checked', node, findings: [{ check: 'names', text: 'names do not resolve', remedy: 'install ip' }] })
-  const checkedAt = new Date(world.nowMs)
-  world.run(300_000)
-  const spec = { ...world.web.spec, autoscale: { min: 1, max: 1, cpu: 50 } }
+  const sim = web(1, 'v1')
+  const [{ id: node }, { tables }] = [sim.named('n1'), sim]
+  sim.apply({ op: 'host.checked', node, findings: [{ check: 'names', text: 'names do not resolve', remedy: 'install ip' }] })
+  const checkedAt = new Date(sim.nowMs)
+  sim.run(300_000)
+  const spec = { ...sim.web.spec, autoscale: { min: 1, max: 1, cpu: 50 } }
   const autoscaled = { replicas: 1, atMs: 0, reason: '', obstacle: { kind: 'max', text: 'raise it' } } as const
-  tables.write({ kind: 'service', key: world.id, record: { ...world.web, spec, autoscaled } })
-  world.apply(
+  tables.write({ kind: 'service', key: sim.id, record: { ...sim.web, spec, autoscaled } })
+  sim.apply(
     {
       op: 'service.create',
       id: 'stopped00000',
@@ -227,7 +227,7 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
     ],
     webhookFailure: 'the receiver responded with 500',
   }
-  t.same(titlesOf(world, facts), [
+  t.same(titlesOf(sim, facts), [
     'critical: The certificate for a.test has expired',
     'critical: The disk of n1 has little free space',
     'warning: web needs more replicas than its maximum',
@@ -236,24 +236,24 @@ t.test('hosts, certificates, copies, autoscalers and the webhook are listed, the
     'warning: The clock of n1 is wrong',
     'warning: Webhook deliveries are failing',
   ])
-  t.match(listOf(world).at(-1), { checkedAt, detail: 'names do not resolve; checked 5 min ago' })
+  t.match(listOf(sim).at(-1), { checkedAt, detail: 'names do not resolve; checked 5 min ago' })
   tables.write({ kind: 'transfer', key: 'd', record: { ...copy, id: 'd', phase: 'done', reason: '', startedAtMs: 2 } })
-  world.apply({ op: 'host.checked', node, findings: [] })
+  sim.apply({ op: 'host.checked', node, findings: [] })
   t.same(
-    listOf(world).map(({ kind }) => kind),
+    listOf(sim).map(({ kind }) => kind),
     ['autoscale'],
   )
   t.equal(
-    titlesOf(world, { wallMs: world.nowMs + 2 * 86_400_000 }).at(-1),
+    titlesOf(sim, { wallMs: sim.nowMs + 2 * 86_400_000 }).at(-1),
     'warning: The scheduled snapshot of the volume data is overdue',
   )
 })
 
 t.test('the remedy suits the obstacle of an autoscaler, and a lost quorum names sleep', async (t) => {
-  const world = web(1, 'v1')
-  const spec = { ...world.web.spec, autoscale: { min: 0, max: 1 } }
-  const write = (autoscaled: NonNullable<typeof world.web.autoscaled>) =>
-    world.tables.write({ kind: 'service', key: world.id, record: { ...world.web, spec, autoscaled } })
+  const sim = web(1, 'v1')
+  const spec = { ...sim.web.spec, autoscale: { min: 0, max: 1 } }
+  const write = (autoscaled: NonNullable<typeof sim.web.autoscaled>) =>
+    sim.tables.write({ kind: 'service', key: sim.id, record: { ...sim.web, spec, autoscaled } })
   for (const [kind, remedy] of [
     ['max', /service autoscale web/],
     ['quota', /larger quota/],
@@ -262,12 +262,12 @@ t.test('the remedy suits the obstacle of an autoscaler, and a lost quorum names 
     ['wake', /service ps web/],
   ] as const) {
     write({ replicas: 1, atMs: 0, reason: '', obstacle: { kind, text: '' } })
-    t.match(listOf(world), [{ kind: 'autoscale', remedy }])
+    t.match(listOf(sim), [{ kind: 'autoscale', remedy }])
   }
-  const lost = { leaderlessSinceMs: world.nowMs - 60_000, quorum: { voters: 3, reachable: 1 } }
-  t.match(listOf(world, lost)[0], { detail: /replaced$/ })
+  const lost = { leaderlessSinceMs: sim.nowMs - 60_000, quorum: { voters: 3, reachable: 1 } }
+  t.match(listOf(sim, lost)[0], { detail: /replaced$/ })
   write({ replicas: 0, atMs: 0, reason: '' })
-  t.match(listOf(world, lost)[0], { detail: /sleeping services cannot wake$/ })
+  t.match(listOf(sim, lost)[0], { detail: /sleeping services cannot wake$/ })
 })
 
 t.test('the slots that a look reads do not grow with the tasks', async (t) => {

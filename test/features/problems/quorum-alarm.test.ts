@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { MemoryStorage } from '../../../lib/base/storage/index.js'
-import { Reporter, type ReporterWorld } from '../../../lib/features/problems/webhook/reporter.js'
+import { Reporter, type ReporterDeps } from '../../../lib/features/problems/webhook/reporter.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { AlarmState } from '../../../lib/protocol/contract/insight/problems.js'
 
@@ -42,7 +42,7 @@ async function managers(t: Test) {
   const stateOf = (node: string): AlarmState =>
     reporters.get(node)?.hasRaisedAlarm ? 'raised' : collector.isLed ? 'led' : 'ready'
   for (const node of 'abcde') {
-    const world: ReporterWorld = {
+    const deps: ReporterDeps = {
       clock,
       collector,
       node,
@@ -55,7 +55,7 @@ async function managers(t: Test) {
       alarmsOfOthers: async () => new Map(alive.filter((other) => other !== node).map((other) => [other, stateOf(other)])),
       sent() {},
     }
-    reporters.set(node, await Reporter.open(world, 'receiver'))
+    reporters.set(node, await Reporter.open(deps, 'receiver'))
   }
   /** A minute in which the named managers live. With three or more, the last one leads. Resolves with the new events. */
   return async (names: string): Promise<string> => {

@@ -4,8 +4,8 @@ import { open } from './support.js'
 
 /** Both workers have made an exchange, and `a` has been idle longer. */
 async function waiting(level = 8, options = {}) {
-  const world = await open(level)
-  const { cluster, queue, ofA, ofB } = world
+  const fixture = await open(level)
+  const { cluster, queue, ofA, ofB } = fixture
   const starts: { by: string; id: string; attempt: number; atMs: number }[] = []
   const work = (by: string, of: typeof ofA) =>
     of.work(({ id, attempt }) => void starts.push({ by, id, attempt, atMs: cluster.nowMs }), options)
@@ -27,7 +27,7 @@ async function waiting(level = 8, options = {}) {
     void queue.add(1, { id, attemptsMax: 1 })
     for (let steps = 0; stateOf(id) !== 'active' && steps < 100; steps++) await cluster.run(1)
   }
-  return { ...world, starts, workerOfA, workerOfB, stateOf, addUntilTaken }
+  return { ...fixture, starts, workerOfA, workerOfB, stateOf, addUntilTaken }
 }
 
 t.test('a job costs three entries, as it does when the worker asks', async (t) => {

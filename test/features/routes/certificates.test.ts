@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { AcmeKeeper, type AcmeWorld } from '../../../lib/features/routes/acme-keeper.js'
+import { type AcmeDeps, AcmeKeeper } from '../../../lib/features/routes/acme-keeper.js'
 import { newKey } from '../../../lib/features/routes/acme-order.js'
 import { pauseAfter, retryAfterMs } from '../../../lib/features/routes/acme-retry.js'
 import { judgeCertificate } from '../../../lib/features/routes/route-certificates.js'
@@ -79,7 +79,7 @@ t.test('the keeper obeys Retry-After, and a new version ends only its own pause'
     logger: silentLogger,
     open: () => Buffer.from(key),
     failed: () => failures++,
-  } as unknown as AcmeWorld)
+  } as unknown as AcmeDeps)
   t.teardown(() => keeper.loop.stop())
   /** An order holds a timer too, so a round is over only when no order is open. */
   const pass = async (ms: number, expected: number): Promise<void> => {
@@ -113,7 +113,7 @@ t.test('a namespace that has spent its orders waits, and holds up no other host'
     clock,
     logger: { warn: ({ host }: { host: string }) => ordered.push(host) },
     failed: () => undefined,
-  } as unknown as AcmeWorld)
+  } as unknown as AcmeDeps)
   t.teardown(() => keeper.loop.stop())
   const pass = async (ms: number, count: number): Promise<readonly unknown[]> => {
     clock.advance(ms)

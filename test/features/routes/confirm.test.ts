@@ -18,14 +18,14 @@ async function confirm(nodes: readonly Node[], readyAtMs: Record<string, number>
     const atMs = readyAtMs[node.id] ?? (await new Promise<never>(() => {}))
     return { node, ...(clock.now() - beganMs < atMs && { problem: 'port 80 is in use' }) }
   }
-  const world = {
+  const deps = {
     clock,
     catalogEntry: () => undefined,
     proxies: { ask },
     node: (id: string) => nodes.find((each) => each.id === id),
   }
   let problems: string | undefined
-  void confirmRoutes(world, nodes, { services: ['s'], withinMs: 10_000 }).then((found) => (problems = found))
+  void confirmRoutes(deps, nodes, { services: ['s'], withinMs: 10_000 }).then((found) => (problems = found))
   for (await new Promise(setImmediate); problems === undefined; await new Promise(setImmediate)) clock.advance(25)
   return { problems, tookMs: clock.now() - beganMs, asked: [...asked] }
 }

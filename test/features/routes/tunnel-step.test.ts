@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type TunnelWorld, tunnelSteps } from '../../../lib/features/routes/tunnel-step.js'
+import { type TunnelDeps, tunnelSteps } from '../../../lib/features/routes/tunnel-step.js'
 import { ownSoftware } from '../../../lib/model/level.js'
 import type { Node } from '../../../lib/model/nodes/node.js'
 import type { TaskPort } from '../../../lib/model/traffic/port.js'
@@ -13,11 +13,11 @@ t.test('a failed tunnel blames the port only if neither end lags', async (t) => 
     ['a', /CPU load on a and check again$/],
     ['b', /CPU load on b and check again; open port 7470 for TCP and UDP on c,/],
   ] as const) {
-    const world: TunnelWorld = {
+    const deps: TunnelDeps = {
       proxies: { ask: async (from) => ({ node: from, problem: 'timeout' }) },
       isUndiallable: () => false,
       load: (id) => ({ sustainedLagMs: id === lagging ? 400 : 0 }),
     }
-    t.match(await tunnelSteps(world, [node('a')], tasks, {} as TaskPort), [{ state: 'broken', text }])
+    t.match(await tunnelSteps(deps, [node('a')], tasks, {} as TaskPort), [{ state: 'broken', text }])
   }
 })

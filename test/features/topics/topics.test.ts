@@ -14,9 +14,9 @@ function open({ isEarlierSubscriber = false } = {}) {
   const clock = new ManualClock()
   const leader = { term: 1, over: new AbortController(), isFailing: false }
   const store = { view: () => ({ cluster: { level: 8 }, nodes: () => [] }) } as never
-  const [world, relays] = [{ store, clock, term: () => leader.over.signal }, [] as Relays[]]
-  const ready = async () => (relays[leader.term] ??= new Relays(world, leader.term))
-  const verbs = topicHandlers(world, { ready, page: async () => null })
+  const [deps, relays] = [{ store, clock, term: () => leader.over.signal }, [] as Relays[]]
+  const ready = async () => (relays[leader.term] ??= new Relays(deps, leader.term))
+  const verbs = topicHandlers(deps, { ready, page: async () => null })
   const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
     if (verb === 'topics.send' && leader.isFailing) {
       await verbs[verb](params, inDefault(head))

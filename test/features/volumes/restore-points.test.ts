@@ -50,7 +50,7 @@ function site({ level = 7, keep = 24 } = {}) {
     cluster.apply({ op: 'backups.remember', backup: { run, target: 'T', atMs: cluster.nowMs, saved, ...more } })
   }
   /** A leader whose node reports this disk, and deletes dropped snapshots at once. */
-  const worldWith = (usedBytes: number, freeBytes: number, sizeBytes = 100 * gib) =>
+  const depsWith = (usedBytes: number, freeBytes: number, sizeBytes = 100 * gib) =>
     ({
       clock: { now: () => 0 },
       engines: {
@@ -69,7 +69,7 @@ function site({ level = 7, keep = 24 } = {}) {
     }) as never
   const ids = (name = 'rows') => restorePointsOf(tables, name).map(({ id }) => id)
   const problems = (topic: string) => findAll(factsOf(cluster)).filter(({ id }) => id.startsWith(`${topic}/`))
-  return { cluster, tables, db, home, third, begin, snapshot, backUp, worldWith, ids, problems }
+  return { cluster, tables, db, home, third, begin, snapshot, backUp, depsWith, ids, problems }
 }
 
 t.test('a volume lists its snapshots and the backups that hold it, newest first', async (t) => {
@@ -157,13 +157,13 @@ t.test('the space of a snapshot that `keep` removes counts as free', async (t) =
 })
 
 t.test('on a full disk a snapshot makes space for itself and then for its restore, and a problem says so', async (t) => {
-  const { cluster, db, begin, snapshot, worldWith, ids, problems } = site()
+  const { cluster, db, begin, snapshot, depsWith, ids, problems } = site()
   for (const id of ['a', 'b', 'c']) snapshot(id)
   const transfer = begin('new')
-  t.equal(await makeSpace(worldWith(0, 2 * gib), transfer, signal), false, 'another disk was full')
-  t.equal(await makeSpace(worldWith(0, gib / 2), transfer, signal), true)
+  t.equal(await makeSpace(depsWith(0, 2 * gib), transfer, signal), false, 'another disk was full')
+  t.equal(await makeSpace(depsWith(0, gib / 2), transfer, signal), true)
   t.same(ids(), ['c', 'b'])
-  cluster.apply(...(await leavingSpace(worldWith(gib, gib / 2), transfer, finish('new'), signal)))
+  cluster.apply(...(await leavingSpace(depsWith(gib, gib / 2), transfer, finish('new'), signal)))
   t.same(ids(), ['new', 'c'])
   t.match(problems('snapshotSpace'), [{ detail: /deleted, which leaves 2 of 24/, severity: 'warning', remedy: modes }])
   cluster.update(db, specOf(2))
@@ -172,20 +172,20 @@ t.test('on a full disk a snapshot makes space for itself and then for its restor
 
 t.test('a manual snapshot, and a cluster below feature level 7, delete nothing for space', async (t) => {
   for (const level of [6, 7]) {
-    const { begin, snapshot, worldWith } = site({ level })
+    const { begin, snapshot, depsWith } = site({ level })
     for (const id of ['aaaaaaaaaaaa', 'bbbbbbbbbbbb']) snapshot(id)
     const transfer = begin('new', { isManual: level === 7 })
-    t.equal(await makeSpace(worldWith(0, gib / 2), transfer, signal), false)
-    t.same(await leavingSpace(worldWith(gib, gib / 2), transfer, finish('new'), signal), [finish('new')])
+    t.equal(await makeSpace(depsWith(0, gib / 2), transfer, signal), false)
+    t.same(await leavingSpace(depsWith(gib, gib / 2), transfer, finish('new'), signal), [finish('new')])
   }
 })
 
 t.test("a snapshot on its data's node leaves a fifth of the disk free, or is skipped", async (t) => {
-  const { cluster, home, begin, snapshot, worldWith, ids, problems } = site()
+  const { cluster, home, begin, snapshot, depsWith, ids, problems } = site()
   for (const id of ['old', 'newest']) snapshot(id, { to: home })
   const next = begin('next', { to: home })
   // The node reports its free space without a reserve of a quarter GiB.
-  const diskWith = (freeGib: number) => worldWith(gib, (freeGib - 0.25) * gib)
+  const diskWith = (freeGib: number) => depsWith(gib, (freeGib - 0.25) * gib)
   t.same([await lackBeforeCopy(diskWith(21.1), next, signal), ids()], [undefined, ['newest', 'old']])
   const reason = (await lackBeforeCopy(diskWith(19.5), next, signal)) ?? ''
   t.match([reason, ids()], [/skipped, because the disk is full: home needs 1.5 GiB more/, ['newest', 'old']])

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { World } from '../../../lib/features/volumes/transfers/begin.js'
+import type { TransferDeps } from '../../../lib/features/volumes/transfers/begin.js'
 import { seenPlaces, sparingUncopied, withInnerVolumes } from '../../../lib/features/volumes/transfers/seen-data.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
 import { clusterOfThree } from '../../scheduler/data-cluster.js'
@@ -24,8 +24,11 @@ t.test('a VOLUME with the backup mode skip causes no warning', async (t) => {
   const { cluster } = clusterOfThree(7)
   const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
   cluster.service('db', { replicas: 0, task: { image: 'db', mounts }, backupModes: [{ target: '/cache', mode: 'skip' }] })
-  const world = { store: { view: () => cluster.tables }, engines: { ask: async () => ['/cache/', '/logs'] } } as unknown as World
-  const { warnings } = await seenPlaces(world, { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+  const deps = {
+    store: { view: () => cluster.tables },
+    engines: { ask: async () => ['/cache/', '/logs'] },
+  } as unknown as TransferDeps
+  const { warnings } = await seenPlaces(deps, { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
   t.same(warnings, ["db: the image's VOLUME /logs is left out; mount a named volume there to keep its data"])
 })
 
@@ -33,12 +36,12 @@ t.test('a VOLUME is found before the first task and without the image, and outla
   const { cluster } = clusterOfThree(6)
   const mounts = [{ type: 'volume', source: 'rows', target: '/db' } as const]
   const service = cluster.service('db', { replicas: 0, task: { image: 'db', mounts } })
-  const worldOf = (answers: Record<string, unknown>) => {
+  const depsOf = (answers: Record<string, unknown>) => {
     const ask = async (_node: string, method: string) => answers[method] ?? Promise.reject(new Error(`${method} fails`))
-    return { store: { view: () => cluster.tables }, engines: { ask } } as unknown as World
+    return { store: { view: () => cluster.tables }, engines: { ask } } as unknown as TransferDeps
   }
   const written = (answers: Record<string, unknown>) =>
-    seenPlaces(worldOf(answers), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
+    seenPlaces(depsOf(answers), { node: 'n', names: ['rows'], isWritten: true }, [{ source: 'rows' }])
   const found = await written({ fetchImage: ['/db/data'] })
   t.equal(found.places[0]?.inner?.[0]?.below, 'data')
   cluster.apply({ op: 'service.imageVolumes', id: service, specVersion: 1 })
@@ -46,7 +49,7 @@ t.test('a VOLUME is found before the first task and without the image, and outla
   await t.rejects(written({ listSlotVolumes: [] }), /fetchImage fails/)
 
   const from = (state: string) =>
-    sparingUncopied(worldOf({ lookAtData: [{ state }] }), found, { node: 'n', places: [{ source: 'copy', part: 0 }] })
+    sparingUncopied(depsOf({ lookAtData: [{ state }] }), found, { node: 'n', places: [{ source: 'copy', part: 0 }] })
   t.same(await from('data'), found)
   t.match(await from('empty'), { places: [{ inner: { length: 0 } }], warnings: ['/db/data is unchanged'] })
 })

@@ -1,17 +1,17 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { fakeNode, fakeService, fakeTask } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
-function fullWorld(): FakeWorld {
-  const world = fakeWorld()
-  world.clock.advance(4_000)
-  world.state.nodes = [
+function fullDeps(): FakeDeps {
+  const deps = fakeDeps()
+  deps.clock.advance(4_000)
+  deps.state.nodes = [
     fakeNode('m1', { leader: true, raft: 'leader', tasks: 2 }),
     fakeNode('m2', { state: 'unknown', why: 'not heard of yet', description: undefined }),
     fakeNode('w1', { role: 'worker', raft: undefined, state: 'down', why: 'silent for 6 s', availability: 'drain', tasks: 0 }),
   ]
-  world.state.services = [
+  deps.state.services = [
     fakeService('shop_web', {
       desired: 3,
       running: 2,
@@ -19,14 +19,14 @@ function fullWorld(): FakeWorld {
     }),
     fakeService('lone', { spec: { name: 'lone', task: { driver: 'inline', command: ['beat'] } } }),
   ]
-  world.state.tasks = [
+  deps.state.tasks = [
     fakeTask('shop_web', 2, { observed: 'pending', node: undefined, nodeName: undefined, why: 'no node has 4 CPUs free' }),
     fakeTask('shop_web', 1, { observed: 'failed', exitCode: 1, why: 'exit code 1', desired: 'shutdown' }),
     fakeTask('shop_web', 1, { generation: 2 }),
     fakeTask('shop_web', 3, { node: 'id-w1', nodeName: 'w1', away: true }),
   ]
-  world.state.kv = new Map([['a', { value: new TextEncoder().encode('1'), version: 5 }]])
-  return world
+  deps.state.kv = new Map([['a', { value: new TextEncoder().encode('1'), version: 5 }]])
+  return deps
 }
 
 t.test('each table matches its expected text exactly', async (t) => {
@@ -83,15 +83,15 @@ problems ✔ none
     ],
   ]
   for (const [line, expected] of cases) {
-    const world = fullWorld()
-    t.equal(await run(world, line), 0, line)
-    t.equal(world.out(), expected, line)
+    const deps = fullDeps()
+    t.equal(await run(deps, line), 0, line)
+    t.equal(deps.out(), expected, line)
   }
 })
 
 t.test('task why gives each reason once, with its count of nodes, and what was tried before', async (t) => {
-  const world = fullWorld()
-  world.state.why = {
+  const deps = fullDeps()
+  deps.state.why = {
     text: 'shop_web.2 is pending: no suitable node: 4 nodes lack CPU; 1 node drained',
     placement: {
       evaluated: 5,
@@ -102,9 +102,9 @@ t.test('task why gives each reason once, with its count of nodes, and what was t
     },
     history: [fakeTask('shop_web', 2, { observed: 'rejected', why: 'no such file' })],
   }
-  t.equal(await run(world, 'task why id-shop_web.2.1'), 0)
+  t.equal(await run(deps, 'task why id-shop_web.2.1'), 0)
   t.equal(
-    world.out(),
+    deps.out(),
     `○ shop_web.2 is pending: no suitable node
   task id-shop_web.2.1, pending for 4s
 5 nodes evaluated:
@@ -146,22 +146,22 @@ t.test('with --format json stdout is exactly one JSON value, whatever the comman
     'kv rm a',
   ]
   for (const line of lines) {
-    const world = fullWorld()
-    t.equal(await run(world, `--format json ${line}`), 0, line)
-    const value: unknown = JSON.parse(world.out())
+    const deps = fullDeps()
+    t.equal(await run(deps, `--format json ${line}`), 0, line)
+    const value: unknown = JSON.parse(deps.out())
     t.equal(typeof value, 'object', line)
   }
 })
 
 t.test('a list as JSON is the answer of the API; as JSON lines, one item a line', async (t) => {
-  const json = fullWorld()
+  const json = fullDeps()
   await run(json, 'service ls --format json')
   t.match(JSON.parse(json.out()), {
     items: [{ name: 'shop_web', createdAt: '2026-01-31T12:00:00.000Z' }, { name: 'lone' }],
     version: 7,
     stale: false,
   })
-  const lines = fullWorld()
+  const lines = fullDeps()
   await run(lines, '--format jsonl service ls')
   t.strictSame(
     lines
@@ -174,10 +174,10 @@ t.test('a list as JSON is the answer of the API; as JSON lines, one item a line'
 })
 
 t.test('kv values in JSON are text, or base64 when they are not UTF-8', async (t) => {
-  const world = fullWorld()
-  world.state.kv.set('bytes', { value: new Uint8Array([0xff, 0x00]), version: 6 })
-  await run(world, 'kv ls --format json')
-  t.match(JSON.parse(world.out()), {
+  const deps = fullDeps()
+  deps.state.kv.set('bytes', { value: new Uint8Array([0xff, 0x00]), version: 6 })
+  await run(deps, 'kv ls --format json')
+  t.match(JSON.parse(deps.out()), {
     items: [
       { key: 'a', value: '1' },
       { key: 'bytes', value: { base64: '/wA=' } },
@@ -186,21 +186,21 @@ t.test('kv values in JSON are text, or base64 when they are not UTF-8', async (t
 })
 
 t.test('a kv value in JSON keeps its byte order mark', async (t) => {
-  const world = fullWorld()
-  world.state.kv.set('a', { value: Buffer.from('\uFEFFid,name'), version: 6 })
-  await run(world, 'kv ls --format json')
-  t.equal(JSON.parse(world.out()).items[0].value, '\uFEFFid,name')
+  const deps = fullDeps()
+  deps.state.kv.set('a', { value: Buffer.from('\uFEFFid,name'), version: 6 })
+  await run(deps, 'kv ls --format json')
+  t.equal(JSON.parse(deps.out()).items[0].value, '\uFEFFid,name')
 })
 
 t.test('a stale answer says so on stderr, and in JSON', async (t) => {
   for (const format of ['table', 'json', 'jsonl']) {
-    const world = fullWorld()
-    world.state.stale = true
-    t.equal(await run(world, `node ls --format ${format}`), 0)
-    t.equal(world.err(), '(stale: this manager has no quorum)\n')
-    if (format !== 'table') t.match(world.out(), /"stale":true/)
+    const deps = fullDeps()
+    deps.state.stale = true
+    t.equal(await run(deps, `node ls --format ${format}`), 0)
+    t.equal(deps.err(), '(stale: this manager has no quorum)\n')
+    if (format !== 'table') t.match(deps.out(), /"stale":true/)
   }
-  const status = fullWorld()
+  const status = fullDeps()
   status.state.status = {
     ...status.state.status,
     stale: true,
@@ -229,20 +229,20 @@ t.test('flags reach the calls they belong to', async (t) => {
     ['task ls --service lone --node w1', 'tasks.list', [{ service: 'id-lone', node: 'id-w1' }]],
   ]
   for (const [line, verb, args] of cases) {
-    const world = fullWorld()
-    t.equal(await run(world, line), 0, line)
-    t.strictSame(world.state.calls.find((call) => call.verb === verb)?.args, args, line)
+    const deps = fullDeps()
+    t.equal(await run(deps, line), 0, line)
+    t.strictSame(deps.state.calls.find((call) => call.verb === verb)?.args, args, line)
   }
 })
 
 t.test('removing several goes on after a failure, and fails in the end', async (t) => {
-  const world = fullWorld()
-  t.equal(await run(world, 'service rm nope lone neither'), 1)
+  const deps = fullDeps()
+  t.equal(await run(deps, 'service rm nope lone neither'), 1)
   t.strictSame(
-    world.state.services.map(({ name }) => name),
+    deps.state.services.map(({ name }) => name),
     ['shop_web'],
   )
-  t.match(world.err(), /lone was removed[\s\S]*no service "neither"[\s\S]*✖ ERR_SKEIN_NOT_FOUND: no service "nope"/)
+  t.match(deps.err(), /lone was removed[\s\S]*no service "neither"[\s\S]*✖ ERR_SKEIN_NOT_FOUND: no service "nope"/)
 })
 
 t.test('a failure prints its code and message, and exits with the matching exit code', async (t) => {
@@ -260,35 +260,35 @@ t.test('a failure prints its code and message, and exits with the matching exit 
     [new SkeinError('ERR_SKEIN_ABORTED', 'no', { what: 'x' }), 130],
   ]
   for (const [failure, exit] of cases) {
-    const world = fullWorld()
-    world.state.failures.set('status', failure)
+    const deps = fullDeps()
+    deps.state.failures.set('status', failure)
     const { code } = failure as SkeinError
-    t.equal(await run(world, 'status --format json'), exit, code)
-    t.equal(world.err(), `✖ ${code}: no\n`)
-    t.strictSame(JSON.parse(world.out()), { error: { code, message: 'no' } })
-    t.equal(world.open(), 0, 'the connection is closed again')
+    t.equal(await run(deps, 'status --format json'), exit, code)
+    t.equal(deps.err(), `✖ ${code}: no\n`)
+    t.strictSame(JSON.parse(deps.out()), { error: { code, message: 'no' } })
+    t.equal(deps.open(), 0, 'the connection is closed again')
   }
 })
 
 t.test('an error without a code is reported as unexpected', async (t) => {
-  const world = fullWorld()
-  world.state.failures.set('status', new TypeError('x is not a function'))
-  t.equal(await run(world, 'status'), 1)
-  t.equal(world.err(), '✖ UNEXPECTED: x is not a function\n')
+  const deps = fullDeps()
+  deps.state.failures.set('status', new TypeError('x is not a function'))
+  t.equal(await run(deps, 'status'), 1)
+  t.equal(deps.err(), '✖ UNEXPECTED: x is not a function\n')
 })
 
 t.test('a key that is not there fails', async (t) => {
-  const world = fullWorld()
-  t.equal(await run(world, 'kv get nope'), 1)
-  t.match(world.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
+  const deps = fullDeps()
+  t.equal(await run(deps, 'kv get nope'), 1)
+  t.match(deps.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
 })
 
 t.test('kv rm of a key that is not there fails, and still removes the others', async (t) => {
-  const world = fullWorld()
-  t.equal(await run(world, 'kv rm nope a'), 1)
-  t.match(world.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
+  const deps = fullDeps()
+  t.equal(await run(deps, 'kv rm nope a'), 1)
+  t.match(deps.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
   t.strictSame(
-    world.state.calls.filter(({ verb }) => verb === 'kv.delete'),
+    deps.state.calls.filter(({ verb }) => verb === 'kv.delete'),
     [{ verb: 'kv.delete', args: ['a'] }],
   )
 })

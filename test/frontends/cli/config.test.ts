@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import t from 'tap'
 import { namespaceLabel } from '../../../lib/features/stacks/compose/index.js'
 import { fakeService, meta } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const config = (name: string, text: string, labels: Readonly<Record<string, string>> = {}) => {
   const data = Buffer.from(text)
@@ -10,20 +10,20 @@ const config = (name: string, text: string, labels: Readonly<Record<string, stri
 }
 
 t.test('a config is read from a file or from stdin, byte for byte', async (t) => {
-  const world = fakeWorld({ cwd: t.testdir({ 'app.conf': 'listen 80;\n' }) })
-  t.equal(await run(world, 'config create app app.conf --label of=web'), 0, world.err())
-  t.equal(world.out(), 'created config app\n')
-  t.strictSame(world.state.calls, [{ verb: 'configs.create', args: ['app', 'listen 80;\n', { of: 'web' }] }])
-  const piped = fakeWorld({ readStdin: async () => Buffer.from('piped') })
+  const deps = fakeDeps({ cwd: t.testdir({ 'app.conf': 'listen 80;\n' }) })
+  t.equal(await run(deps, 'config create app app.conf --label of=web'), 0, deps.err())
+  t.equal(deps.out(), 'created config app\n')
+  t.strictSame(deps.state.calls, [{ verb: 'configs.create', args: ['app', 'listen 80;\n', { of: 'web' }] }])
+  const piped = fakeDeps({ readStdin: async () => Buffer.from('piped') })
   t.equal(await run(piped, 'config create app'), 0, piped.err())
   t.strictSame(piped.state.calls, [{ verb: 'configs.create', args: ['app', 'piped', {}] }])
 })
 
 t.test('ls shows sizes, inspect the data, rm removes and names what is not there', async (t) => {
-  const withTwo = (): FakeWorld => {
-    const world = fakeWorld()
-    world.state.configs = [config('one', 'x'), config('two', 'listen 80;', { of: 'web' })]
-    return world
+  const withTwo = (): FakeDeps => {
+    const deps = fakeDeps()
+    deps.state.configs = [config('one', 'x'), config('two', 'listen 80;', { of: 'web' })]
+    return deps
   }
   const listed = withTwo()
   t.equal(await run(listed, 'config ls'), 0)
@@ -31,7 +31,7 @@ t.test('ls shows sizes, inspect the data, rm removes and names what is not there
   const inspected = withTwo()
   t.equal(await run(inspected, 'config inspect two'), 0)
   t.match(JSON.parse(inspected.out()), { id: 'id-two', labels: { of: 'web' }, data: 'listen 80;' })
-  const binary = fakeWorld()
+  const binary = fakeDeps()
   binary.state.configs = [{ ...config('key', ''), data: Buffer.of(255, 0) }]
   t.equal(await run(binary, 'config inspect key --format jsonl'), 0)
   t.match(JSON.parse(binary.out()), { data: { base64: '/wA=' } })
@@ -45,16 +45,16 @@ t.test('ls shows sizes, inspect the data, rm removes and names what is not there
 })
 
 t.test('a file that never ends is not read for ever', { skip: !existsSync('/dev/zero') && 'no /dev/zero here' }, async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'config create zeros /dev/zero'), 0, world.err())
-  t.equal(world.state.configs[0]?.sizeBytes, 16 * 1024 * 1024, 'far above what a cluster takes')
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'config create zeros /dev/zero'), 0, deps.err())
+  t.equal(deps.state.configs[0]?.sizeBytes, 16 * 1024 * 1024, 'far above what a cluster takes')
 })
 
 t.test('service create --config gives configs to the tasks, under their own name or at a path', async (t) => {
-  const world = fakeWorld()
+  const deps = fakeDeps()
   const line = 'service create --name web --detach --config a --config b=/etc/b.conf -- node server.mjs'
-  t.equal(await run(world, line), 0, world.err())
-  t.match(world.state.calls, [
+  t.equal(await run(deps, line), 0, deps.err())
+  t.match(deps.state.calls, [
     { verb: 'services.create', args: [{ task: { configs: ['a', { config: 'b', target: '/etc/b.conf' }] } }] },
   ])
 })
@@ -70,24 +70,24 @@ configs:
 
 function shop(
   t: { testdir(files: { readonly 'stack.yaml': string }): string },
-  ...configs: FakeWorld['state']['configs']
-): FakeWorld {
-  const world = fakeWorld({ cwd: t.testdir({ 'stack.yaml': file }) })
-  world.state.configs = configs
-  return world
+  ...configs: FakeDeps['state']['configs']
+): FakeDeps {
+  const deps = fakeDeps({ cwd: t.testdir({ 'stack.yaml': file }) })
+  deps.state.configs = configs
+  return deps
 }
 
-const writes = (world: FakeWorld) => world.state.calls.filter(({ verb }) => /create|replace|update|remove/.test(verb))
+const writes = (deps: FakeDeps) => deps.state.calls.filter(({ verb }) => /create|replace|update|remove/.test(verb))
 const own = { [namespaceLabel]: 'shop' }
 
 t.test('a deploy creates the configs of the file before its services', async (t) => {
-  const world = shop(t, config('shared', 'x'))
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 0, world.err())
-  t.match(writes(world), [
+  const deps = shop(t, config('shared', 'x'))
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
+  t.match(writes(deps), [
     { verb: 'configs.create', args: ['shop_app', 'listen 80;', own] },
     { verb: 'services.create', args: [{ task: { configs: [{ config: 'shop_app', target: 'app' }, 'shared'] } }] },
   ])
-  t.match(world.out(), /^\+ config shop_app created\n\+ shop_web created\n/)
+  t.match(deps.out(), /^\+ config shop_app created\n\+ shop_web created\n/)
 })
 
 t.test('a matching config is left unchanged, and a config with different labels is relabelled', async (t) => {
@@ -106,21 +106,21 @@ t.test('a deploy changes nothing if a config has another owner, or is external a
     [[config('shop_app', 'listen 80;', own)], /shop_web: the cluster has no config shared; create it with `skein config create/],
   ] as const
   for (const [configs, words] of cases) {
-    const world = shop(t, ...configs)
-    t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
-    t.match(world.err(), words)
-    t.strictSame(writes(world), [])
+    const deps = shop(t, ...configs)
+    t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1)
+    t.match(deps.err(), words)
+    t.strictSame(writes(deps), [])
   }
 })
 
 t.test('stack rm removes configs after services, even if the stack has only configs', async (t) => {
-  const world = shop(t, config('shared', 'x'), config('shop_app', 'x', own))
+  const deps = shop(t, config('shared', 'x'), config('shop_app', 'x', own))
   const spec = { name: 'shop_web', labels: own, task: { command: ['node'] } }
-  world.state.services = [fakeService('shop_web', { spec })]
-  t.equal(await run(world, 'stack rm -y shop'), 0, world.err())
-  t.equal(world.out(), '- shop_web removed\n- config shop_app removed\n✔ shop_web: its processes have exited\n')
+  deps.state.services = [fakeService('shop_web', { spec })]
+  t.equal(await run(deps, 'stack rm -y shop'), 0, deps.err())
+  t.equal(deps.out(), '- shop_web removed\n- config shop_app removed\n✔ shop_web: its processes have exited\n')
   t.same(
-    world.state.configs.map(({ name }) => name),
+    deps.state.configs.map(({ name }) => name),
     ['shared'],
   )
   const half = shop(t, config('shop_app', 'x', own))

@@ -3,12 +3,12 @@ import t from 'tap'
 import { changeSpec } from '../../../lib/frontends/cli/service-spec/change.js'
 import { addChangeOptions, changesFrom } from '../../../lib/frontends/cli/service-spec/options.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 async function created(line: string): Promise<ServiceSpec> {
-  const world = fakeWorld()
-  if ((await run(world, line)) !== 0) throw new Error(world.err())
-  return world.state.calls.find(({ verb }) => verb === 'services.create')?.args[0] as ServiceSpec
+  const deps = fakeDeps()
+  if ((await run(deps, line)) !== 0) throw new Error(deps.err())
+  return deps.state.calls.find(({ verb }) => verb === 'services.create')?.args[0] as ServiceSpec
 }
 
 function updated(spec: ServiceSpec, flags: string): ServiceSpec {

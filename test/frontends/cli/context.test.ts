@@ -2,7 +2,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { formatAccessString, makeAccessSecret } from '../../../lib/protocol/security/index.js'
-import { fakeClock, fakeWorld, run } from './fake-world.js'
+import { fakeClock, fakeDeps, run } from './fake-deps.js'
 
 const keyAt = async (address: string) =>
   formatAccessString({ anchor: 'ab'.repeat(32), ...(await makeAccessSecret()), addresses: [address] })
@@ -11,11 +11,11 @@ const HOME = t.testdir()
 const file = join(HOME, '.config/skein/contexts.json')
 
 async function ran(line: string, env: Readonly<Record<string, string>> = {}) {
-  const world = fakeWorld({ env: { HOME, ...env }, readStdin: async () => Buffer.from(`${test}\n`) })
-  const code = await run(world, line)
-  const text = world.out() + world.err()
+  const deps = fakeDeps({ env: { HOME, ...env }, readStdin: async () => Buffer.from(`${test}\n`) })
+  const code = await run(deps, line)
+  const text = deps.out() + deps.err()
   t.notMatch(text, /SKN-A1-\w/, line.slice(0, 20))
-  return { code, text, urls: world.urls, namespaces: world.state.namespacesAsked }
+  return { code, text, urls: deps.urls, namespaces: deps.state.namespacesAsked }
 }
 
 t.test('contexts lie in a file that only its owner reads', async (t) => {
@@ -74,7 +74,7 @@ t.test('commands at once lose no context, and an abandoned lock is taken over', 
       const next = setImmediate(act)
       return () => clearImmediate(next)
     }
-    return run(fakeWorld({ env, clock: { ...clock, after } }), `context add ${name} ${prod}`)
+    return run(fakeDeps({ env, clock: { ...clock, after } }), `context add ${name} ${prod}`)
   }
   t.strictSame(await Promise.all(['a', 'b', 'c'].map((name) => add(name, 0))), [0, 0, 0])
   writeFileSync(join(env.XDG_CONFIG_HOME, 'skein/contexts.json.lock'), '')

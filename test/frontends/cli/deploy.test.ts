@@ -2,45 +2,45 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { fakeNode, fakeTask } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const files = {
   'compose.yaml': 'name: shop\nservices: {web: {command: x}, debug: {command: y, profiles: [debug]}}',
   'compose.override.yml': 'services: {web: {environment: {TOKEN: hidden}}}',
 }
 const names = (items: readonly { readonly name: string }[]): string[] => items.map(({ name }) => name)
-const answering = (cwd: string, answer: string): FakeWorld =>
-  fakeWorld({ cwd, isTyped: true, readStdin: async () => Buffer.from(answer) })
+const answering = (cwd: string, answer: string): FakeDeps =>
+  fakeDeps({ cwd, isTyped: true, readStdin: async () => Buffer.from(answer) })
 
 t.test('skein deploy finds the files, shows the changes, and writes only after a yes', async (t) => {
   const cwd = t.testdir(files)
-  for (const [world, flags, code, created] of [
-    [fakeWorld({ cwd }), '', 2, []],
+  for (const [deps, flags, code, created] of [
+    [fakeDeps({ cwd }), '', 2, []],
     [answering(cwd, '\n'), '', 1, []],
     [answering(cwd, 'y\n'), '', 0, ['shop_web']],
-    [fakeWorld({ cwd }), '--yes --profile debug', 0, ['shop_web', 'shop_debug']],
+    [fakeDeps({ cwd }), '--yes --profile debug', 0, ['shop_web', 'shop_debug']],
   ] as const) {
-    t.strictSame([await run(world, `deploy ${flags}`), names(world.state.services)], [code, created])
-    t.match(world.err(), 'stack shop will change:\n  + shop_web: x\n')
+    t.strictSame([await run(deps, `deploy ${flags}`), names(deps.state.services)], [code, created])
+    t.match(deps.err(), 'stack shop will change:\n  + shop_web: x\n')
   }
-  const world = fakeWorld({ cwd })
-  await run(world, 'deploy -y -c compose.yaml')
-  await run(world, 'deploy -y')
-  t.match(world.err(), '~ shop_web\n      + env TOKEN\n')
-  t.equal(await run(world, 'deploy'), 0, 'without changes there is nothing to ask')
-  t.equal(await run(fakeWorld(), 'deploy'), 2, 'there is no file')
+  const deps = fakeDeps({ cwd })
+  await run(deps, 'deploy -y -c compose.yaml')
+  await run(deps, 'deploy -y')
+  t.match(deps.err(), '~ shop_web\n      + env TOKEN\n')
+  t.equal(await run(deps, 'deploy'), 0, 'without changes there is nothing to ask')
+  t.equal(await run(fakeDeps(), 'deploy'), 2, 'there is no file')
 })
 
 t.test('stack config needs no cluster, and prints no data of a secret', async (t) => {
-  const world = fakeWorld({
+  const deps = fakeDeps({
     cwd: t.testdir({ 'stack.yml': 'services: {web: {image: $IMAGE}}\nsecrets: {key: {environment: KEY}}' }),
     env: { IMAGE: 'app', KEY: 'hidden' },
   })
-  await run(world, 'stack config shop')
-  t.equal(world.out(), 'services:\n  web:\n    image: app\nsecrets:\n  key:\n    environment: KEY\n')
-  await run(world, 'stack config shop --format json')
-  t.match(world.out(), '"name":"shop_web"')
-  t.notMatch(world.out(), 'hidden')
+  await run(deps, 'stack config shop')
+  t.equal(deps.out(), 'services:\n  web:\n    image: app\nsecrets:\n  key:\n    environment: KEY\n')
+  await run(deps, 'stack config shop --format json')
+  t.match(deps.out(), '"name":"shop_web"')
+  t.notMatch(deps.out(), 'hidden')
 })
 
 for (const kind of ['secret', 'config'] as const) {
@@ -48,7 +48,7 @@ for (const kind of ['secret', 'config'] as const) {
     const cwd = t.testdir({
       'stack.yml': `services: {web: {command: x, ${kind}s: [app]}}\n${kind}s: {app: {file: data}, app-3: {content: other}}`,
     })
-    const world = fakeWorld({ cwd })
+    const deps = fakeDeps({ cwd })
     for (const [data, name] of [
       ['a', 's_app'],
       ['a', 's_app'],
@@ -57,35 +57,35 @@ for (const kind of ['secret', 'config'] as const) {
       ['a', 's_app-4'],
     ] as const) {
       writeFileSync(join(cwd, 'data'), data)
-      t.equal(await run(world, 'deploy s --yes'), 0)
-      t.strictSame(world.state.services[0]?.spec.task[`${kind}s`], [{ [kind]: name, target: 'app' }])
+      t.equal(await run(deps, 'deploy s --yes'), 0)
+      t.strictSame(deps.state.services[0]?.spec.task[`${kind}s`], [{ [kind]: name, target: 'app' }])
     }
-    t.strictSame(names(world.state[`${kind}s`]), ['s_app-3', 's_app-4'], 'the fake cluster keeps no earlier version')
+    t.strictSame(names(deps.state[`${kind}s`]), ['s_app-3', 's_app-4'], 'the fake cluster keeps no earlier version')
   })
 }
 
 t.test('below level 3, a process deploys without the newer keys and a container changes nothing', async (t) => {
   const cwd = t.testdir({ old: 'services: {web: {command: x, healthcheck: {test: ok}}}', new: 'services: {db: {image: db}}' })
-  const world = fakeWorld({ cwd })
-  world.state.nodes = [fakeNode('m1')]
-  t.strictSame([await run(world, 'stack deploy -c old s'), await run(world, 'stack deploy -c new s')], [0, 1])
+  const deps = fakeDeps({ cwd })
+  deps.state.nodes = [fakeNode('m1')]
+  t.strictSame([await run(deps, 'stack deploy -c old s'), await run(deps, 'stack deploy -c new s')], [0, 1])
   t.strictSame(
-    world.state.services.map(({ spec }) => spec.task),
+    deps.state.services.map(({ spec }) => spec.task),
     [{ command: ['x'] }],
   )
-  t.match(world.err(), /s_web is deployed without healthcheck.*s_db needs feature level 3/s)
+  t.match(deps.err(), /s_web is deployed without healthcheck.*s_db needs feature level 3/s)
 })
 
 t.test('below level 5, a file with tmpfs options or a CDI name deploys as in release 0.4.0', async (t) => {
   const file = 'services: {gpu: {image: a, tmpfs: ["/x:exec,size=1m"], devices: [example.com/gpu=all]}}'
-  const world = fakeWorld({ cwd: t.testdir({ file }) })
-  world.state.status = { ...world.state.status, level: 4 }
-  world.state.nodes = [fakeNode('m1')]
-  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
-  const { mounts, container } = world.state.services[0]?.spec.task ?? {}
+  const deps = fakeDeps({ cwd: t.testdir({ file }) })
+  deps.state.status = { ...deps.state.status, level: 4 }
+  deps.state.nodes = [fakeNode('m1')]
+  t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())
+  const { mounts, container } = deps.state.services[0]?.spec.task ?? {}
   t.strictSame(mounts, [{ type: 'tmpfs', target: '/x', sizeBytes: 2 ** 20 }])
   t.strictSame([container?.devices, container?.cdiDevices], [[], undefined])
-  t.match(world.err(), /s_gpu is deployed without the tmpfs options exec of \/x, the CDI devices \S+ that needs feature level 5/)
+  t.match(deps.err(), /s_gpu is deployed without the tmpfs options exec of \/x, the CDI devices \S+ that needs feature level 5/)
 })
 
 t.test("below level 5, Traefik's labels give the routes of release 0.4.0", async (t) => {
@@ -95,17 +95,17 @@ t.test("below level 5, Traefik's labels give the routes of release 0.4.0", async
   }
   const services = { open: labelled('a.test', 'compress=true'), shut: labelled('b.test', 'ipallowlist.sourcerange=::1') }
   const own = { services: { open: { ...services.open, 'x-skein-routes': [{ compress: true }] } } }
-  const world = fakeWorld({ cwd: t.testdir({ file: JSON.stringify({ services }), own: JSON.stringify(own) }) })
-  world.state.status = { ...world.state.status, level: 4 }
-  world.state.nodes = [fakeNode('m1')]
-  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
-  const routes = Object.fromEntries(world.state.services.map(({ name, spec }) => [name, spec.routes]))
+  const deps = fakeDeps({ cwd: t.testdir({ file: JSON.stringify({ services }), own: JSON.stringify(own) }) })
+  deps.state.status = { ...deps.state.status, level: 4 }
+  deps.state.nodes = [fakeNode('m1')]
+  t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())
+  const routes = Object.fromEntries(deps.state.services.map(({ name, spec }) => [name, spec.routes]))
   t.strictSame(routes, { s_open: [{ host: 'a.test' }], s_shut: undefined })
   t.match(
-    world.err(),
+    deps.err(),
     /s_open is deployed without the route options compress: that needs feature level 5.*s_shut is deployed without routes/s,
   )
-  t.equal(await run(world, 'stack deploy -c own s'), 1, 'an option in x-skein-routes is never dropped')
+  t.equal(await run(deps, 'stack deploy -c own s'), 1, 'an option in x-skein-routes is never dropped')
 })
 
 t.test("at level 5, Traefik's ratelimit gives no routes, and takes none away", async (t) => {
@@ -115,50 +115,45 @@ t.test("at level 5, Traefik's ratelimit gives no routes, and takes none away", a
       services: { web: { image: 'a', tmpfs: ['/x:exec'], deploy: { labels: labels.map((each) => `traefik.http.${each}`) } } },
     })
   }
-  const world = fakeWorld({ cwd: t.testdir({ limited: file('ratelimit.average=1'), open: file('compress=true') }) })
-  world.state.status = { ...world.state.status, level: 5 }
-  world.state.nodes = [fakeNode('m1')]
-  t.equal(await run(world, 'stack deploy -c limited s'), 0, world.err())
-  t.match(world.state.services[0]?.spec, { routes: undefined, task: { mounts: [{ options: ['exec'] }] } })
-  t.same([await run(world, 'stack deploy -c open s'), await run(world, 'stack deploy -c limited s')], [0, 1])
-  t.match(world.err(), /without routes.*rateLimit: that needs feature level 6.*because of routes.rateLimit; nothing was changed/s)
+  const deps = fakeDeps({ cwd: t.testdir({ limited: file('ratelimit.average=1'), open: file('compress=true') }) })
+  deps.state.status = { ...deps.state.status, level: 5 }
+  deps.state.nodes = [fakeNode('m1')]
+  t.equal(await run(deps, 'stack deploy -c limited s'), 0, deps.err())
+  t.match(deps.state.services[0]?.spec, { routes: undefined, task: { mounts: [{ options: ['exec'] }] } })
+  t.same([await run(deps, 'stack deploy -c open s'), await run(deps, 'stack deploy -c limited s')], [0, 1])
+  t.match(deps.err(), /without routes.*rateLimit: that needs feature level 6.*because of routes.rateLimit; nothing was changed/s)
 })
 
 t.test('a deploy names the services that a node without rights will not find', async (t) => {
   const file =
     'services: {web: {image: a, volumes: [./a:/a]}, db: {image: b}, alone: {image: c, networks: [other]}}\nnetworks: {other: }'
-  const world = fakeWorld({ cwd: t.testdir({ file }) })
-  world.state.status = { ...world.state.status, level: 3 }
-  world.state.nodes = [fakeNode('m1'), fakeNode('m2')]
-  world.state.tasks = [
-    fakeTask('s_web', 1),
-    fakeTask('s_web', 2, { nodeName: 'm2' }),
-    fakeTask('s_db', 1),
-    fakeTask('s_alone', 1),
-  ]
-  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
-  t.strictSame(world.err().match(/\S.* will not find .*/g), null)
+  const deps = fakeDeps({ cwd: t.testdir({ file }) })
+  deps.state.status = { ...deps.state.status, level: 3 }
+  deps.state.nodes = [fakeNode('m1'), fakeNode('m2')]
+  deps.state.tasks = [fakeTask('s_web', 1), fakeTask('s_web', 2, { nodeName: 'm2' }), fakeTask('s_db', 1), fakeTask('s_alone', 1)]
+  t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())
+  t.strictSame(deps.err().match(/\S.* will not find .*/g), null)
   const { description } = fakeNode('m2')
   const driverStatus = { docker: { namesObstacle: 'ip is missing' } }
-  world.state.nodes = [fakeNode('m1'), fakeNode('m2', { description: description && { ...description, driverStatus } })]
-  t.equal(await run(world, 'stack deploy -c file s'), 0, world.err())
-  t.match(world.err(), 'only on that node: ip is missing\n  s_web on m2 will not find s_db\n')
+  deps.state.nodes = [fakeNode('m1'), fakeNode('m2', { description: description && { ...description, driverStatus } })]
+  t.equal(await run(deps, 'stack deploy -c file s'), 0, deps.err())
+  t.match(deps.err(), 'only on that node: ip is missing\n  s_web on m2 will not find s_db\n')
 })
 
 t.test('--yes accepts a stack that changes meanwhile, and a typed yes does not', async (t) => {
   const cwd = t.testdir(files)
   const accepted: unknown[] = []
   for (const line of ['deploy --yes', 'deploy']) {
-    const world = answering(cwd, 'y\n')
-    const connect: FakeWorld['connect'] = async (...given) => {
-      const client = await world.connect(...given)
+    const deps = answering(cwd, 'y\n')
+    const connect: FakeDeps['connect'] = async (...given) => {
+      const client = await deps.connect(...given)
       const deploy: typeof client.stacks.deploy = (source, o) => {
         accepted.push(o?.acceptsAny)
         return client.stacks.deploy(source, o)
       }
       return { ...client, stacks: { ...client.stacks, deploy } }
     }
-    t.equal(await run({ ...world, connect }, line), 0)
+    t.equal(await run({ ...deps, connect }, line), 0)
   }
   t.strictSame(accepted, [true, undefined])
 })

@@ -7,7 +7,7 @@ import type { Node, NodeLoad } from '../../../lib/protocol/contract/nodes.js'
 import { lifetimes } from '../../../lib/protocol/security/authority.js'
 import { renewalWindow } from '../../../lib/protocol/security/renewal.js'
 import { epochMs, fakeNode, fakeService, fakeState, fakeTask } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const dayMs = 86_400_000
 const mebibyte = 1024 ** 2
@@ -197,19 +197,19 @@ t.test('many nodes with the same trouble are counted, the worst is named first',
   t.match(found?.text, /^m7 has 2 MiB free, .* and 3 more$/)
 })
 
-function worldOf(nodes: readonly Node[], reachable = 3): FakeWorld {
-  const world = fakeWorld()
-  world.state.nodes = [...nodes]
-  world.state.status = factsWith(nodes, {}, reachable).status
-  world.state.dials = dialsAmong(nodes)
-  return world
+function depsOf(nodes: readonly Node[], reachable = 3): FakeDeps {
+  const deps = fakeDeps()
+  deps.state.nodes = [...nodes]
+  deps.state.status = factsWith(nodes, {}, reachable).status
+  deps.state.dials = dialsAmong(nodes)
+  return deps
 }
 
 t.test('doctor prints a line for each check, and exits 0 when a manager may stop', async (t) => {
-  const world = worldOf([m1, m2, m3, withLoad(w1, { datagrams: false })])
-  t.equal(await run(world, 'doctor'), 0, world.err())
+  const deps = depsOf([m1, m2, m3, withLoad(w1, { datagrams: false })])
+  t.equal(await run(deps, 'doctor'), 0, deps.err())
   t.equal(
-    world.out(),
+    deps.out(),
     `✔ quorum        3 of 3 managers respond, and 2 are needed
 ✔ nodes         4 of 4 are ready
 ✔ addresses     the managers and the other nodes can reach each other
@@ -224,37 +224,37 @@ t.test('doctor prints a line for each check, and exits 0 when a manager may stop
 })
 
 t.test('doctor names the services that lack tasks, with the reason, and still lets a manager stop', async (t) => {
-  const world = worldOf([m1, m2, m3])
-  world.state.services = [
+  const deps = depsOf([m1, m2, m3])
+  deps.state.services = [
     fakeService('app', { desired: 2, running: 1 }),
     fakeService('db', { running: 0 }),
     fakeService('web', { running: 0, why: 'waits for app' }),
     fakeService('well'),
     fakeService('nightly', { running: 0, job: { state: 'scheduled', completed: 0 } }),
   ]
-  world.state.tasks = [fakeTask('app', 1), fakeTask('app', 2, { away: true }), fakeTask('db', 1, { observed: 'preparing' })]
-  world.state.why = { text: 'db.1 waits for its data', history: [] }
-  t.equal(await run(world, 'doctor'), 0, world.err())
-  t.same(world.out().match(/^. services.*/gm), [
+  deps.state.tasks = [fakeTask('app', 1), fakeTask('app', 2, { away: true }), fakeTask('db', 1, { observed: 'preparing' })]
+  deps.state.why = { text: 'db.1 waits for its data', history: [] }
+  t.equal(await run(deps, 'doctor'), 0, deps.err())
+  t.same(deps.out().match(/^. services.*/gm), [
     '○ services      db runs 0 of 1: db.1 waits for its data',
     '○ services      web runs 0 of 1: waits for app',
     '○ services      app runs 1 of 2: app.2 is on m1, which is down',
   ])
-  world.state.why = { text: 'db.1 waits 5 s', history: [fakeTask('db', 1, { observed: 'failed', why: 'exited with code 1' })] }
-  await run(world, 'doctor')
-  t.match(world.out(), 'db.1 waits 5 s; the last attempt: exited with code 1 (skein task logs id-db.1.1)')
+  deps.state.why = { text: 'db.1 waits 5 s', history: [fakeTask('db', 1, { observed: 'failed', why: 'exited with code 1' })] }
+  await run(deps, 'doctor')
+  t.match(deps.out(), 'db.1 waits 5 s; the last attempt: exited with code 1 (skein task logs id-db.1.1)')
 })
 
 t.test('doctor exits 1 when no manager may stop, and 0 for the one that is away already', async (t) => {
   const nodes = [m1, m2, { ...m3, ...down }]
-  const world = worldOf(nodes, 2)
-  t.equal(await run(world, 'doctor --format json'), 1)
-  const answer = JSON.parse(world.out()) as { safe: boolean; findings: Finding[] }
+  const deps = depsOf(nodes, 2)
+  t.equal(await run(deps, 'doctor --format json'), 1)
+  const answer = JSON.parse(deps.out()) as { safe: boolean; findings: Finding[] }
   t.equal(answer.safe, false)
   t.match(answer.findings[0], { check: 'quorum', state: 'stop', remedy: 'bring back m3' })
-  t.equal(await run(worldOf(nodes, 2), 'doctor m3'), 0)
-  t.equal(await run(worldOf(nodes, 2), 'doctor m2 -q'), 1)
-  t.equal(await run(worldOf(nodes, 2), 'doctor nobody'), 1)
+  t.equal(await run(depsOf(nodes, 2), 'doctor m3'), 0)
+  t.equal(await run(depsOf(nodes, 2), 'doctor m2 -q'), 1)
+  t.equal(await run(depsOf(nodes, 2), 'doctor nobody'), 1)
 })
 
 t.test('doctor judges by who can dial whom, and gives no tick to what it has not checked', async (t) => {
@@ -300,18 +300,18 @@ t.test('doctor judges by who can dial whom, and gives no tick to what it has not
 })
 
 t.test('a manager of an older release leaves the addresses unknown, and an upgrade may begin', async (t) => {
-  const world = worldOf(all)
-  delete world.state.dials
-  t.equal(await run(world, 'doctor m1'), 0)
-  t.same(world.out().match(/^\? \w+/gm), ['? quorum', '? addresses'])
+  const deps = depsOf(all)
+  delete deps.state.dials
+  t.equal(await run(deps, 'doctor m1'), 0)
+  t.same(deps.out().match(/^\? \w+/gm), ['? quorum', '? addresses'])
 })
 
 t.test('doctor blames the load of a lagging node, not its disk or firewall, and keeps its exit code', async (t) => {
   const examine = async (syncMs: number, third = m3) => {
     const nodes = [m1, withLoad(m2, { sustainedLagMs: 200, cpu: 1, syncMs, datagrams: false }), third]
-    const world = worldOf(nodes)
-    world.state.dials = dialsAmong(nodes, 'm1 m2')
-    return { code: await run(world, 'doctor'), out: world.out() }
+    const deps = depsOf(nodes)
+    deps.state.dials = dialsAmong(nodes, 'm1 m2')
+    return { code: await run(deps, 'doctor'), out: deps.out() }
   }
   const busy = await examine(400)
   t.match(busy, { code: 0, out: /○ load +the event loop of m2 lags by 200 ms \(host CPU 100 %\): find what uses the CPU/ })
@@ -329,12 +329,12 @@ t.test('during an election, doctor does not ask to bring back managers that answ
 })
 
 t.test('doctor and service ps repeat what the problem list says about a service', async (t) => {
-  const world = worldOf([m1, m2, m3])
+  const deps = depsOf([m1, m2, m3])
   const web = fakeService('web')
   const [title, why] = ['web runs 1 of 1 task, 1 not healthy', 'fails its health check: 500']
-  world.state.services = [web, fakeService('init', { running: 0, completed: 1 })]
-  world.state.tasks = [fakeTask('web', 1, { why, reason: { code: 'health-check-failing', detail: '500' } })]
-  world.state.problems = [
+  deps.state.services = [web, fakeService('init', { running: 0, completed: 1 })]
+  deps.state.tasks = [fakeTask('web', 1, { why, reason: { code: 'health-check-failing', detail: '500' } })]
+  deps.state.problems = [
     {
       id: 'tasks/web',
       kind: 'tasks',
@@ -346,9 +346,9 @@ t.test('doctor and service ps repeat what the problem list says about a service'
       since: new Date(0),
     },
   ]
-  t.equal(await run(world, 'doctor'), 0)
-  t.same(world.out().match(/^. services.*/gm), [`○ services      ${title} (${why}): fix it`])
-  t.equal(await run(world, 'service ps web'), 0)
-  t.match(world.err(), `○ ${title}: ${why}`)
-  t.match(world.out(), /○ running .* fails its health check/)
+  t.equal(await run(deps, 'doctor'), 0)
+  t.same(deps.out().match(/^. services.*/gm), [`○ services      ${title} (${why}): fix it`])
+  t.equal(await run(deps, 'service ps web'), 0)
+  t.match(deps.err(), `○ ${title}: ${why}`)
+  t.match(deps.out(), /○ running .* fails its health check/)
 })

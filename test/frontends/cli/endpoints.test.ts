@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Endpoint } from '../../../lib/protocol/contract/networks.js'
 import { fakeNode, fakeService } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 const endpoint = (slot: number, more: Partial<Endpoint>): Endpoint => ({
   task: `id-web.${slot}.1`,
@@ -18,8 +18,8 @@ const endpoint = (slot: number, more: Partial<Endpoint>): Endpoint => ({
   ...more,
 })
 
-function world() {
-  const made = fakeWorld()
+function setUp() {
+  const made = fakeDeps()
   made.state.services = [fakeService('web')]
   made.state.nodes = [fakeNode('m1')]
   made.state.endpoints = [
@@ -31,20 +31,20 @@ function world() {
 }
 
 t.test('service endpoints says where tasks answer, which are to stop, and whose node is away', async (t) => {
-  const shown = world()
+  const shown = setUp()
   t.equal(await run(shown, 'service endpoints web'), 0, shown.err())
   const lines = shown.out().trimEnd().split('\n')
   t.match(lines[0], /^NAME +NODE +ADDRESS +NETWORKS +STATE$/)
   t.match(lines[1], /^web\.1 +m1 +10\.0\.0\.1:8080 +default +✔ ready$/)
   t.match(lines[2], /^web\.2 +gone +\[::1\]:8080 +back front +○ away$/)
   t.match(lines[3], /^web\.3 +m1 +10\.0\.0\.1 +default +○ draining$/)
-  const json = world()
+  const json = setUp()
   t.equal(await run(json, 'service endpoints web --format json'), 0)
   t.match(JSON.parse(json.out()), { items: [{ task: 'id-web.1.1', eligible: true }, { host: '::1' }, { state: 'draining' }] })
 })
 
 t.test('asking for the endpoints of a missing service fails', async (t) => {
-  const nobody = world()
+  const nobody = setUp()
   t.equal(await run(nobody, 'service endpoints nobody'), 1)
   t.match(nobody.err(), /ERR_SKEIN_NOT_FOUND/)
 })

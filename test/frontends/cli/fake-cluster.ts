@@ -175,7 +175,7 @@ async function tooOld(): Promise<never> {
 /** An in-memory Cluster that is realistic enough to test the command line without peers. */
 export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   const [caller, faked] = [fakeCaller(state), fakeMembers(state)]
-  const world = {
+  const deps = {
     ...callsOver(caller, clock, new OptionWarnings(silentLogger)),
     logger: silentLogger,
     get cluster(): Cluster {
@@ -185,9 +185,9 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
   const cluster: Cluster = {
     ...clusterOver(caller, clock),
     ...faked,
-    ...workflowsOver(world, faked.services),
-    ...stacksClient(world),
-    doctor: (o) => diagnose(world, o, { ...cluster, transfers: tooOld }),
+    ...workflowsOver(deps, faked.services),
+    ...stacksClient(deps),
+    doctor: (o) => diagnose(deps, o, { ...cluster, transfers: tooOld }),
     namespace(name) {
       state.namespacesAsked.push(name)
       return fakeCluster(state, clock) as ReturnType<Cluster['namespace']>

@@ -3,9 +3,9 @@ import t from 'tap'
 import { splitWords } from '../../../lib/features/stacks/compose/values/words.js'
 import { examplesOf } from '../../../lib/frontends/cli/help/examples.js'
 import { buildProgram } from '../../../lib/frontends/cli/program.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
-const program = await buildProgram(fakeWorld(), () => undefined)
+const program = await buildProgram(fakeDeps(), () => undefined)
 
 function below(command: Command): Command[] {
   const shown = command.createHelp().visibleCommands(command)
@@ -13,11 +13,11 @@ function below(command: Command): Command[] {
 }
 
 t.test('--help fits a screen, and names every command once', async (t) => {
-  const world = fakeWorld()
-  await run(world, '--help')
-  const lines = world.out().trimEnd().split('\n')
-  t.ok(lines.length <= 36 && lines.every(({ length }) => length <= 80), world.out())
-  const [, everyday = '', byJob = ''] = world.out().split('\n\n')
+  const deps = fakeDeps()
+  await run(deps, '--help')
+  const lines = deps.out().trimEnd().split('\n')
+  t.ok(lines.length <= 36 && lines.every(({ length }) => length <= 80), deps.out())
+  const [, everyday = '', byJob = ''] = deps.out().split('\n\n')
   const named = [everyday.match(/(?<=^ {2})\S+/gm), byJob.match(/(?<=^ {2}.{12}).*/gm)].flat().join(' ').split(' ')
   t.same(named.sort(), [...program.commands.map((each) => each.name()), 'help'].sort())
 })
@@ -27,7 +27,7 @@ t.test('every command has an example, and its parser accepts that', async (t) =>
   for (const line of new Set(below(program).flatMap(examplesOf))) {
     const split = splitWords(line.replace(/ [<>] .*/, ''))
     const words = split.ok ? split.words.slice(1) : []
-    const parser = await buildProgram(fakeWorld(), () => undefined, words[0])
+    const parser = await buildProgram(fakeDeps(), () => undefined, words[0])
     parser.hook('preAction', () => Promise.reject(new Error('accepted')))
     await t.rejects(parser.parseAsync(words, { from: 'user' }), { message: /^accepted$/ }, line)
   }
@@ -35,17 +35,17 @@ t.test('every command has an example, and its parser accepts that', async (t) =>
     ['node drain --help', 'Example:\n  skein node drain h2\n'],
     ['help up', 'Examples:\n  skein up\n'],
   ] as const) {
-    const world = fakeWorld()
-    await run(world, asked)
-    t.match(world.out(), shown)
+    const deps = fakeDeps()
+    await run(deps, asked)
+    t.match(deps.out(), shown)
   }
 })
 
 t.test('a mistyped command or flag suggests the nearest', async (t) => {
   const slips = { serivce: 'service', 'node drian': 'drain', 'service logs web --folow': '--follow', 'up --lisen x': '--listen' }
   for (const [typed, meant] of Object.entries(slips)) {
-    const world = fakeWorld()
-    t.equal(await run(world, typed), 2)
-    t.match(world.err(), `Did you mean ${meant}?`)
+    const deps = fakeDeps()
+    t.equal(await run(deps, typed), 2)
+    t.match(deps.err(), `Did you mean ${meant}?`)
   }
 })

@@ -1,12 +1,12 @@
 import t from 'tap'
 import { equivalents } from '../../../lib/frontends/cli/hints.js'
 import { buildProgram } from '../../../lib/frontends/cli/program.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('every suggested command exists, and its parser accepts the suggestion', async (t) => {
   for (const line of new Set(Object.values(equivalents).flat())) {
     const words = line.split(' ')
-    const parser = await buildProgram(fakeWorld(), () => undefined, words[0])
+    const parser = await buildProgram(fakeDeps(), () => undefined, words[0])
     parser.hook('preAction', () => Promise.reject(new Error('accepted')))
     const outcome = line === '--version' ? { code: 'commander.version' } : { message: /^accepted$/ }
     await t.rejects(parser.parseAsync(words, { from: 'user' }), outcome, line)
@@ -16,9 +16,9 @@ t.test('every suggested command exists, and its parser accepts the suggestion', 
 t.test('every habit in the table is a usage error with its suggestions', async (t) => {
   for (const [habits, meant] of Object.entries(equivalents))
     for (const line of habits.split(', ')) {
-      const world = fakeWorld()
-      t.equal(await run(world, line), 2, line)
-      t.strictSame(world.err().match(/(?<=`skein )[^`]+/g), meant, line)
+      const deps = fakeDeps()
+      t.equal(await run(deps, line), 2, line)
+      t.strictSame(deps.err().match(/(?<=`skein )[^`]+/g), meant, line)
     }
 })
 
@@ -40,28 +40,28 @@ t.test('there is one suggestion, whatever surrounds the command', async (t) => {
     'volume snapshot creat db': 'create?',
   }
   for (const [line, meant] of Object.entries(cases)) {
-    const world = fakeWorld()
-    t.strictSame([await run(world, line), world.out(), world.urls], [2, '', []], line)
-    t.match(world.err(), `Did you mean ${meant}`, line)
-    t.equal(world.err().split('Did you mean').length, 2, line)
+    const deps = fakeDeps()
+    t.strictSame([await run(deps, line), deps.out(), deps.urls], [2, '', []], line)
+    t.match(deps.err(), `Did you mean ${meant}`, line)
+    t.equal(deps.err().split('Did you mean').length, 2, line)
   }
 })
 
 t.test('a word gets no hint under a command where it means something else', async (t) => {
   for (const line of ['queue scale', 'constructor', 'help __proto__']) {
-    const world = fakeWorld()
-    t.equal(await run(world, line), 2, line)
-    t.notMatch(world.err(), '`skein', line)
+    const deps = fakeDeps()
+    t.equal(await run(deps, line), 2, line)
+    t.notMatch(deps.err(), '`skein', line)
   }
 })
 
 t.test('valid commands and requests for help still succeed', async (t) => {
   for (const line of ['service list', 'help service', 'service help list', 'service logs web -h', '--help service', 'lab -h'])
-    t.equal(await run(fakeWorld(), line), 0, line)
+    t.equal(await run(fakeDeps(), line), 0, line)
 })
 
 t.test('skein down without a peer points to skein stack rm', async (t) => {
-  const world = fakeWorld({ cwd: t.testdir(), env: {} })
-  t.equal(await run(world, 'down'), 1)
-  t.match(world.err(), /ERR_SKEIN_DIR_UNUSABLE.*`skein stack rm STACK`/)
+  const deps = fakeDeps({ cwd: t.testdir(), env: {} })
+  t.equal(await run(deps, 'down'), 1)
+  t.match(deps.err(), /ERR_SKEIN_DIR_UNUSABLE.*`skein stack rm STACK`/)
 })

@@ -1,25 +1,25 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const encoder = new TextEncoder()
 
 /** A cluster with this many keys, each made when it is asked for. */
-function worldOf(count: number, makeValue: (index: number) => Uint8Array, more: { readonly columns?: number } = {}): FakeWorld {
-  const world = fakeWorld(more)
+function depsOf(count: number, makeValue: (index: number) => Uint8Array, more: { readonly columns?: number } = {}): FakeDeps {
+  const deps = fakeDeps(more)
   const entries = function* (): Generator<[string, { value: Uint8Array; version: number }]> {
     for (let index = 0; index < count; index++)
       yield [`key-${String(index).padStart(7, '0')}`, { value: makeValue(index), version: index + 1 }]
   }
-  world.state.kv = { [Symbol.iterator]: entries } as unknown as typeof world.state.kv
-  return world
+  deps.state.kv = { [Symbol.iterator]: entries } as unknown as typeof deps.state.kv
+  return deps
 }
 
 t.test('a list of many pieces is printed whole in every format', async (t) => {
   for (const line of ['kv ls', 'kv ls -q', 'kv ls --format json', 'kv ls --format jsonl']) {
-    const world = worldOf(5_000, () => encoder.encode('1'))
-    t.equal(await run(world, line), 0, line)
-    const text = world.out()
+    const deps = depsOf(5_000, () => encoder.encode('1'))
+    t.equal(await run(deps, line), 0, line)
+    const text = deps.out()
     const count = text.split('key-').length - 1
     t.equal(count, 5_000, line)
     if (line.endsWith('json')) t.equal((JSON.parse(text) as { readonly version: number }).version, 5_000)
@@ -28,12 +28,12 @@ t.test('a list of many pieces is printed whole in every format', async (t) => {
 
 t.test('large values are truncated on a terminal and printed whole to a pipe', async (t) => {
   const value = encoder.encode('é'.repeat(50_000))
-  const narrow = worldOf(100, () => value, { columns: 60 })
+  const narrow = depsOf(100, () => value, { columns: 60 })
   t.equal(await run(narrow, 'kv ls'), 0)
   const [, first, ...others] = narrow.out().split('\n')
   t.equal(first, `key-0000000  1        100000  ${'é'.repeat(29)}…`)
   t.equal(others.length, 100)
-  const piped = worldOf(2, () => value)
+  const piped = depsOf(2, () => value)
   await run(piped, 'kv ls')
   t.ok(piped.out().includes('é'.repeat(50_000)))
 })
@@ -45,10 +45,10 @@ t.test('a value is shown as binary if its first bytes are not text', async (t) =
     encoder.encode(`${'x'.repeat(4_095)}é`),
     new Uint8Array(0),
   ]
-  const world = worldOf(values.length, (index) => values[index] as Uint8Array, { columns: 40 })
-  t.equal(await run(world, 'kv ls'), 0)
+  const deps = depsOf(values.length, (index) => values[index] as Uint8Array, { columns: 40 })
+  t.equal(await run(deps, 'kv ls'), 0)
   t.strictSame(
-    world
+    deps
       .out()
       .trimEnd()
       .split('\n')
@@ -58,19 +58,19 @@ t.test('a value is shown as binary if its first bytes are not text', async (t) =
 })
 
 t.test('a list that breaks off is one JSON value still, and names the failure', async (t) => {
-  const world = fakeWorld()
+  const deps = fakeDeps()
   const broken = function* (): Generator<[string, { value: Uint8Array; version: number }]> {
     yield ['a', { value: encoder.encode('1'), version: 1 }]
     throw new SkeinError('ERR_SKEIN_NO_QUORUM', 'no majority answers', { voters: 3, reachable: 1 })
   }
-  world.state.kv = { [Symbol.iterator]: broken } as unknown as typeof world.state.kv
-  t.equal(await run(world, 'kv ls --format json'), 5)
-  t.strictSame(JSON.parse(world.out()), {
+  deps.state.kv = { [Symbol.iterator]: broken } as unknown as typeof deps.state.kv
+  t.equal(await run(deps, 'kv ls --format json'), 5)
+  t.strictSame(JSON.parse(deps.out()), {
     items: [{ key: 'a', value: '1', version: 1 }],
     error: { code: 'ERR_SKEIN_NO_QUORUM', message: 'no majority answers' },
   })
-  t.equal(world.err(), '✖ ERR_SKEIN_NO_QUORUM: no majority answers\n')
-  const empty = fakeWorld()
+  t.equal(deps.err(), '✖ ERR_SKEIN_NO_QUORUM: no majority answers\n')
+  const empty = fakeDeps()
   t.equal(await run(empty, 'kv ls --format json'), 0)
   t.strictSame(JSON.parse(empty.out()), { items: [], version: 0, stale: false })
 })

@@ -7,15 +7,15 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { StageResult } from '../../../lib/lab/grader/report.js'
 import { edited, plain } from '../../lab/grader/rafts.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 const cli = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
 const slow = { timeout: 120_000 }
 
 async function lab(cwd: string, ...args: string[]) {
-  const world = fakeWorld({ cwd })
-  const code = await run(world, '', 'lab', ...args)
-  return { code, out: world.out(), err: world.err() }
+  const deps = fakeDeps({ cwd })
+  const code = await run(deps, '', 'lab', ...args)
+  return { code, out: deps.out(), err: deps.err() }
 }
 
 t.test('lab new writes a starter, and never overwrites a file', async (t) => {

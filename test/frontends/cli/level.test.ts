@@ -1,7 +1,7 @@
 import t from 'tap'
 import { holdLabel } from '../../../lib/model/level.js'
 import { fakeNode } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('level hold and release label only the managers that need it, and then show the level', async (t) => {
   for (const [verb, labelled] of [
@@ -9,14 +9,14 @@ t.test('level hold and release label only the managers that need it, and then sh
     ['hold', [['id-m1', { [holdLabel]: '4' }]]],
     ['release', [['id-m2', { [holdLabel]: null }]]],
   ] as const) {
-    const world = fakeWorld()
-    world.state.status = { ...world.state.status, level: 4 }
-    world.state.nodes = [fakeNode('m1'), fakeNode('m2', { labels: { [holdLabel]: '4' } }), fakeNode('w1', { role: 'worker' })]
-    t.equal(await run(world, `level ${verb} --format json`), 0, world.err())
+    const deps = fakeDeps()
+    deps.state.status = { ...deps.state.status, level: 4 }
+    deps.state.nodes = [fakeNode('m1'), fakeNode('m2', { labels: { [holdLabel]: '4' } }), fakeNode('w1', { role: 'worker' })]
+    t.equal(await run(deps, `level ${verb} --format json`), 0, deps.err())
     t.strictSame(
-      world.state.calls.filter((call) => call.verb === 'nodes.label').map(({ args }) => args),
+      deps.state.calls.filter((call) => call.verb === 'nodes.label').map(({ args }) => args),
       labelled,
     )
-    t.match(JSON.parse(world.out()), { level: 4, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })
+    t.match(JSON.parse(deps.out()), { level: 4, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })
   }
 })

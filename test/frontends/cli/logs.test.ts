@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { LogOptions } from '../../../lib/model/tasks/task-io.js'
 import { epochMs, fakeService } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
-function world(): FakeWorld {
-  const made = fakeWorld()
+function setUp(): FakeDeps {
+  const made = fakeDeps()
   const at = new Date(epochMs)
   made.state.services = [fakeService('web')]
   made.state.logs = [
@@ -15,14 +15,14 @@ function world(): FakeWorld {
 }
 
 t.test('lines go to the stream they were written to, in a pipe as the task wrote them', async (t) => {
-  const made = world()
+  const made = setUp()
   t.equal(await run(made, 'service logs web'), 0)
   t.equal(made.out(), 'web.1@m1 | hello\n')
   t.equal(made.err(), 'other@w1 | oh\u001b[31m no\n')
 })
 
 t.test('a search passes its flags on, and a notice goes to stderr without a prefix', async (t) => {
-  const made = world()
+  const made = setUp()
   const text = '[skein] w1 did not answer: the node is down'
   made.state.logs = [{ task: '', node: 'w1', stream: 'stderr', at: new Date(epochMs), text, notice: 'unanswered' }]
   t.equal(await run(made, 'service logs web --grep paid -i --stream stdout --since 2d --until 1d12h'), 0)
@@ -33,13 +33,13 @@ t.test('a search passes its flags on, and a notice goes to stderr without a pref
 })
 
 t.test('an access log goes to stdout as a whole', async (t) => {
-  const made = world()
+  const made = setUp()
   t.equal(await run(made, 'service logs web --access'), 0)
   t.same([made.out(), made.err()], ['web.1@m1 | hello\nother@w1 | oh\u001b[31m no\n', ''])
 })
 
 t.test('a pipe gets bytes that are not UTF-8, and a line that was cut in one piece', async (t) => {
-  const made = world()
+  const made = setUp()
   const written: (string | Uint8Array)[] = []
   made.stdout.write = (text) => void written.push(text)
   const at = new Date(epochMs)
@@ -79,7 +79,7 @@ t.test('a terminal gets colours that end with their line, and every other contro
       [{ NO_COLOR: '1' }, plain],
       [{ TERM: 'dumb' }, plain],
     ] as const) {
-      const made = fakeWorld({ tty: true, env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...env } })
+      const made = fakeDeps({ tty: true, env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...env } })
       made.state.services = [fakeService('web')]
       made.state.logs = [{ task: 'abcdefghijkl.1.7', node: 'm1', stream: 'stdout', at: new Date(epochMs), text }]
       t.equal(await run(made, 'service logs web'), 0)
@@ -89,16 +89,16 @@ t.test('a terminal gets colours that end with their line, and every other contro
 })
 
 t.test('--timestamps begins each line with its time', async (t) => {
-  const made = world()
+  const made = setUp()
   await run(made, 'task logs web.1 --timestamps')
   t.equal(made.out(), '2026-01-31T12:00:00.000Z abcdefghijkl.1.7@m1 | hello\n')
 })
 
 t.test('--format json prints one value, and jsonl or --follow prints one value per line', async (t) => {
-  const whole = world()
+  const whole = setUp()
   t.equal(await run(whole, 'service logs web --format json'), 0)
   t.match(JSON.parse(whole.out()), { items: [{ text: 'hello' }, { stream: 'stderr' }] })
-  const made = world()
+  const made = setUp()
   t.equal(await run(made, 'service logs web --format jsonl'), 0)
   const lines = made
     .out()
@@ -120,14 +120,14 @@ t.test('--follow, --tail and --since reach the call', async (t) => {
     ['--since 2026-01-30', { since: new Date('2026-01-30') }],
   ]
   for (const [flags, options] of cases) {
-    const made = world()
+    const made = setUp()
     t.equal(await run(made, `service logs web ${flags}`), 0)
     t.match(made.state.calls.at(-1)?.args[1], options, flags)
   }
 })
 
 t.test('Ctrl-C ends --follow silently with exit code 130', async (t) => {
-  const made = world()
+  const made = setUp()
   made.state.logLines = async function* () {
     yield* made.state.logs.slice(0, 1)
     made.signal('SIGINT')
@@ -138,7 +138,7 @@ t.test('Ctrl-C ends --follow silently with exit code 130', async (t) => {
 })
 
 t.test('a stream that breaks by itself fails', async (t) => {
-  const made = world()
+  const made = setUp()
   made.state.logLines = async function* () {
     yield* made.state.logs.slice(0, 1)
     throw new Error('the link broke')

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { fakeService } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 const env = (more: Readonly<Record<string, string>>) => ({ env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...more } })
 
@@ -13,9 +13,9 @@ t.test('the flag wins over the variable, before or after the noun', async (t) =>
     ['service ls -A', { SKEIN_NAMESPACE: 'blog' }, ['*']],
   ] as const
   for (const [line, more, asked] of cases) {
-    const world = fakeWorld(env(more))
-    t.equal(await run(world, line), 0, world.err())
-    t.strictSame(world.state.namespacesAsked, asked, line)
+    const deps = fakeDeps(env(more))
+    t.equal(await run(deps, line), 0, deps.err())
+    t.strictSame(deps.state.namespacesAsked, asked, line)
   }
 })
 
@@ -25,20 +25,20 @@ t.test('a bad or empty name is refused before anything connects', async (t) => {
     [['--namespace', ''], {}],
     [[], { SKEIN_NAMESPACE: '' }],
   ] as const) {
-    const world = fakeWorld(env(more))
-    t.equal(await run(world, 'service rm web', ...words), 2)
-    t.match(world.err(), /1 to 40 small letters/)
-    t.strictSame(world.urls, [])
+    const deps = fakeDeps(env(more))
+    t.equal(await run(deps, 'service rm web', ...words), 2)
+    t.match(deps.err(), /1 to 40 small letters/)
+    t.strictSame(deps.urls, [])
   }
 })
 
 t.test('only --all-namespaces adds a column, and keeps namesakes apart', async (t) => {
   const printed = async (line: string): Promise<string> => {
-    const world = fakeWorld()
+    const deps = fakeDeps()
     const spec = { name: 'app_web', labels: { 'com.docker.stack.namespace': 'app' }, task: { command: ['true'] } }
-    world.state.services.push(fakeService('app_web', { id: 'a', namespace: 'shop', spec }), fakeService('app_web', { spec }))
-    await run(world, line)
-    return world.out()
+    deps.state.services.push(fakeService('app_web', { id: 'a', namespace: 'shop', spec }), fakeService('app_web', { spec }))
+    await run(deps, line)
+    return deps.out()
   }
   t.match(await printed('service ls'), /^ID +NAME/)
   t.match(await printed('service ls -A'), /^NAMESPACE +ID +NAME.*\ndefault +id-app_web .*\nshop +a /)
@@ -46,7 +46,7 @@ t.test('only --all-namespaces adds a column, and keeps namesakes apart', async (
 })
 
 t.test('a suggested command carries the flag', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'stack ps app --namespace shop'), 1)
-  t.match(world.err(), 'no stack "app"; skein --namespace shop stack ls lists')
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'stack ps app --namespace shop'), 1)
+  t.match(deps.err(), 'no stack "app"; skein --namespace shop stack ls lists')
 })

@@ -4,7 +4,7 @@ import { logLine } from '../../../lib/base/loggers.js'
 import { seededRandom } from '../../../lib/base/random.js'
 import { visible, visibleJson, visibleMessage } from '../../../lib/base/text/visible.js'
 import { fakeNode } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 const text = 'a\x1b[2Jb\x9b\r\nFORGED\u202e'
 const raw = /[^\P{Cc}\n\t]|\u202e|^FORGED/mu
@@ -12,9 +12,9 @@ const entryOf = (value: string) => ({ value: Buffer.from(value), version: 1 })
 
 t.test('no command prints a control character or a line of the user', async (t) => {
   const cwd = t.testdir({ 's.yml': `services:\n  a:\n    command: x\n    ${visibleJson(JSON.stringify(text))}: 1\n` })
-  const world = fakeWorld({ cwd })
-  world.state.nodes.push(fakeNode('m1'))
-  world.state.kv.set(text, entryOf(text))
+  const deps = fakeDeps({ cwd })
+  deps.state.nodes.push(fakeNode('m1'))
+  deps.state.kv.set(text, entryOf(text))
   for (const [line, ...words] of [
     ['service create -d --name old --', 'sh', text],
     ['service inspect old'],
@@ -30,9 +30,9 @@ t.test('no command prints a control character or a line of the user', async (t) 
     ['stack config -c s.yml demo'],
     ['', text],
   ] as const) {
-    const [out, err] = [world.out().length, world.err().length]
-    await run(world, line, ...words)
-    const printed = world.out().slice(out) + world.err().slice(err)
+    const [out, err] = [deps.out().length, deps.err().length]
+    await run(deps, line, ...words)
+    const printed = deps.out().slice(out) + deps.err().slice(err)
     if (line !== 'service create -d --name old --') t.match(printed, 'FORGED', `${line} shows the text`)
     t.notMatch(printed, raw, line)
   }
@@ -43,10 +43,10 @@ t.test('a value reaches a pipe unchanged, and a terminal as text', async (t) => 
     [false, 'a\x1b[2J\nb'],
     [true, 'a^[[2J\nb'],
   ] as const) {
-    const world = fakeWorld({ tty })
-    world.state.kv.set('key', entryOf('a\x1b[2J\nb'))
-    await run(world, 'kv get key')
-    t.equal(world.out(), expected)
+    const deps = fakeDeps({ tty })
+    deps.state.kv.set('key', entryOf('a\x1b[2J\nb'))
+    await run(deps, 'kv get key')
+    t.equal(deps.out(), expected)
   }
 })
 

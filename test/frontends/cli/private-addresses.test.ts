@@ -1,13 +1,13 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('a key with only private addresses gets a hint when nobody answers', async (t) => {
   const connect = () => Promise.reject(new SkeinError('ERR_SKEIN_UNREACHABLE', 'no answer', { address: '' }))
   const rows = { '10.0.0.1:7470,[fd00::1]:7470': true, '10.0.0.1:7470,192.0.2.1:7470': false, 'a.test:7470': false }
   for (const [addresses, isHinted] of Object.entries(rows)) {
-    const world = fakeWorld({ env: { SKEIN_CONNECT: `skein://key@${addresses}` }, connect })
-    await run(world, 'status')
-    t.equal(world.err().includes('are private'), isHinted, addresses)
+    const deps = fakeDeps({ env: { SKEIN_CONNECT: `skein://key@${addresses}` }, connect })
+    await run(deps, 'status')
+    t.equal(deps.err().includes('are private'), isHinted, addresses)
   }
 })

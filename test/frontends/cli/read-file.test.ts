@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { exitCodes } from '../../../lib/frontends/cli/exit-codes.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 const noPipes = process.platform === 'win32' && 'no named pipes here'
 const cli = fileURLToPath(new URL('../../../npm/cli.js', import.meta.url))
@@ -17,12 +17,12 @@ function withPipe(t: { testdir(files: Readonly<Record<string, never>>): string }
 }
 
 t.test('a pipe is read to its end, however late its writer comes', { skip: noPipes }, async (t) => {
-  const world = fakeWorld({ cwd: withPipe(t, 'late') })
-  const code = run(world, 'secret create key late')
-  await saysWaiting(world, 'late')
-  await writeFile(join(world.cwd, 'late'), 'hunter2')
-  t.equal(await code, exitCodes.done, world.err())
-  t.match(world.state.calls, [{ verb: 'secrets.create', args: ['key', 'hunter2', {}] }])
+  const deps = fakeDeps({ cwd: withPipe(t, 'late') })
+  const code = run(deps, 'secret create key late')
+  await saysWaiting(deps, 'late')
+  await writeFile(join(deps.cwd, 'late'), 'hunter2')
+  t.equal(await code, exitCodes.done, deps.err())
+  t.match(deps.state.calls, [{ verb: 'secrets.create', args: ['key', 'hunter2', {}] }])
 })
 
 for (const line of [
@@ -37,13 +37,13 @@ for (const line of [
       skip: noPipes,
     },
     async (t) => {
-      const world = fakeWorld({ cwd: withPipe(t, 'none') })
-      const code = run(world, line)
-      await saysWaiting(world, 'none')
-      world.signal('SIGINT')
+      const deps = fakeDeps({ cwd: withPipe(t, 'none') })
+      const code = run(deps, line)
+      await saysWaiting(deps, 'none')
+      deps.signal('SIGINT')
       t.equal(await code, exitCodes.interrupted)
-      t.match(world.err(), /waiting for .*none: it is a pipe/)
-      t.strictSame(world.state.calls, [])
+      t.match(deps.err(), /waiting for .*none: it is a pipe/)
+      t.strictSame(deps.state.calls, [])
     },
   )
 }
@@ -57,9 +57,9 @@ t.test('a process that waits for a pipe ends by its time limit', { skip: noPipes
 })
 
 /** Lets the fake clock go on until the command has said that it waits for this file. */
-async function saysWaiting(world: ReturnType<typeof fakeWorld>, name: string): Promise<void> {
-  while (!world.err().includes(`${name}: it is a pipe`)) {
-    world.clock.advance(500)
+async function saysWaiting(deps: ReturnType<typeof fakeDeps>, name: string): Promise<void> {
+  while (!deps.err().includes(`${name}: it is a pipe`)) {
+    deps.clock.advance(500)
     await new Promise((resolve) => setImmediate(resolve))
   }
 }

@@ -1,35 +1,35 @@
 import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { meta } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('a secret is read from a file or from stdin, byte for byte, and its value is never printed', async (t) => {
   const cwd = t.testdir({ 'password.txt': 'hunter2\n' })
-  const fromFile = fakeWorld({ cwd })
+  const fromFile = fakeDeps({ cwd })
   t.equal(await run(fromFile, 'secret create db-password password.txt --label of=db'), 0, fromFile.err())
   t.equal(fromFile.out(), 'created secret db-password\n')
   t.strictSame(fromFile.state.calls, [{ verb: 'secrets.create', args: ['db-password', 'hunter2\n', { of: 'db' }] }])
   for (const line of ['secret create db-password', 'secret create db-password -', 'secret create db-password --format json']) {
-    const world = fakeWorld({ readStdin: async () => Buffer.from('hunter2') })
-    t.equal(await run(world, line), 0, world.err())
-    t.strictSame(world.state.calls, [{ verb: 'secrets.create', args: ['db-password', 'hunter2', {}] }])
-    t.notMatch(world.out() + world.err(), /hunter2/)
+    const deps = fakeDeps({ readStdin: async () => Buffer.from('hunter2') })
+    t.equal(await run(deps, line), 0, deps.err())
+    t.strictSame(deps.state.calls, [{ verb: 'secrets.create', args: ['db-password', 'hunter2', {}] }])
+    t.notMatch(deps.out() + deps.err(), /hunter2/)
   }
 })
 
 t.test('a file that cannot be read is named, and nothing is asked of the cluster', async (t) => {
-  const world = fakeWorld({ cwd: t.testdir({}) })
-  t.equal(await run(world, 'secret create db-password nowhere.txt'), 2)
-  t.match(world.err(), /: file: nowhere\.txt cannot be read \(there is no such file\); .* with - from stdin\n$/)
-  t.strictSame(world.state.calls, [])
+  const deps = fakeDeps({ cwd: t.testdir({}) })
+  t.equal(await run(deps, 'secret create db-password nowhere.txt'), 2)
+  t.match(deps.err(), /: file: nowhere\.txt cannot be read \(there is no such file\); .* with - from stdin\n$/)
+  t.strictSame(deps.state.calls, [])
 })
 
 t.test('ls, inspect and rm', async (t) => {
   const withTwo = () => {
-    const world = fakeWorld()
+    const deps = fakeDeps()
     const secret = (name: string, labels: Readonly<Record<string, string>>) => ({ ...meta(`id-${name}`), name, labels })
-    world.state.secrets = [secret('one', {}), secret('two', { of: 'db' })]
-    return world
+    deps.state.secrets = [secret('one', {}), secret('two', { of: 'db' })]
+    return deps
   }
   const listed = withTwo()
   t.equal(await run(listed, 'secret ls'), 0)
@@ -55,12 +55,12 @@ t.test('ls, inspect and rm', async (t) => {
 })
 
 t.test('service create --secret gives secrets to the tasks, under their own name or another', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'service create --name web --detach --secret a --secret b=key.pem -- node server.mjs'), 0, world.err())
-  t.match(world.state.calls, [
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'service create --name web --detach --secret a --secret b=key.pem -- node server.mjs'), 0, deps.err())
+  t.match(deps.state.calls, [
     { verb: 'services.create', args: [{ task: { secrets: ['a', { secret: 'b', target: 'key.pem' }] } }] },
   ])
-  const wrong = fakeWorld()
+  const wrong = fakeDeps()
   t.equal(await run(wrong, 'service create --name web --detach --secret a=../up -- node server.mjs'), 1)
   t.match(wrong.err(), /task\.secrets\[0\]\.target: expected a file name/)
 })

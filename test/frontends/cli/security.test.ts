@@ -3,17 +3,17 @@ import { join } from 'node:path'
 import t from 'tap'
 import { KeyStore, makeKeyPair } from '../../../lib/protocol/security/index.js'
 import { fakeNode } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('token rotate prints the next join string, and nothing else with -q', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'token rotate worker'), 0)
-  t.equal(world.out(), 'skein://SKN-1-next-worker@127.0.0.1:7946\n')
-  t.strictSame(world.state.calls, [{ verb: 'tokens.rotate', args: ['worker'] }])
-  const quiet = fakeWorld()
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'token rotate worker'), 0)
+  t.equal(deps.out(), 'skein://SKN-1-next-worker@127.0.0.1:7946\n')
+  t.strictSame(deps.state.calls, [{ verb: 'tokens.rotate', args: ['worker'] }])
+  const quiet = fakeDeps()
   t.equal(await run(quiet, 'token rotate manager -q'), 0)
   t.equal(quiet.out(), 'skein://SKN-1-next-manager@127.0.0.1:7946\n')
-  t.equal(await run(fakeWorld(), 'token rotate king'), 2)
+  t.equal(await run(fakeDeps(), 'token rotate king'), 2)
 })
 
 t.test('ca show and ca rotate print the issuing root and the pending nodes, and ca rotate also the next steps', async (t) => {
@@ -27,12 +27,12 @@ t.test('ca show and ca rotate print the issuing root and the pending nodes, and 
     waitingFor: ['id-w1'],
   } as const
   for (const line of ['ca show', 'ca rotate']) {
-    const world = fakeWorld()
-    world.state.authority = authority
-    world.state.nodes = [fakeNode('w1')]
-    t.equal(await run(world, line), 0)
+    const deps = fakeDeps()
+    deps.state.authority = authority
+    deps.state.nodes = [fakeNode('w1')]
+    t.equal(await run(deps, line), 0)
     const roots = `★ issues  ${fresh}  until 2046-11-21\n○ trusted ${old}  until 2046-11-21\n`
-    const [shown, next] = world.out().split('rotating: 1 node has not renewed yet: w1\n')
+    const [shown, next] = deps.out().split('rotating: 1 node has not renewed yet: w1\n')
     t.equal(shown, roots)
     t.match(
       next,
@@ -50,25 +50,25 @@ t.test('lock seals the keys of a directory, unlock opens them; the passphrase is
   const trust = { type: 'pin', digest: 'ab'.repeat(32) } as const
   await store.write({ keys, certificate: undefined, trust, dataKey: undefined, founding: undefined })
   const env = { SKEIN_PASSPHRASE: 'open sesame' }
-  const locking = fakeWorld({ cwd, env })
+  const locking = fakeDeps({ cwd, env })
   t.equal(await run(locking, 'lock --dir .'), 0, locking.err())
   t.match(locking.out(), /locked; start the peer with SKEIN_PASSPHRASE/)
   t.equal(await store.isLocked(), true)
   t.equal(statSync(join(cwd, 'keys.json')).mode & 0o777, 0o600)
-  const again = fakeWorld({ cwd, env })
+  const again = fakeDeps({ cwd, env })
   t.equal(await run(again, 'lock --dir .'), 1)
   t.match(again.err(), /ERR_SKEIN_LOCKED.*skein lock --change/)
-  const wrong = fakeWorld({ cwd, env: {}, readStdin: async () => Buffer.from('wrong\n') })
+  const wrong = fakeDeps({ cwd, env: {}, readStdin: async () => Buffer.from('wrong\n') })
   t.equal(await run(wrong, 'unlock --dir .'), 1)
   t.match(wrong.err(), /ERR_SKEIN_LOCKED.*does not open/)
   t.notMatch(wrong.err(), /skein unlock/, 'not the command that was just given')
-  const right = fakeWorld({ cwd, env: {}, readStdin: async () => Buffer.from('open sesame\n') })
+  const right = fakeDeps({ cwd, env: {}, readStdin: async () => Buffer.from('open sesame\n') })
   t.equal(await run(right, 'unlock --dir .'), 0, right.err())
   t.equal(await store.isLocked(), false)
-  const none = fakeWorld({ cwd, env: {}, readStdin: async () => Buffer.from('') })
+  const none = fakeDeps({ cwd, env: {}, readStdin: async () => Buffer.from('') })
   t.equal(await run(none, 'lock --dir .'), 2)
   t.match(none.err(), /SKEIN_PASSPHRASE/)
-  const empty = fakeWorld({ cwd: t.testdir({}), env })
+  const empty = fakeDeps({ cwd: t.testdir({}), env })
   t.equal(await run(empty, 'lock --dir nothing'), 2)
   t.match(empty.err(), /no keys are there/)
 })
@@ -82,8 +82,8 @@ t.test('lock --change gives locked keys another passphrase, in one step', async 
   await store.write({ keys, certificate: undefined, trust, dataKey: undefined, founding: undefined })
   const change = async (present: string | undefined, next: string): Promise<readonly [code: number, err: string]> => {
     const env = present === undefined ? {} : { SKEIN_PASSPHRASE: present }
-    const world = fakeWorld({ cwd, env, readStdin: async () => Buffer.from(next) })
-    return [await run(world, 'lock --change --dir .'), world.err()]
+    const deps = fakeDeps({ cwd, env, readStdin: async () => Buffer.from(next) })
+    return [await run(deps, 'lock --change --dir .'), deps.err()]
   }
   t.match(await change('wrong one', 'new one\n'), [1, /ERR_SKEIN_LOCKED.*does not open/])
   t.match(await change(undefined, 'new one\n'), [2, /set SKEIN_PASSPHRASE to the current passphrase/])

@@ -3,17 +3,17 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Progress } from '../../../lib/protocol/contract/watch.js'
 import { fakeNode, fakeService, fakeTask } from './fake-cluster.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('every flag of service create arrives in the spec, exactly', async (t) => {
   const cwd = t.testdir({ 'a.env': 'FROM_FILE=1\nBOTH=file\n' })
-  const world = fakeWorld({ cwd, env: { SKEIN_CONNECT: 'x', SHELL_VAR: 'shell' } })
+  const deps = fakeDeps({ cwd, env: { SKEIN_CONNECT: 'x', SHELL_VAR: 'shell' } })
   const line = `service create --detach --name web --replicas 3 -e A=1 -e B=x=y --env SHELL_VAR -e NOT_SET -e BOTH=flag --env-file a.env --workdir app
     --stop-signal SIGINT --stop-grace-period 1m30s --self-fence-after 20s --restart-condition on-failure --restart-delay 500ms --restart-max-attempts 3 --restart-window 2m
     --constraint node.role==worker --constraint node.labels.disk!=hdd --placement-pref spread=node.labels.zone --replicas-max-per-node 2
     --reserve-cpu 0.25 --reserve-memory 32M --limit-cpu 1.5 --limit-memory 64M --label tier=front --label a=b --driver process -- node server.mjs -p --replicas 9`
-  t.equal(await run(world, line.replaceAll('\n', ' ')), 0, world.err())
-  t.strictSame(world.state.calls[0], {
+  t.equal(await run(deps, line.replaceAll('\n', ' ')), 0, deps.err())
+  t.strictSame(deps.state.calls[0], {
     verb: 'services.create',
     args: [
       {
@@ -45,10 +45,10 @@ t.test('--env-file is read as in Compose, warns of unset variables and refuses i
     'old.env': Buffer.from('# café\nNAME=café\n', 'latin1'),
   })
   const env = { SKEIN_CONNECT: 'x', SHELL_VAR: 'shell' }
-  const world = fakeWorld({ cwd, env })
+  const deps = fakeDeps({ cwd, env })
   const files = '--env-file a.env --env-file b.env --env-file utf16.env'
-  t.equal(await run(world, `service create --detach --name web ${files} -- x`), 0, world.err())
-  const spec = world.state.calls[0]?.args[0] as ServiceSpec | undefined
+  t.equal(await run(deps, `service create --detach --name web ${files} -- x`), 0, deps.err())
+  const spec = deps.state.calls[0]?.args[0] as ServiceSpec | undefined
   t.strictSame(spec?.task.env, {
     COLOUR: '#ff0000',
     KEY: 'one\ntwo',
@@ -56,48 +56,48 @@ t.test('--env-file is read as in Compose, warns of unset variables and refuses i
     BOTH: '#ff0000/shell',
     NAME: 'café',
   })
-  t.match(world.err(), /^a\.env:4 {2}PASSWORD: the variable pot is not set.*single quotes\n$/)
-  const old = fakeWorld({ cwd, env })
+  t.match(deps.err(), /^a\.env:4 {2}PASSWORD: the variable pot is not set.*single quotes\n$/)
+  const old = fakeDeps({ cwd, env })
   t.equal(await run(old, 'service create --detach --name web --env-file old.env -- x'), 2)
   t.match(old.err(), /--env-file old\.env: line 2: NAME: its value is not UTF-8; save the file as UTF-8/)
   t.strictSame(old.state.calls, [])
 })
 
 t.test('a command alone is a whole service; its name comes from the command', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'service create --detach /usr/bin/my_tool.sh -x'), 0)
-  t.match(world.state.calls[0]?.args, [{ name: /^my-tool-sh-[0-9a-z]{5}$/, task: { command: ['/usr/bin/my_tool.sh', '-x'] } }])
-  t.strictSame(Object.keys(world.state.calls[0]?.args[0] as object), ['name', 'task'])
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'service create --detach /usr/bin/my_tool.sh -x'), 0)
+  t.match(deps.state.calls[0]?.args, [{ name: /^my-tool-sh-[0-9a-z]{5}$/, task: { command: ['/usr/bin/my_tool.sh', '-x'] } }])
+  t.strictSame(Object.keys(deps.state.calls[0]?.args[0] as object), ['name', 'task'])
 })
 
 t.test(
   'update gives a service what create would make of the same flags, and leaves its number of tasks and its labels',
   async (t) => {
-    const world = fakeWorld()
+    const deps = fakeDeps()
     const task = { command: ['old'], secrets: [{ secret: 'key-1', target: 'key' }], workingDir: '/old' }
     const spec = { name: 'web', task, mode: { replicas: 5 }, labels: { tier: 'front', a: 'b' } }
-    world.state.services = [fakeService('web', { spec })]
-    t.equal(await run(world, 'service update --detach --name web --secret key-2=key --label a=c -- new -x'), 0, world.err())
-    t.strictSame(world.state.services[0]?.spec, {
+    deps.state.services = [fakeService('web', { spec })]
+    t.equal(await run(deps, 'service update --detach --name web --secret key-2=key --label a=c -- new -x'), 0, deps.err())
+    t.strictSame(deps.state.services[0]?.spec, {
       name: 'web',
       task: { command: ['new', '-x'], secrets: [{ secret: 'key-2', target: 'key' }] },
       mode: { replicas: 5 },
       labels: { tier: 'front', a: 'c' },
     })
-    t.equal(await run(world, 'service update --detach --name web --replicas 2 -- new'), 0, world.err())
-    t.match(world.state.services[0]?.spec.mode, { replicas: 2 })
-    t.equal(await run(world, 'service update --detach --name other -- new'), 1)
-    t.match(world.err(), /ERR_SKEIN_NOT_FOUND/)
+    t.equal(await run(deps, 'service update --detach --name web --replicas 2 -- new'), 0, deps.err())
+    t.match(deps.state.services[0]?.spec.mode, { replicas: 2 })
+    t.equal(await run(deps, 'service update --detach --name other -- new'), 1)
+    t.match(deps.err(), /ERR_SKEIN_NOT_FOUND/)
   },
 )
 
 t.test('update SERVICE changes what its flags name, on either side of the service, and says what changes', async (t) => {
   const spec = { name: 'web', task: { command: ['node', 'server.mjs'], env: { A: '1' } }, mode: { replicas: 5 } }
   const after = async (line: string): Promise<readonly [spec: unknown, said: string]> => {
-    const world = fakeWorld()
-    world.state.services = [fakeService('web', { spec })]
-    t.equal(await run(world, `service update --detach ${line}`), 0, `${line}: ${world.err()}`)
-    return [world.state.services[0]?.spec, world.err()]
+    const deps = fakeDeps()
+    deps.state.services = [fakeService('web', { spec })]
+    t.equal(await run(deps, `service update --detach ${line}`), 0, `${line}: ${deps.err()}`)
+    return [deps.state.services[0]?.spec, deps.err()]
   }
   const withB = { ...spec, task: { ...spec.task, env: { A: '1', B: '2' } } }
   t.strictSame(await after('web --env-add B=2'), [withB, '+ env B\n'])
@@ -114,13 +114,13 @@ t.test('update SERVICE changes what its flags name, on either side of the servic
 })
 
 t.test('update --name says what it drops, and how to change single settings', async (t) => {
-  const world = fakeWorld()
+  const deps = fakeDeps()
   const task = { command: ['sleep', '1000'], env: { A: '1' } }
   const more = { placement: { constraints: ['node.role==manager'] }, restart: { attemptsMax: 3 } }
-  world.state.services = [fakeService('web', { spec: { name: 'web', task, ...more } })]
-  t.equal(await run(world, 'service update --detach --name web -e B=2 -- sleep 1000'), 0)
+  deps.state.services = [fakeService('web', { spec: { name: 'web', task, ...more } })]
+  t.equal(await run(deps, 'service update --detach --name web -e B=2 -- sleep 1000'), 0)
   t.equal(
-    world.err(),
+    deps.err(),
     `- env A
 + env B
 ~ restart-max-attempts 3 → 0
@@ -146,40 +146,40 @@ t.test('the two forms of update do not mix', async (t) => {
     ["web --args '", /Expected a command line: a single quote/],
   ]
   for (const [line, words] of cases) {
-    const world = fakeWorld()
-    world.state.services = [fakeService('web')]
-    t.equal(await run(world, `service update ${line}`), 2, line)
-    t.match(world.err(), words, line)
-    t.strictSame(world.urls, [], 'no cluster is asked')
+    const deps = fakeDeps()
+    deps.state.services = [fakeService('web')]
+    t.equal(await run(deps, `service update ${line}`), 2, line)
+    t.match(deps.err(), words, line)
+    t.strictSame(deps.urls, [], 'no cluster is asked')
   }
 })
 
 t.test('a spec the model refuses never reaches the cluster', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'service create --name web --constraint nonsense -- x'), 1)
-  t.match(world.err(), /ERR_SKEIN_INVALID_SPEC: placement\.constraints\[0\]/)
-  t.strictSame(world.urls, [])
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'service create --name web --constraint nonsense -- x'), 1)
+  t.match(deps.err(), /ERR_SKEIN_INVALID_SPEC: placement\.constraints\[0\]/)
+  t.strictSame(deps.urls, [])
 })
 
 t.test(
   'create waits: when stderr is no terminal it prints running slots but no transient states, and the outcome is on stdout',
   async (t) => {
-    const world = fakeWorld()
-    t.equal(await run(world, 'service create --name web -- x'), 0)
-    t.equal(world.err(), 'web.1 running m1\n')
-    t.equal(world.out(), '✔ web converged: 1/1 in 0.0s\n')
+    const deps = fakeDeps()
+    t.equal(await run(deps, 'service create --name web -- x'), 0)
+    t.equal(deps.err(), 'web.1 running m1\n')
+    t.equal(deps.out(), '✔ web converged: 1/1 in 0.0s\n')
   },
 )
 
 t.test('a failing slot prints each reason once, and a replaced slot prints running again', async (t) => {
   const follow = async (states: readonly (readonly [state: string, node: string, why: string])[]): Promise<string> => {
-    const world = fakeWorld()
-    world.state.converge = async function* () {
+    const deps = fakeDeps()
+    deps.state.converge = async function* () {
       for (const [state, node, why] of states)
         yield { desired: 1, running: 0, phase: 'rolling', slots: [{ slot: 1, state, node, why }] }
     }
-    await run(world, 'service create --name web -- x')
-    return world.err()
+    await run(deps, 'service create --name web -- x')
+    return deps.err()
   }
   const missing = 'command "x" not found on PATH'
   const nodes = ['m1', 'm2', 'm1', 'm3']
@@ -207,50 +207,50 @@ t.test('a failing slot prints each reason once, and a replaced slot prints runni
 })
 
 t.test('scaling down says which slots are gone', async (t) => {
-  const world = fakeWorld()
-  world.state.services = [fakeService('web')]
+  const deps = fakeDeps()
+  deps.state.services = [fakeService('web')]
   const slot = (number: number) => ({ slot: number, state: 'running', node: 'm1', why: '' })
-  world.state.converge = async function* () {
+  deps.state.converge = async function* () {
     yield { desired: 1, running: 2, phase: 'rolling', slots: [slot(1), slot(2)] }
     yield { desired: 1, running: 1, phase: 'converged', slots: [slot(1)] }
   }
-  t.equal(await run(world, 'service scale web=1'), 0)
-  t.equal(world.err(), 'web.1 running m1\nweb.2 running m1\nweb.2 removed\n')
-  t.match(world.state.calls[0], { verb: 'services.scale', args: ['web', 1] })
+  t.equal(await run(deps, 'service scale web=1'), 0)
+  t.equal(deps.err(), 'web.1 running m1\nweb.2 running m1\nweb.2 removed\n')
+  t.match(deps.state.calls[0], { verb: 'services.scale', args: ['web', 1] })
 })
 
 const stopping = { task: 'id-web.1.1', name: 'web.1', node: 'w1', state: 'running' } as const
 
 t.test('rm waits for the processes, and lists slow tasks and tasks on nodes that are down', async (t) => {
-  const world = fakeWorld()
-  world.state.services = [fakeService('web')]
+  const deps = fakeDeps()
+  deps.state.services = [fakeService('web')]
   const away = { ...stopping, task: 'id-web.2.1', name: 'web.2', node: 'w2' }
   let steps = 0
-  world.state.ends = async function* (id) {
+  deps.state.ends = async function* (id) {
     t.equal(id, 'id-web')
     yield { desired: 0, running: 1, phase: 'rolling', slots: [], ending: [stopping], away: [away] }
-    t.equal(world.out(), '', 'nothing is said to be done yet')
-    world.clock.advance(2_000)
+    t.equal(deps.out(), '', 'nothing is said to be done yet')
+    deps.clock.advance(2_000)
     steps += 1
   }
-  t.equal(await run(world, 'service rm web'), 0)
+  t.equal(await run(deps, 'service rm web'), 0)
   t.equal(steps, 1)
-  t.equal(world.out(), 'web\n')
-  t.equal(world.err(), 'not waiting for web.2: its node w2 is down\nweb.1 is stopping on w1: its process has not exited yet\n')
-  t.equal(world.clock.waiting(), 0, 'no timer is left')
-  t.match(world.state.calls.at(-1), { verb: 'follow', args: [[{ type: 'removed', service: 'id-web' }], {}] })
+  t.equal(deps.out(), 'web\n')
+  t.equal(deps.err(), 'not waiting for web.2: its node w2 is down\nweb.1 is stopping on w1: its process has not exited yet\n')
+  t.equal(deps.clock.waiting(), 0, 'no timer is left')
+  t.match(deps.state.calls.at(-1), { verb: 'follow', args: [[{ type: 'removed', service: 'id-web' }], {}] })
 })
 
 t.test('a task whose node goes down during the wait is named as not waited for', async (t) => {
-  const world = fakeWorld()
-  world.state.services = [fakeService('web')]
-  world.state.ends = async function* () {
+  const deps = fakeDeps()
+  deps.state.services = [fakeService('web')]
+  deps.state.ends = async function* () {
     yield { desired: 0, running: 1, phase: 'rolling', slots: [], ending: [stopping] }
-    world.clock.advance(2_000)
+    deps.clock.advance(2_000)
     yield { desired: 0, running: 0, phase: 'rolling', slots: [], away: [stopping] }
   }
-  t.equal(await run(world, 'service rm web'), 0)
-  t.equal(world.err(), 'web.1 is stopping on w1: its process has not exited yet\nnot waiting for web.1: its node w1 is down\n')
+  t.equal(await run(deps, 'service rm web'), 0)
+  t.equal(deps.err(), 'web.1 is stopping on w1: its process has not exited yet\nnot waiting for web.1: its node w1 is down\n')
 })
 
 t.test("Docker's spellings of --detach decide whether a command waits", async (t) => {
@@ -259,11 +259,11 @@ t.test("Docker's spellings of --detach decide whether a command waits", async (t
     ['--detach=true', false],
     ['--detach=false', true],
   ] as const) {
-    const world = fakeWorld()
-    world.state.services = [fakeService('web')]
-    t.equal(await run(world, `service update ${flag} --env-add A=1 web`), 0)
+    const deps = fakeDeps()
+    deps.state.services = [fakeService('web')]
+    t.equal(await run(deps, `service update ${flag} --env-add A=1 web`), 0)
     t.equal(
-      world.state.calls.some(({ verb }) => verb === 'follow'),
+      deps.state.calls.some(({ verb }) => verb === 'follow'),
       waits,
       flag,
     )
@@ -271,54 +271,54 @@ t.test("Docker's spellings of --detach decide whether a command waits", async (t
 })
 
 t.test('drain waits for the processes of the node; --detach waits for nothing', async (t) => {
-  const world = fakeWorld()
-  world.state.nodes = [fakeNode('w1')]
-  world.state.services = [fakeService('web')]
-  t.equal(await run(world, 'node drain w1'), 0)
+  const deps = fakeDeps()
+  deps.state.nodes = [fakeNode('w1')]
+  deps.state.services = [fakeService('web')]
+  t.equal(await run(deps, 'node drain w1'), 0)
   t.match(
-    world.state.calls.map(({ verb }) => verb),
+    deps.state.calls.map(({ verb }) => verb),
     ['nodes.drain', 'follow', 'nodes.get'],
   )
   for (const line of ['node drain w1', 'service rm web']) {
-    world.state.calls.splice(0)
-    t.equal(await run(world, `${line} --detach`), 0, line)
-    t.notOk(world.state.calls.some(({ verb }) => verb === 'follow'))
+    deps.state.calls.splice(0)
+    t.equal(await run(deps, `${line} --detach`), 0, line)
+    t.notOk(deps.state.calls.some(({ verb }) => verb === 'follow'))
   }
 })
 
 t.test('a process that does not end within --timeout exits 124; the service is removed all the same', async (t) => {
-  const world = fakeWorld()
-  world.state.services = [fakeService('web')]
-  world.state.ends = async function* () {
+  const deps = fakeDeps()
+  deps.state.services = [fakeService('web')]
+  deps.state.ends = async function* () {
     yield { desired: 0, running: 1, phase: 'rolling', slots: [], ending: [stopping] }
     throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', 'web: web.1 has not ended yet', { service: 'web', running: 1, desired: 0 })
   }
-  t.equal(await run(world, 'service rm web --timeout 5s'), 124)
-  t.match(world.err(), /web was removed\n✖ ERR_SKEIN_NOT_CONVERGED: web: web\.1 has not ended yet/)
+  t.equal(await run(deps, 'service rm web --timeout 5s'), 124)
+  t.match(deps.err(), /web was removed\n✖ ERR_SKEIN_NOT_CONVERGED: web: web\.1 has not ended yet/)
 })
 
 t.test('several services are awaited together, and each failure is reported', async (t) => {
-  const world = fakeWorld()
-  world.state.services = [fakeService('a'), fakeService('b'), fakeService('c')]
-  const { converge } = world.state
-  world.state.converge = (service, signal) =>
+  const deps = fakeDeps()
+  deps.state.services = [fakeService('a'), fakeService('b'), fakeService('c')]
+  const { converge } = deps.state
+  deps.state.converge = (service, signal) =>
     service === 'b'
       ? converge(service, signal)
       : failing(new SkeinError('ERR_SKEIN_NOT_CONVERGED', `${service}: 0 of 1`, { service, running: 0, desired: 1 }))()
-  t.equal(await run(world, 'service scale a=1 b=1 c=1 --format json'), 124)
+  t.equal(await run(deps, 'service scale a=1 b=1 c=1 --format json'), 124)
   t.match(
-    world.err(),
+    deps.err(),
     /✔ b converged: 1\/1 in 0\.0s\n✖ ERR_SKEIN_NOT_CONVERGED: c: 0 of 1\n✖ ERR_SKEIN_NOT_CONVERGED: a: 0 of 1\n/,
   )
-  t.match(JSON.parse(world.out()), { error: { message: 'a: 0 of 1' } })
+  t.match(JSON.parse(deps.out()), { error: { message: 'a: 0 of 1' } })
 })
 
 t.test('restart replaces the tasks of each service, and so does update --force without changes', async (t) => {
   const restarts = async (line: string): Promise<unknown> => {
-    const world = fakeWorld()
-    world.state.services = [fakeService('a'), fakeService('b')]
-    t.equal(await run(world, line), 0, world.err())
-    return world.state.calls.filter(({ verb }) => verb === 'services.restart').flatMap(({ args }) => args)
+    const deps = fakeDeps()
+    deps.state.services = [fakeService('a'), fakeService('b')]
+    t.equal(await run(deps, line), 0, deps.err())
+    return deps.state.calls.filter(({ verb }) => verb === 'services.restart').flatMap(({ args }) => args)
   }
   t.strictSame(await restarts('service restart a b'), ['a', 'b'])
   t.strictSame(await restarts('service update a --force'), ['id-a'])
@@ -328,19 +328,19 @@ t.test('restart replaces the tasks of each service, and so does update --force w
 })
 
 t.test('on a terminal the block is drawn over itself and fits the screen', async (t) => {
-  const world = fakeWorld({ tty: true, columns: 40 })
+  const deps = fakeDeps({ tty: true, columns: 40 })
   const slots = Array.from({ length: 30 }, (_, index) => ({
     slot: index + 1,
     state: index < 29 ? 'running' : 'pending',
     node: index < 29 ? 'm1' : undefined,
     why: 'a reason far longer than this terminal is wide',
   }))
-  world.state.converge = async function* () {
+  deps.state.converge = async function* () {
     yield { desired: 30, running: 29, phase: 'rolling', slots }
     yield { desired: 30, running: 30, phase: 'converged', slots }
   }
-  t.equal(await run(world, 'service create --name web -- x'), 0)
-  const [first, second] = world.err().split('\u001b[22A\u001b[J')
+  t.equal(await run(deps, 'service create --name web -- x'), 0)
+  const [first, second] = deps.err().split('\u001b[22A\u001b[J')
   const drawn = (first ?? '').split('\n')
   t.equal(drawn.length, 23, 'heading, 20 slots, the rest in one line, and the end')
   t.match(drawn[0], /^web {2}29\/30 {2}█+░ {2}/)
@@ -350,65 +350,65 @@ t.test('on a terminal the block is drawn over itself and fits the screen', async
 })
 
 t.test('-q waits in silence and prints the id', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'service create -q --name web -- x'), 0)
-  t.equal(world.err(), '')
-  t.equal(world.out(), 'id-web\n')
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'service create -q --name web -- x'), 0)
+  t.equal(deps.err(), '')
+  t.equal(deps.out(), 'id-web\n')
 })
 
 t.test('JSON output has the service and the wait result in one object, and messages stay on stderr', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'service create --format json --name web -- x'), 0)
-  t.match(JSON.parse(world.out()), { id: 'id-web', name: 'web', running: 1, desired: 1, converged: true, tookMs: 0 })
-  t.match(world.err(), /web\.1 running m1/)
-  const detached = fakeWorld()
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'service create --format json --name web -- x'), 0)
+  t.match(JSON.parse(deps.out()), { id: 'id-web', name: 'web', running: 1, desired: 1, converged: true, tookMs: 0 })
+  t.match(deps.err(), /web\.1 running m1/)
+  const detached = fakeDeps()
   await run(detached, 'service create --format json --detach --name web -- x')
   t.match(JSON.parse(detached.out()), { name: 'web', converged: false })
 })
 
 t.test('restart attempts that are used up exit 4 and name the logs of the failing task', async (t) => {
-  const world = fakeWorld()
-  world.state.converge = failing(
+  const deps = fakeDeps()
+  deps.state.converge = failing(
     new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', 'bad: gave up on bad.1', { task: fakeTask('bad', 1) }),
   )
-  t.equal(await run(world, 'service create --name bad -- false'), 4)
+  t.equal(await run(deps, 'service create --name bad -- false'), 4)
   t.equal(
-    world.err(),
+    deps.err(),
     'bad.1 failed m1: exit code 1\nlogs of the failing task: skein task logs id-bad.1.1\n✖ ERR_SKEIN_TASKS_EXHAUSTED: bad: gave up on bad.1\n',
   )
-  t.equal(world.out(), '')
+  t.equal(deps.out(), '')
 })
 
 t.test('no logs are suggested for a task that never started', async (t) => {
-  const world = fakeWorld()
+  const deps = fakeDeps()
   const task = fakeTask('bad', 1, { observed: 'rejected' })
-  world.state.converge = failing(new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', 'bad: gave up on bad.1', { task }))
-  t.equal(await run(world, 'service create --name bad -- false'), 4)
-  t.notMatch(world.err(), /task logs/)
+  deps.state.converge = failing(new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', 'bad: gave up on bad.1', { task }))
+  t.equal(await run(deps, 'service create --name bad -- false'), 4)
+  t.notMatch(deps.err(), /task logs/)
 })
 
 t.test('a service that does not converge in time exits 124; the limit is handed on', async (t) => {
-  const world = fakeWorld()
-  world.state.converge = failing(
+  const deps = fakeDeps()
+  deps.state.converge = failing(
     new SkeinError('ERR_SKEIN_NOT_CONVERGED', 'web: 0 of 1', { service: 'web', running: 0, desired: 1 }),
   )
-  t.equal(await run(world, 'service create --timeout 30s --name web -- x'), 124)
-  t.match(world.state.calls, [
+  t.equal(await run(deps, 'service create --timeout 30s --name web -- x'), 124)
+  t.match(deps.state.calls, [
     { verb: 'services.create' },
     { verb: 'follow', args: [[{ type: 'converged', service: 'id-web' }], { timeoutMs: 30_000 }] },
   ])
-  t.equal(world.clock.waiting(), 0, 'no timer is left')
+  t.equal(deps.clock.waiting(), 0, 'no timer is left')
 })
 
 t.test('Ctrl-C stops following, says that the service goes on, and exits 130', async (t) => {
-  const world = fakeWorld()
-  world.state.converge = async function* (_service, signal) {
+  const deps = fakeDeps()
+  deps.state.converge = async function* (_service, signal) {
     yield { desired: 1, running: 0, phase: 'rolling', slots: [] }
-    world.signal('SIGINT')
+    deps.signal('SIGINT')
     signal?.throwIfAborted()
   }
-  t.equal(await run(world, 'service create --name web -- x'), 130)
-  t.match(world.err(), /web continues in the background; nothing is undone[\s\S]*ERR_SKEIN_ABORTED: interrupted by SIGINT/)
+  t.equal(await run(deps, 'service create --name web -- x'), 130)
+  t.match(deps.err(), /web continues in the background; nothing is undone[\s\S]*ERR_SKEIN_ABORTED: interrupted by SIGINT/)
 })
 
 t.test('a call that ignores its signal is abandoned at Ctrl-C, at a second Ctrl-C, and after --timeout', async (t) => {
@@ -416,39 +416,39 @@ t.test('a call that ignores its signal is abandoned at Ctrl-C, at a second Ctrl-
     yield { desired: 1, running: 0, phase: 'rolling', slots: [] }
     await new Promise(() => undefined)
   }
-  const cases: readonly (readonly [line: string, act: (world: ReturnType<typeof fakeWorld>) => void, exit: number])[] = [
+  const cases: readonly (readonly [line: string, act: (deps: ReturnType<typeof fakeDeps>) => void, exit: number])[] = [
     [
       'one Ctrl-C',
-      (world) => {
-        world.signal('SIGINT')
-        world.clock.advance(1_000)
+      (deps) => {
+        deps.signal('SIGINT')
+        deps.clock.advance(1_000)
       },
       130,
     ],
     [
       'two Ctrl-C',
-      (world) => {
-        world.signal('SIGINT')
-        world.signal('SIGINT')
+      (deps) => {
+        deps.signal('SIGINT')
+        deps.signal('SIGINT')
       },
       130,
     ],
     [
       'the time limit',
-      (world) => {
-        world.clock.advance(5_500)
-        world.clock.advance(1_000)
+      (deps) => {
+        deps.clock.advance(5_500)
+        deps.clock.advance(1_000)
       },
       124,
     ],
   ]
   for (const [name, act, exit] of cases) {
-    const world = fakeWorld()
-    world.state.converge = () => {
-      queueMicrotask(() => act(world))
+    const deps = fakeDeps()
+    deps.state.converge = () => {
+      queueMicrotask(() => act(deps))
       return endless()
     }
-    t.equal(await run(world, 'service create --timeout 5s --name web -- x'), exit, name)
+    t.equal(await run(deps, 'service create --timeout 5s --name web -- x'), exit, name)
   }
 })
 
@@ -461,10 +461,10 @@ function failing(error: Error): () => AsyncIterable<Progress> {
 
 t.test('--secret and --config are understood in Docker’s long form', async (t) => {
   const uses = async (...flags: readonly string[]): Promise<unknown> => {
-    const world = fakeWorld()
-    const code = await run(world, `service create --name web --detach ${flags.join(' ')} -- node server.mjs`)
-    const [call] = world.state.calls
-    return call === undefined ? `${code} ${world.err()}` : (call.args[0] as { readonly task: object }).task
+    const deps = fakeDeps()
+    const code = await run(deps, `service create --name web --detach ${flags.join(' ')} -- node server.mjs`)
+    const [call] = deps.state.calls
+    return call === undefined ? `${code} ${deps.err()}` : (call.args[0] as { readonly task: object }).task
   }
   t.match(await uses('--secret source=a', '--secret source=b,target=key.pem', '--secret src=c,mode=0400', '--secret d'), {
     secrets: ['a', { secret: 'b', target: 'key.pem' }, 'c', 'd'],

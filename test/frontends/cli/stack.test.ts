@@ -5,7 +5,7 @@ import { namespaceLabel } from '../../../lib/features/stacks/compose/index.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import { fakeService, fakeTask, meta } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const file = `services:
   new:
@@ -18,24 +18,24 @@ const file = `services:
     command: node same.mjs
 `
 
-function worldIn(cwd: string): FakeWorld {
-  const world = fakeWorld({ cwd })
+function depsIn(cwd: string): FakeDeps {
+  const deps = fakeDeps({ cwd })
   const member = (name: string, command: string) =>
     fakeService(`shop_${name}`, {
       version: 5,
       spec: { name: `shop_${name}`, labels: { [namespaceLabel]: 'shop' }, task: { command: ['node', command] } },
     })
-  world.state.services = [
+  deps.state.services = [
     member('changed', 'changed.mjs'),
     member('same', 'same.mjs'),
     member('gone', 'gone.mjs'),
     fakeService('alien'),
   ]
-  return world
+  return deps
 }
 
-const writes = (world: FakeWorld): readonly string[] =>
-  world.state.calls
+const writes = (deps: FakeDeps): readonly string[] =>
+  deps.state.calls
     .map(({ verb, args }) => `${verb} ${typeof args[0] === 'object' ? (args[0] as { name?: string }).name : String(args[0])}`)
     .filter((call) => /create|replace|remove/.test(call))
 
@@ -44,12 +44,12 @@ t.test('the CLI and the stack reader use the same stack label', async (t) => {
 })
 
 t.test('deploy creates, updates against the version it saw, leaves the rest, and waits for all', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 0, world.err())
-  t.strictSame(writes(world), ['services.create shop_new', 'services.replace id-shop_changed'])
-  t.equal(world.state.calls.find(({ verb }) => verb === 'services.replace')?.args[2], 5)
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
+  t.strictSame(writes(deps), ['services.create shop_new', 'services.replace id-shop_changed'])
+  t.equal(deps.state.calls.find(({ verb }) => verb === 'services.replace')?.args[2], 5)
   t.equal(
-    world.out(),
+    deps.out(),
     `+ shop_new created
 ~ shop_changed updated
 = shop_same unchanged
@@ -59,16 +59,16 @@ t.test('deploy creates, updates against the version it saw, leaves the rest, and
 `,
   )
   t.match(
-    world.err(),
+    deps.err(),
     /^stack\.yaml:4 {2}services\.new\.tty: not honoured by this version: the process driver runs `command` without it\n/,
   )
 })
 
 t.test('--prune removes what the file no longer names; --detach does not wait for its end', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  t.equal(await run(world, 'stack deploy --prune --detach -c stack.yaml shop --format json'), 0)
-  t.strictSame(writes(world), ['services.create shop_new', 'services.replace id-shop_changed', 'services.remove id-shop_gone'])
-  t.match(JSON.parse(world.out()), {
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(deps, 'stack deploy --prune --detach -c stack.yaml shop --format json'), 0)
+  t.strictSame(writes(deps), ['services.create shop_new', 'services.replace id-shop_changed', 'services.remove id-shop_gone'])
+  t.match(JSON.parse(deps.out()), {
     stack: 'shop',
     created: ['shop_new'],
     updated: ['shop_changed'],
@@ -79,10 +79,10 @@ t.test('--prune removes what the file no longer names; --detach does not wait fo
     converged: true,
   })
   t.strictSame(
-    world.state.calls.map(({ verb }) => verb).filter((verb) => verb === 'follow' || verb === 'services.remove'),
+    deps.state.calls.map(({ verb }) => verb).filter((verb) => verb === 'follow' || verb === 'services.remove'),
     ['follow', 'services.remove'],
   )
-  const plain = worldIn(world.cwd)
+  const plain = depsIn(deps.cwd)
   t.equal(await run(plain, 'stack deploy --detach -c stack.yaml shop --format json'), 0)
   t.match(JSON.parse(plain.out()), { converged: false, services: [{ name: 'shop_new', outcome: 'under-way' }] })
   t.notOk(plain.state.calls.some(({ verb }) => verb === 'follow'))
@@ -99,40 +99,40 @@ t.test('a bad file creates nothing, and asks no cluster', async (t) => {
     ['services: {web: {command: x}', /YAML: /],
   ]
   for (const [text, words] of cases) {
-    const world = worldIn(t.testdir({ 'stack.yaml': text }))
-    t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1, text)
-    t.match(world.err(), /✖ ERR_SKEIN_INVALID_STACK: .*stack\.yaml: \d problems?, nothing was created\n {2}stack\.yaml:1 /)
-    t.match(world.err(), words)
-    t.strictSame(world.urls, [])
+    const deps = depsIn(t.testdir({ 'stack.yaml': text }))
+    t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1, text)
+    t.match(deps.err(), /✖ ERR_SKEIN_INVALID_STACK: .*stack\.yaml: \d problems?, nothing was created\n {2}stack\.yaml:1 /)
+    t.match(deps.err(), words)
+    t.strictSame(deps.urls, [])
   }
-  const missing = worldIn(t.testdir({ 'stack.yaml': file }))
+  const missing = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(missing, 'stack deploy -c nowhere.yaml shop'), 1)
   t.match(missing.err(), /nowhere\.yaml: cannot be read \(there is no such file\)/)
 })
 
 t.test('a name taken outside the stack stops the deploy before anything is changed', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  world.state.services.push(fakeService('shop_new'))
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
-  t.match(world.err(), /ERR_SKEIN_ALREADY_EXISTS: shop_new: a service outside the stack has this name/)
-  t.strictSame(writes(world), [])
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  deps.state.services.push(fakeService('shop_new'))
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1)
+  t.match(deps.err(), /ERR_SKEIN_ALREADY_EXISTS: shop_new: a service outside the stack has this name/)
+  t.strictSame(writes(deps), [])
 })
 
 t.test('a deploy that stops half way says what was done', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  world.state.failures.set(
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  deps.state.failures.set(
     'services.replace',
     new SkeinError('ERR_SKEIN_VERSION_CONFLICT', 'changed', { expected: 5, current: 6 }),
   )
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
-  t.match(world.err(), /the deploy stopped half way; confirmed so far: \+ shop_new created;[\s\S]*ERR_SKEIN_VERSION_CONFLICT/)
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1)
+  t.match(deps.err(), /the deploy stopped half way; confirmed so far: \+ shop_new created;[\s\S]*ERR_SKEIN_VERSION_CONFLICT/)
 })
 
 t.test('all services are waited for together, in the time that is left; removed ones until they have ended', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  t.equal(await run(world, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, world.err())
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(deps, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, deps.err())
   t.strictSame(
-    world.state.calls
+    deps.state.calls
       .filter(({ verb }) => verb === 'follow')
       .map(({ args }) => (args as { onWarning?: unknown }[]).map(({ onWarning: _, ...arg }) => ({ ...arg, signal: undefined }))),
     [
@@ -151,23 +151,23 @@ t.test('all services are waited for together, in the time that is left; removed 
       ],
     ],
   )
-  t.match(world.out(), /✔ shop_gone: its processes have exited\n$/)
+  t.match(deps.out(), /✔ shop_gone: its processes have exited\n$/)
 })
 
 t.test('all failing services are reported, and exhausted restarts decide the exit code', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
   const failures: Readonly<Record<string, SkeinError>> = {
     shop_new: new SkeinError('ERR_SKEIN_NOT_CONVERGED', 'shop_new: 0 of 1 run', { service: 'shop_new', running: 0, desired: 1 }),
     shop_same: new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', 'shop_same: gave up', { task: fakeTask('shop_same', 1) }),
   }
-  world.state.converge = async function* (name) {
+  deps.state.converge = async function* (name) {
     if (failures[name] !== undefined) throw failures[name]
     yield { desired: 2, running: 2, phase: 'converged', slots: [] }
   }
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 4)
-  t.match(world.err(), /✔ shop_changed converged: 2\/2/)
-  t.match(world.err(), /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\n✖ ERR_SKEIN_TASKS_EXHAUSTED: shop_same: gave up\n$/)
-  const only = worldIn(world.cwd)
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 4)
+  t.match(deps.err(), /✔ shop_changed converged: 2\/2/)
+  t.match(deps.err(), /✖ ERR_SKEIN_NOT_CONVERGED: shop_new: 0 of 1 run\n✖ ERR_SKEIN_TASKS_EXHAUSTED: shop_same: gave up\n$/)
+  const only = depsIn(deps.cwd)
   only.state.converge = async function* (name) {
     if (name === 'shop_new') throw failures.shop_new
     yield { desired: 1, running: 1, phase: 'converged', slots: [] }
@@ -177,35 +177,35 @@ t.test('all failing services are reported, and exhausted restarts decide the exi
 })
 
 t.test('a terminal shows all services at once, drawn over themselves', async (t) => {
-  const world = fakeWorld({
+  const deps = fakeDeps({
     cwd: t.testdir({ 'stack.yaml': 'services: {a: {command: x}, b: {command: x}}' }),
     tty: true,
     columns: 60,
   })
-  world.state.converge = async function* (name) {
+  deps.state.converge = async function* (name) {
     const why = 'no node fits'
     if (name === 'shop_b')
       yield { desired: 1, running: 0, phase: 'rolling', slots: [{ slot: 1, state: 'pending', node: undefined, why }] }
     const ending = [{ task: 't', name: `${name}.9`, node: 'n', state: 'running' as const }]
     yield { desired: 1, running: 1, phase: 'converged', slots: [], ending }
   }
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 0, world.err())
-  t.match(world.err(), '\u001b[2A', 'drawn over itself')
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
+  t.match(deps.err(), '\u001b[2A', 'drawn over itself')
   t.match(
-    stripVTControlCharacters(world.err()),
+    stripVTControlCharacters(deps.err()),
     /\nshop_a {2}1\/1 .* converged\n.*shop_a\.9.*\nshop_b {2}0\/1 .* rolling\n {2}shop_b\.1 {2}pending: no node fits\n/,
   )
 })
 
 t.test('an unchanged service that does not run is given a new try', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  world.state.services = world.state.services.map((each) =>
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  deps.state.services = deps.state.services.map((each) =>
     each.name === 'shop_same' ? { ...each, running: 0, desired: 1 } : each,
   )
-  t.equal(await run(world, 'stack deploy --detach -c stack.yaml shop'), 0, world.err())
-  const replaced = world.state.calls.filter(({ verb, args }) => verb === 'services.replace' && args[0] === 'id-shop_same')
+  t.equal(await run(deps, 'stack deploy --detach -c stack.yaml shop'), 0, deps.err())
+  const replaced = deps.state.calls.filter(({ verb, args }) => verb === 'services.replace' && args[0] === 'id-shop_same')
   t.match(replaced, [{ args: ['id-shop_same', { task: { command: ['node', 'same.mjs'] } }, 5] }])
-  t.match(world.out(), /= shop_same unchanged/)
+  t.match(deps.out(), /= shop_same unchanged/)
 })
 
 t.test('several files are merged, also in one flag; - is stdin', async (t) => {
@@ -215,10 +215,10 @@ t.test('several files are merged, also in one flag; - is stdin', async (t) => {
     'a,b.yml': 'services: {c: {command: z}}',
   })
   const created = async (line: string, stdin = ''): Promise<readonly unknown[]> => {
-    const world = fakeWorld({ cwd, readStdin: async () => Buffer.from(stdin) })
-    t.equal(await run(world, `stack deploy --detach shop ${line}`), 0, world.err())
-    if (line.includes('prod')) t.match(world.err(), /^prod\.yml:4 {2}services\.api\.tty: not honoured/)
-    const specs = world.state.calls.filter(({ verb }) => verb === 'services.create').map(({ args }) => args[0] as ServiceSpec)
+    const deps = fakeDeps({ cwd, readStdin: async () => Buffer.from(stdin) })
+    t.equal(await run(deps, `stack deploy --detach shop ${line}`), 0, deps.err())
+    if (line.includes('prod')) t.match(deps.err(), /^prod\.yml:4 {2}services\.api\.tty: not honoured/)
+    const specs = deps.state.calls.filter(({ verb }) => verb === 'services.create').map(({ args }) => args[0] as ServiceSpec)
     return specs.map(({ name, task }) => [name, task.env])
   }
   const merged = [
@@ -232,27 +232,27 @@ t.test('several files are merged, also in one flag; - is stdin', async (t) => {
 })
 
 t.test('variables come from the shell', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': 'services: {web: {command: "run $WHAT"}}' }))
-  Object.assign(world.env, { WHAT: 'this' })
-  t.equal(await run(world, 'stack deploy --detach -c stack.yaml other'), 0)
-  t.match(world.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { command: ['run', 'this'] } }])
+  const deps = depsIn(t.testdir({ 'stack.yaml': 'services: {web: {command: "run $WHAT"}}' }))
+  Object.assign(deps.env, { WHAT: 'this' })
+  t.equal(await run(deps, 'stack deploy --detach -c stack.yaml other'), 0)
+  t.match(deps.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { command: ['run', 'this'] } }])
 })
 
 t.test('rm removes every service of the stacks, and nothing when one of them is not there', async (t) => {
-  const world = worldIn(t.testdir({ 'stack.yaml': file }))
-  t.equal(await run(world, 'stack rm shop'), 0)
+  const deps = depsIn(t.testdir({ 'stack.yaml': file }))
+  t.equal(await run(deps, 'stack rm shop'), 0)
   t.strictSame(
-    world.state.services.map(({ name }) => name),
+    deps.state.services.map(({ name }) => name),
     ['alien'],
   )
   t.match(
-    world.out(),
+    deps.out(),
     /^- shop_changed removed\n- shop_gone removed\n- shop_same removed\n✔ shop_changed: its processes have exited\n/,
   )
-  const detached = worldIn(t.testdir({ 'stack.yaml': file }))
+  const detached = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(detached, 'stack rm --detach shop'), 0)
   t.equal(detached.out(), '- shop_changed removed\n- shop_gone removed\n- shop_same removed\n')
-  const typo = worldIn(t.testdir({ 'stack.yaml': file }))
+  const typo = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(typo, 'stack rm shop shpo'), 1)
   t.match(typo.err(), /ERR_SKEIN_NOT_FOUND: no stack "shpo"/)
   t.strictSame(writes(typo), [])
@@ -269,14 +269,14 @@ networks:
   front: {}
   back: {name: shared}
 `
-    const world = fakeWorld({ cwd: t.testdir({ 'stack.yaml': text }) })
-    t.equal(await run(world, 'stack deploy --detach -c stack.yaml shop'), 0, world.err())
-    t.strictSame(writes(world), ['networks.create shop_front', 'networks.create shared', 'services.create shop_web'])
-    t.equal(world.out(), '+ network shop_front created\n+ network shared created\n+ shop_web created\n')
+    const deps = fakeDeps({ cwd: t.testdir({ 'stack.yaml': text }) })
+    t.equal(await run(deps, 'stack deploy --detach -c stack.yaml shop'), 0, deps.err())
+    t.strictSame(writes(deps), ['networks.create shop_front', 'networks.create shared', 'services.create shop_web'])
+    t.equal(deps.out(), '+ network shop_front created\n+ network shared created\n+ shop_web created\n')
 
-    const again = fakeWorld({ cwd: world.cwd })
-    again.state.networks = [...world.state.networks]
-    again.state.services = [...world.state.services]
+    const again = fakeDeps({ cwd: deps.cwd })
+    again.state.networks = [...deps.state.networks]
+    again.state.services = [...deps.state.services]
     t.equal(await run(again, 'stack rm shop --format json'), 0, again.err())
     t.match(JSON.parse(again.out()), { removed: ['shop_web'], configsRemoved: [], networksRemoved: ['shop_front', 'shared'] })
     t.strictSame(
@@ -284,8 +284,8 @@ networks:
       ['default'],
     )
 
-    const used = fakeWorld({ cwd: world.cwd })
-    used.state.networks = [...world.state.networks]
+    const used = fakeDeps({ cwd: deps.cwd })
+    used.state.networks = [...deps.state.networks]
     used.state.failures.set(
       'networks.remove',
       new SkeinError('ERR_SKEIN_PRECONDITION', 'used by other', { what: 'network is used' }),
@@ -305,11 +305,11 @@ secrets:
   password: {external: true}
 `
   const cwd = t.testdir({ 'stack.yaml': text })
-  const world = worldIn(cwd)
-  t.equal(await run(world, 'stack deploy -c stack.yaml shop'), 1)
-  t.match(world.err(), /ERR_SKEIN_NOT_FOUND.*shop_web: the cluster has no secret password;.*nothing was changed/)
-  t.strictSame(writes(world), [])
-  const ready = worldIn(cwd)
+  const deps = depsIn(cwd)
+  t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1)
+  t.match(deps.err(), /ERR_SKEIN_NOT_FOUND.*shop_web: the cluster has no secret password;.*nothing was changed/)
+  t.strictSame(writes(deps), [])
+  const ready = depsIn(cwd)
   ready.state.secrets = [{ ...meta('id-password'), name: 'password', labels: {} }]
   t.equal(await run(ready, 'stack deploy -c stack.yaml shop'), 0, ready.err())
   t.match(ready.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { secrets: ['password'] } }])

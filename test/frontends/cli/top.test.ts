@@ -3,7 +3,7 @@ import t from 'tap'
 import { topLines } from '../../../lib/frontends/cli/print/top-view.js'
 import type { Usage } from '../../../lib/index.js'
 import { fakeCluster } from './fake-cluster.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 const services = [
   { id: 'a', name: 'api', tasks: 1 },
@@ -11,22 +11,22 @@ const services = [
 ]
 const figures = { services, nodes: [], unreported: [], stale: false }
 
-function worldWith(get: Usage['get'], tty: boolean): FakeWorld {
-  const world: FakeWorld = fakeWorld({
+function depsWith(get: Usage['get'], tty: boolean): FakeDeps {
+  const deps: FakeDeps = fakeDeps({
     tty,
     connect: async () => ({
-      ...fakeCluster(world.state, world.clock),
+      ...fakeCluster(deps.state, deps.clock),
       usage: { get } as Usage,
       async [Symbol.asyncDispose]() {},
     }),
   })
-  return world
+  return deps
 }
 
 t.test('in a pipe, top prints once: the busiest first, and a dash for what is not known', async (t) => {
-  const world = worldWith(async () => figures, false)
-  t.equal(await run(world, 'top services'), 0)
-  t.strictSame(world.out().split('\n'), [
+  const deps = depsWith(async () => figures, false)
+  t.equal(await run(deps, 'top services'), 0)
+  t.strictSame(deps.out().split('\n'), [
     'SERVICE  TASKS  CPU    MEMORY   REQ/S  ERR/S  P95  OPEN',
     'web      3      41.5%  128 MiB  212    0      -    -',
     'api      1      -      -        -      -      -    -',
@@ -36,14 +36,14 @@ t.test('in a pipe, top prints once: the busiest first, and a dash for what is no
 
 t.test('on a terminal, top redraws until Ctrl-C, and shows no old figures after a failure', async (t) => {
   let calls = 0
-  const world = worldWith(async () => (++calls === 2 ? Promise.reject(new Error('no \x1b[31mleader')) : figures), true)
-  const ended = run(world, 'top services')
-  const frames = () => world.out().split('\x1b[H').slice(1)
+  const deps = depsWith(async () => (++calls === 2 ? Promise.reject(new Error('no \x1b[31mleader')) : figures), true)
+  const ended = run(deps, 'top services')
+  const frames = () => deps.out().split('\x1b[H').slice(1)
   while (frames().length < 3) {
     await turn()
-    world.clock.advance(2_000)
+    deps.clock.advance(2_000)
   }
-  world.signal('SIGINT')
+  deps.signal('SIGINT')
   t.equal(await ended, 130)
   t.match(frames(), [/web/, 'no metrics: no  [31mleader', /web/])
   t.notMatch(frames()[1], 'web')

@@ -4,10 +4,10 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import type { DemoOptions, PeerHandle } from '../../../lib/frontends/cli/index.js'
 import type { PeerOptions } from '../../../lib/peer/options.js'
 import type { Meta } from '../../../lib/protocol/contract/objects.js'
-import { type FakeWorld, fakeWorld, run } from './fake-world.js'
+import { type FakeDeps, fakeDeps, run } from './fake-deps.js'
 
 interface FakePeer {
-  readonly world: FakeWorld
+  readonly deps: FakeDeps
   readonly options: PeerOptions[]
   readonly ended: Deferred<unknown>
   /** Resolves when the first line was written. */
@@ -15,7 +15,7 @@ interface FakePeer {
   readonly stops: () => number
 }
 
-function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof fakeWorld>[0] = {}): FakePeer {
+function fakePeer(more: Partial<PeerHandle> = {}, moreDeps: Parameters<typeof fakeDeps>[0] = {}): FakePeer {
   const options: PeerOptions[] = []
   const ended = deferred<unknown>()
   const ready = deferred()
@@ -38,33 +38,33 @@ function peerWorld(more: Partial<PeerHandle> = {}, worldMore: Parameters<typeof 
     },
     ...more,
   }
-  const world = fakeWorld({
+  const deps = fakeDeps({
     env: {},
     cwd: '/srv',
     createPeer: async (given) => {
       options.push(given)
       return peer
     },
-    ...worldMore,
+    ...moreDeps,
   })
-  const { write } = world.stdout
-  Object.assign(world.stdout, {
+  const { write } = deps.stdout
+  Object.assign(deps.stdout, {
     write(text: string) {
       write(text)
       ready.resolve()
     },
   })
-  return { world, options, ended, ready: ready.promise, stops: () => stops }
+  return { deps, options, ended, ready: ready.promise, stops: () => stops }
 }
 
 t.test('up prints its identity and join strings in one JSON line, and stops its peer on a signal', async (t) => {
-  const { world, options, ready, stops } = peerWorld()
+  const { deps, options, ready, stops } = fakePeer()
   const code = run(
-    world,
+    deps,
     'up --dir d --listen 127.0.0.1:0 --advertise h:1 --name m1 --label zone=eu --availability pause --managers 3 --join skein://t@a:1 --invite --format json',
   )
   await ready
-  t.strictSame(JSON.parse(world.out()), {
+  t.strictSame(JSON.parse(deps.out()), {
     event: 'ready',
     id: 'id-m1',
     name: 'm1',
@@ -75,10 +75,10 @@ t.test('up prints its identity and join strings in one JSON line, and stops its 
     invite: { manager: 'skein://manager@127.0.0.1:4001', worker: 'skein://worker@127.0.0.1:4001' },
   })
   t.equal(stops(), 0)
-  world.signal('SIGTERM')
+  deps.signal('SIGTERM')
   t.equal(await code, 0)
   t.equal(stops(), 1)
-  t.strictSame(JSON.parse(world.out().split('\n')[1] ?? ''), { event: 'stopped', id: 'id-m1' })
+  t.strictSame(JSON.parse(deps.out().split('\n')[1] ?? ''), { event: 'stopped', id: 'id-m1' })
   const { signal, logger: _, ...plain } = options[0] as PeerOptions
   t.ok(signal instanceof AbortSignal)
   t.strictSame(plain, {
@@ -96,13 +96,13 @@ t.test('up prints its identity and join strings in one JSON line, and stops its 
 t.test(
   'the text says the same to a terminal; the directory is ./.skein and the join string SKEIN_JOIN unless given',
   async (t) => {
-    const { world, options, ready } = peerWorld({}, { env: { SKEIN_JOIN: 'skein://env@a:1' }, tty: true })
-    const code = run(world, 'up')
+    const { deps, options, ready } = fakePeer({}, { env: { SKEIN_JOIN: 'skein://env@a:1' }, tty: true })
+    const code = run(deps, 'up')
     await ready
-    world.signal('SIGINT')
+    deps.signal('SIGINT')
     t.equal(await code, 0)
     t.equal(
-      world.out(),
+      deps.out(),
       `✔ m1 (id-m1) is a manager of cluster cluster1 at 127.0.0.1:4001, pid 4711
   a worker:         skein up --dir DIR --join skein://worker@127.0.0.1:4001
   another manager:  skein up --dir DIR --join skein://manager@127.0.0.1:4001
@@ -116,12 +116,12 @@ t.test(
 
 t.test('join strings are not written to a log without --invite', async (t) => {
   const start = async (line: string, tty: boolean): Promise<string> => {
-    const { world, ready } = peerWorld({}, { tty })
-    const code = run(world, line)
+    const { deps, ready } = fakePeer({}, { tty })
+    const code = run(deps, line)
     await ready
-    world.signal('SIGTERM')
+    deps.signal('SIGTERM')
     t.equal(await code, 0)
-    return world.out()
+    return deps.out()
   }
   const text = await start('up --dir d', false)
   t.notMatch(text, 'skein://')
@@ -139,30 +139,30 @@ t.test('a peer with a passphrase and no memory file system suggests only command
     [false, 'worker', /skein status --connect JOIN-STRING/],
   ]
   for (const [tty, role, words] of cases) {
-    const { world, ready } = peerWorld({ role }, { env, tty, hasMemory: async () => false })
-    const code = run(world, 'up')
+    const { deps, ready } = fakePeer({ role }, { env, tty, hasMemory: async () => false })
+    const code = run(deps, 'up')
     await ready
-    world.signal('SIGTERM')
+    deps.signal('SIGTERM')
     t.equal(await code, 0)
-    t.match(world.out(), words)
-    t.notMatch(world.out(), '--dir /')
+    t.match(deps.out(), words)
+    t.notMatch(deps.out(), '--dir /')
   }
 })
 
 t.test('an empty SKEIN_JOIN is refused instead of founding a cluster', async (t) => {
-  const { world, options } = peerWorld({}, { env: { SKEIN_JOIN: '' } })
-  t.equal(await run(world, 'up'), 2)
-  t.match(world.err(), /SKEIN_JOIN is set and empty/)
+  const { deps, options } = fakePeer({}, { env: { SKEIN_JOIN: '' } })
+  t.equal(await run(deps, 'up'), 2)
+  t.match(deps.err(), /SKEIN_JOIN is set and empty/)
   t.same(options, [])
 })
 
 t.test('an empty SKEIN_PASSPHRASE is refused instead of leaving the keys unencrypted', async (t) => {
-  const { world, options } = peerWorld({}, { env: { SKEIN_PASSPHRASE: '' } })
-  t.equal(await run(world, 'up'), 2)
-  t.match(world.err(), /SKEIN_PASSPHRASE is set and empty/)
+  const { deps, options } = fakePeer({}, { env: { SKEIN_PASSPHRASE: '' } })
+  t.equal(await run(deps, 'up'), 2)
+  t.match(deps.err(), /SKEIN_PASSPHRASE is set and empty/)
   t.same(options, [])
   for (const line of ['lock', 'unlock', 'raft dump d', 'raft recover d']) {
-    const other = fakeWorld({ env: { SKEIN_PASSPHRASE: '' } })
+    const other = fakeDeps({ env: { SKEIN_PASSPHRASE: '' } })
     t.equal(await run(other, line), 2, line)
     t.match(other.err(), /SKEIN_PASSPHRASE is set and empty/, line)
   }
@@ -172,23 +172,23 @@ t.test('a worker gives no join strings; neither does a manager that has none yet
   const noQuorum = (): Promise<string> =>
     Promise.reject(new SkeinError('ERR_SKEIN_NO_QUORUM', 'alone', { voters: 3, reachable: 1 }))
   for (const more of [{ role: 'worker' as const }, { invite: noQuorum }]) {
-    const { world, ready } = peerWorld(more)
-    const code = run(world, 'up --invite --format json')
+    const { deps, ready } = fakePeer(more)
+    const code = run(deps, 'up --invite --format json')
     await ready
-    t.notOk('invite' in (JSON.parse(world.out()) as object))
-    world.signal('SIGTERM')
+    t.notOk('invite' in (JSON.parse(deps.out()) as object))
+    deps.signal('SIGTERM')
     t.equal(await code, 0)
   }
 })
 
 t.test('a second signal does not wait for the peer to stop', async (t) => {
-  const { world, ready } = peerWorld({ stop: () => new Promise(() => undefined) })
-  const code = run(world, 'up')
+  const { deps, ready } = fakePeer({ stop: () => new Promise(() => undefined) })
+  const code = run(deps, 'up')
   await ready
-  world.signal('SIGINT')
-  world.signal('SIGINT')
+  deps.signal('SIGINT')
+  deps.signal('SIGINT')
   t.equal(await code, 130)
-  t.match(world.err(), /SIGINT: stopping; repeat to stop immediately/)
+  t.match(deps.err(), /SIGINT: stopping; repeat to stop immediately/)
 })
 
 t.test('a failed start prints its code and message, and exits 1, or 78 if no restart can help', async (t) => {
@@ -201,26 +201,26 @@ t.test('a failed start prints its code and message, and exits 1, or 78 if no res
     new SkeinError('ERR_SKEIN_UNREACHABLE', 'nobody', { address: 'a:1' }),
   ]
   for (const failure of failures) {
-    const { world } = peerWorld({}, { createPeer: () => Promise.reject(failure) })
+    const { deps } = fakePeer({}, { createPeer: () => Promise.reject(failure) })
     const isLasting = /OTHER_CLUSTER|SECRET|WIRE/.test(failure.code)
-    t.equal(await run(world, 'up --format json'), isLasting ? 78 : 1, failure.code)
-    t.equal(world.err(), `✖ ${failure.code}: ${failure.message}\n`)
-    t.strictSame(JSON.parse(world.out()), { error: { code: failure.code, message: failure.message } })
+    t.equal(await run(deps, 'up --format json'), isLasting ? 78 : 1, failure.code)
+    t.equal(deps.err(), `✖ ${failure.code}: ${failure.message}\n`)
+    t.strictSame(JSON.parse(deps.out()), { error: { code: failure.code, message: failure.message } })
   }
 })
 
 t.test('a peer that fails later ends the command with its error', async (t) => {
-  const { world, ready, ended } = peerWorld()
-  const code = run(world, 'up')
+  const { deps, ready, ended } = fakePeer()
+  const code = run(deps, 'up')
   await ready
   ended.resolve(new SkeinError('ERR_SKEIN_STORAGE', 'disk is gone', { file: 'wal' }))
   t.equal(await code, 1)
-  t.match(world.err(), /ERR_SKEIN_STORAGE: disk is gone/)
+  t.match(deps.err(), /ERR_SKEIN_STORAGE: disk is gone/)
 })
 
 t.test('a signal during startup aborts the start and exits 130', async (t) => {
   const asked = deferred<AbortSignal>()
-  const { world } = peerWorld(
+  const { deps } = fakePeer(
     {},
     {
       createPeer: ({ signal }) =>
@@ -230,11 +230,11 @@ t.test('a signal during startup aborts the start and exits 130', async (t) => {
         }),
     },
   )
-  const code = run(world, 'up')
+  const code = run(deps, 'up')
   await asked.promise
-  world.signal('SIGTERM')
+  deps.signal('SIGTERM')
   t.equal(await code, 130)
-  t.equal(world.err(), '')
+  t.equal(deps.err(), '')
 })
 
 t.test('demo hands over its flags and its exit code', async (t) => {
@@ -245,32 +245,32 @@ t.test('demo hands over its flags and its exit code', async (t) => {
   ]
   for (const [line, options] of cases) {
     const seen: DemoOptions[] = []
-    const world = fakeWorld({
+    const deps = fakeDeps({
       runDemo: async (given) => {
         seen.push(given)
         return 7
       },
     })
-    t.equal(await run(world, line), 7)
+    t.equal(await run(deps, line), 7)
     t.strictSame(seen, [options])
   }
 })
 
 t.test('the warnings of a peer are printed on stderr', async (t) => {
-  const { world, options, ready } = peerWorld()
-  const code = run(world, 'up --dir d --format json')
+  const { deps, options, ready } = fakePeer()
+  const code = run(deps, 'up --dir d --format json')
   await ready
   options[0]?.logger?.info({}, 'nothing to say')
   options[0]?.logger?.warn({ waitedSeconds: 5 }, 'still waiting: a leader is known; 127.0.0.1:1: connection refused')
-  t.equal(world.err(), 'warning: still waiting: a leader is known; 127.0.0.1:1: connection refused\n')
-  world.signal('SIGTERM')
+  t.equal(deps.err(), 'warning: still waiting: a leader is known; 127.0.0.1:1: connection refused\n')
+  deps.signal('SIGTERM')
   t.equal(await code, 0)
 })
 
 t.test('a manager logs leader changes, node changes and task failures with timestamps', async (t) => {
   const told = deferred()
   const node = { name: 'w1', role: 'worker', state: 'down', why: 'its process died' } as unknown as Meta
-  const { world, ready } = peerWorld({
+  const { deps, ready } = fakePeer({
     namespace: () => ({
       watch: async function* () {
         yield { type: 'set', kind: 'node', version: 1, object: node, was: { ...node, state: 'ready' } as unknown as Meta }
@@ -279,18 +279,18 @@ t.test('a manager logs leader changes, node changes and task failures with times
     }),
     on: (_, listener) => listener({ leader: 'id-m2', term: 3 }),
   })
-  const code = run(world, 'up')
+  const code = run(deps, 'up')
   await Promise.all([ready, told.promise])
-  world.signal('SIGTERM')
+  deps.signal('SIGTERM')
   t.equal(await code, 0)
-  t.match(world.err(), /^\d{4}-\d\d-\d\dT\S+Z id-m2 leads \(term 3\)\n\S+Z node w1 is down: its process died$/m)
+  t.match(deps.err(), /^\d{4}-\d\d-\d\dT\S+Z id-m2 leads \(term 3\)\n\S+Z node w1 is down: its process died$/m)
 })
 
 t.test('wrong flags exit 2 wherever they are detected, including an empty --dir', async (t) => {
   const refusal = new SkeinError('ERR_SKEIN_INVALID_OPTION', 'managers: expected 1 or more', { option: 'managers', got: 0 })
-  const { world } = peerWorld({}, { createPeer: () => Promise.reject(refusal) })
-  t.equal(await run(world, 'up --dir d --managers 0'), 2)
-  t.equal(await run(peerWorld().world, 'up --dir', ''), 2)
+  const { deps } = fakePeer({}, { createPeer: () => Promise.reject(refusal) })
+  t.equal(await run(deps, 'up --dir d --managers 0'), 2)
+  t.equal(await run(fakePeer().deps, 'up --dir', ''), 2)
 })
 
 t.test('up --kubernetes needs its offer, and no other node takes one', async (t) => {
@@ -300,32 +300,32 @@ t.test('up --kubernetes needs its offer, and no other node takes one', async (t)
     '--kubernetes --cpus 2 --memory 1G --docker /engine.sock': '--docker cannot be used with --kubernetes',
   }
   for (const [flags, words] of Object.entries(cases)) {
-    const { world } = peerWorld({})
-    t.equal(await run(world, `up ${flags}`), 2, flags)
-    t.match(world.err(), words)
+    const { deps } = fakePeer({})
+    t.equal(await run(deps, `up ${flags}`), 2, flags)
+    t.match(deps.err(), words)
   }
 })
 
 t.test('up warns of a credential helper that is not installed', async (t) => {
-  const { world, ready } = peerWorld({}, { env: { PATH: t.testdir({ 'docker-credential-there': '' }) } })
-  const code = run(world, 'up --docker /engine.sock --credential-helper a.test=there --credential-helper b.test=typo')
+  const { deps, ready } = fakePeer({}, { env: { PATH: t.testdir({ 'docker-credential-there': '' }) } })
+  const code = run(deps, 'up --docker /engine.sock --credential-helper a.test=there --credential-helper b.test=typo')
   await ready
-  world.signal('SIGTERM')
+  deps.signal('SIGTERM')
   t.equal(await code, 0)
-  t.match(world.err(), 'warning: docker-credential-typo is not on the PATH; this node cannot pull from b.test')
-  t.notMatch(world.err(), 'docker-credential-there')
+  t.match(deps.err(), 'warning: docker-credential-typo is not on the PATH; this node cannot pull from b.test')
+  t.notMatch(deps.err(), 'docker-credential-there')
 })
 
 t.test('up tells its peer whether the host is shutting down, before anything else stops it', async (t) => {
   for (const shutdownTimeoutMs of [undefined, 90_000]) {
     const [stops, watching] = [[] as unknown[], deferred()]
-    const { world, options } = peerWorld(
+    const { deps, options } = fakePeer(
       { stop: async (given) => void stops.push(given), on: () => watching.resolve() },
       { shutdownTimeoutMs: async () => shutdownTimeoutMs },
     )
-    const code = run(world, 'up')
+    const code = run(deps, 'up')
     await watching.promise
-    world.signal('SIGTERM')
+    deps.signal('SIGTERM')
     t.strictSame([await code, stops, options[0]?.signal?.aborted], [0, [{ shutdownTimeoutMs }], false])
   }
 })
@@ -338,11 +338,11 @@ t.test('up says that it found no Docker, unless it found one or was told to use 
     ['--format json', undefined, false],
     ['', socket, false],
   ] as const) {
-    const { world, ready } = peerWorld({}, { findEngine: () => found })
-    const exitCode = run(world, `up ${flags} --dir`, t.testdirName)
+    const { deps, ready } = fakePeer({}, { findEngine: () => found })
+    const exitCode = run(deps, `up ${flags} --dir`, t.testdirName)
     await ready
-    world.signal('SIGTERM')
+    deps.signal('SIGTERM')
     t.equal(await exitCode, 0)
-    t.equal(world.out().includes('found no Docker'), isSaid, `${flags} ${found}`)
+    t.equal(deps.out().includes('found no Docker'), isSaid, `${flags} ${found}`)
   }
 })

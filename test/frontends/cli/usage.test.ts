@@ -3,7 +3,7 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { Session } from '../../../lib/frontends/cli/session.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 t.test('wrong usage exits 2, says what was expected on stderr, and asks no cluster', async (t) => {
   const cases: readonly (readonly [line: string, words: RegExp])[] = [
@@ -46,12 +46,12 @@ t.test('wrong usage exits 2, says what was expected on stderr, and asks no clust
     ['up --availability off', /active, pause, drain/],
   ]
   for (const [line, words] of cases) {
-    const world = fakeWorld()
-    t.equal(await run(world, line), 2, `exit code of: ${line}`)
-    t.match(world.err(), words, `words of: ${line}`)
-    t.equal(world.out(), '', `stdout of: ${line}`)
+    const deps = fakeDeps()
+    t.equal(await run(deps, line), 2, `exit code of: ${line}`)
+    t.match(deps.err(), words, `words of: ${line}`)
+    t.equal(deps.out(), '', `stdout of: ${line}`)
     t.strictSame(
-      world.state.calls.filter(({ verb }) => verb !== 'services.get'),
+      deps.state.calls.filter(({ verb }) => verb !== 'services.get'),
       [],
       `calls of: ${line}`,
     )
@@ -66,12 +66,12 @@ t.test('Docker commands and flags either work or get a hint at their equivalent'
     ['service update web --env-remove=A', /Did you mean --env-rm/],
   ]
   for (const [line, words] of cases) {
-    const world = fakeWorld()
-    t.equal(await run(world, line), 2, line)
-    t.match(world.err(), words, line)
+    const deps = fakeDeps()
+    t.equal(await run(deps, line), 2, line)
+    t.match(deps.err(), words, line)
   }
-  t.equal(await run(fakeWorld(), 'node list'), 0)
-  t.equal(await run(fakeWorld(), 'kv remove a'), 1, 'there is no such key')
+  t.equal(await run(fakeDeps(), 'node list'), 0)
+  t.equal(await run(fakeDeps(), 'kv remove a'), 1, 'there is no such key')
 })
 
 t.test('in JSON mode wrong usage is one JSON value on stdout too', async (t) => {
@@ -81,31 +81,31 @@ t.test('in JSON mode wrong usage is one JSON value on stdout too', async (t) => 
     '--format json node label m1',
     'node ls --bogus --format jsonl',
   ]) {
-    const world = fakeWorld()
-    t.equal(await run(world, line), 2, line)
-    t.match(JSON.parse(world.out()), { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: /./ } }, line)
+    const deps = fakeDeps()
+    t.equal(await run(deps, line), 2, line)
+    t.match(JSON.parse(deps.out()), { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: /./ } }, line)
   }
 })
 
 t.test('--format after -- belongs to the service', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'service create --replicas x -- tool --format json'), 2)
-  t.equal(world.out(), '')
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'service create --replicas x -- tool --format json'), 2)
+  t.equal(deps.out(), '')
 })
 
 t.test('--help names the exit codes and --version the version, on stdout, with 0', async (t) => {
-  const help = fakeWorld()
+  const help = fakeDeps()
   t.equal(await run(help, '--help'), 0)
   for (const code of [0, 1, 2, 4, 5, 124, 130]) t.match(help.out(), new RegExp(`^ {2}${code} +\\w`, 'm'), `exit code ${code}`)
-  const version = fakeWorld()
+  const version = fakeDeps()
   t.equal(await run(version, '--version'), 0)
   t.equal(version.out(), '1.2.3\n')
 })
 
 t.test('help lists the flags of the command itself first, then those of every command', async (t) => {
-  const world = fakeWorld()
-  t.equal(await run(world, 'stack deploy --help'), 0)
-  t.match(world.out(), /\nOptions:\n {2}-c, --compose-file[\s\S]*--help[\s\S]*\nGlobal options[\s\S]*--connect/)
+  const deps = fakeDeps()
+  t.equal(await run(deps, 'stack deploy --help'), 0)
+  t.match(deps.out(), /\nOptions:\n {2}-c, --compose-file[\s\S]*--help[\s\S]*\nGlobal options[\s\S]*--connect/)
 })
 
 t.test(
@@ -122,32 +122,32 @@ t.test(
       ['status', {}, 'skein://default'],
     ]
     for (const [line, env, url] of cases) {
-      const world = fakeWorld({ cwd, env })
-      t.equal(await run(world, line), 0, line)
-      t.strictSame(world.urls, [url])
-      t.equal(world.open(), 0, 'the connection is closed again')
+      const deps = fakeDeps({ cwd, env })
+      t.equal(await run(deps, line), 0, line)
+      t.strictSame(deps.urls, [url])
+      t.equal(deps.open(), 0, 'the connection is closed again')
     }
   },
 )
 
 t.test('a join string given as an argument is hidden from the process list', async (t) => {
   const titles: string[] = []
-  const world = fakeWorld({ setTitle: (title) => void titles.push(title) })
-  await run(world, 'status')
+  const deps = fakeDeps({ setTitle: (title) => void titles.push(title) })
+  await run(deps, 'status')
   t.same(titles, [], 'what the environment says is not in it')
-  await run(world, 'status --connect skein://given')
+  await run(deps, 'status --connect skein://given')
   t.same(titles, ['skein'])
 })
 
 t.test('with nowhere to connect to, it says every way to name a cluster', async (t) => {
   const cwd = t.testdir({ bad: { 'control.json': '{"url": 5}' } })
-  const none = fakeWorld({ cwd, env: {} })
+  const none = fakeDeps({ cwd, env: {} })
   t.equal(await run(none, 'node ls'), 2)
   t.match(
     none.err(),
     /ERR_SKEIN_INVALID_OPTION: no cluster to talk to: .*\.skein\/control\.json: no peer runs there, or a passphrase keeps its key off the disk; .*skein up.*--connect.*SKEIN_CONNECT.*--dir/,
   )
-  const bad = fakeWorld({ cwd, env: {} })
+  const bad = fakeDeps({ cwd, env: {} })
   t.equal(await run(bad, 'node ls --dir bad'), 1)
   t.match(bad.err(), /ERR_SKEIN_CORRUPT: .*control\.json: expected/)
 })
@@ -157,10 +157,10 @@ t.test('a peer that was killed is named, with how to start it again', async (t) 
   const connect = async () => {
     throw new SkeinError('ERR_SKEIN_UNREACHABLE', 'a:1 cannot be reached: connect ECONNREFUSED', { address: 'a:1' })
   }
-  const world = fakeWorld({ cwd, env: {}, connect })
-  t.equal(await run(world, 'node ls --dir gone'), 5)
-  t.match(world.err(), /ECONNREFUSED; the peer of .*gone appears to have stopped: start it again with `skein up --dir .*gone`/)
-  const given = fakeWorld({ cwd, env: {}, connect })
+  const deps = fakeDeps({ cwd, env: {}, connect })
+  t.equal(await run(deps, 'node ls --dir gone'), 5)
+  t.match(deps.err(), /ECONNREFUSED; the peer of .*gone appears to have stopped: start it again with `skein up --dir .*gone`/)
+  const given = fakeDeps({ cwd, env: {}, connect })
   await run(given, 'node ls --connect skein://x')
   t.notMatch(given.err(), /start it again/)
 })
@@ -168,32 +168,32 @@ t.test('a peer that was killed is named, with how to start it again', async (t) 
 t.test('logs lead to the files of a node whose peer cannot be asked', async (t) => {
   const cwd = t.testdir({ w: { tasks: { logs: {} } } })
   for (const line of ['service logs web', 'task logs web.1']) {
-    const world = fakeWorld({ cwd, env: {} })
-    t.equal(await run(world, `${line} --dir w`), 2)
-    t.match(world.err(), `text files in ${join(cwd, 'w', 'tasks', 'logs')}`)
+    const deps = fakeDeps({ cwd, env: {} })
+    t.equal(await run(deps, `${line} --dir w`), 2)
+    t.match(deps.err(), `text files in ${join(cwd, 'w', 'tasks', 'logs')}`)
   }
 })
 
 t.test('a command may be given more time than one call may', async (t) => {
-  await using session = new Session(fakeWorld(), { timeout: 7_200_000 })
+  await using session = new Session(fakeDeps(), { timeout: 7_200_000 })
   t.equal(session.call.deadlineMs, 3_600_000)
 })
 
 t.test('neither a closed stdout nor requested help is a failure', async (t) => {
-  const world = fakeWorld({
+  const deps = fakeDeps({
     connect: (_url, { signal }) =>
       new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error))),
   })
-  const code = run(world, 'status')
+  const code = run(deps, 'status')
   await new Promise((resolve) => setImmediate(resolve))
-  world.signal('SIGPIPE')
-  t.same([await code, world.err()], [0, ''])
-  t.equal(await run(fakeWorld(), 'help'), 0)
+  deps.signal('SIGPIPE')
+  t.same([await code, deps.err()], [0, ''])
+  t.equal(await run(fakeDeps(), 'help'), 0)
 })
 
 t.test('a timeout after a release was submitted does not claim that nothing changed', async (t) => {
   const clock = new ManualClock()
-  await using session = new Session({ ...fakeWorld(), clock }, { timeout: 1_000 })
+  await using session = new Session({ ...fakeDeps(), clock }, { timeout: 1_000 })
   session.submittedStack = 'shop'
   clock.advance(2_000)
   t.match(session.signal.reason, { code: 'ERR_SKEIN_NOT_CONVERGED' })

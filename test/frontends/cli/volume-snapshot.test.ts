@@ -1,5 +1,5 @@
 import t from 'tap'
-import { fakeWorld, run } from './fake-world.js'
+import { fakeDeps, run } from './fake-deps.js'
 
 const snapshot = { id: 's1', kind: 'copy', nodeName: 'h2', volumes: ['db'], sizeBytes: 1024, takenAt: new Date(0) }
 
@@ -22,10 +22,10 @@ async function outcomeOf(line: string) {
     copies: async () => ({ items: [snapshot, { ...snapshot, id: 's2', volumes: ['files'] }], version: 1, stale: false }),
     discard: async (id: string) => void calls.push(id),
   }
-  const world = fakeWorld({
-    connect: async (url, o) => Object.defineProperty(await fakeWorld().connect(url, o), 'volumes', { value: volumes }),
+  const deps = fakeDeps({
+    connect: async (url, o) => Object.defineProperty(await fakeDeps().connect(url, o), 'volumes', { value: volumes }),
   })
-  return { code: await run(world, `volume ${line}`), out: world.out(), err: world.err(), calls }
+  return { code: await run(deps, `volume ${line}`), out: deps.out(), err: deps.err(), calls }
 }
 
 t.test('each snapshot command does the same as its older name', async (t) => {
@@ -50,10 +50,10 @@ t.test('help and completion know the snapshot commands', async (t) => {
   for (const [older, name] of Object.entries({ copy: 'create', copies: 'ls', discard: 'rm' }))
     t.match((await outcomeOf(`${older} --help`)).out, `older name for skein volume snapshot ${name}`)
   for (const shell of ['bash', 'zsh', 'fish']) {
-    const world = fakeWorld()
-    await run(world, `completion ${shell}`)
-    t.match(world.out(), /'skein volume snapshot'.*'create ls rm pin unpin help'/, shell)
-    t.match(world.out(), /'skein volume snapshot create -'.*--to --pin --detach/, shell)
+    const deps = fakeDeps()
+    await run(deps, `completion ${shell}`)
+    t.match(deps.out(), /'skein volume snapshot'.*'create ls rm pin unpin help'/, shell)
+    t.match(deps.out(), /'skein volume snapshot create -'.*--to --pin --detach/, shell)
   }
 })
 

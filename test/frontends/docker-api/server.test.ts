@@ -14,7 +14,7 @@ import { silentLogger } from '../../../lib/base/logger.js'
 import { bodyBytesMax } from '../../../lib/frontends/docker-api/http/body.js'
 import { answerRequests } from '../../../lib/frontends/docker-api/http/exchange.js'
 import { listenOnPort, listenOnSocket } from '../../../lib/frontends/docker-api/http/listen.js'
-import { type ApiWorld, hijack, json, type Route, route, stream } from '../../../lib/frontends/docker-api/route.js'
+import { type DockerApiDeps, hijack, json, type Route, route, stream } from '../../../lib/frontends/docker-api/route.js'
 import { SharedReads } from '../../../lib/frontends/docker-api/shared-reads.js'
 import { ManualClock } from '../../../lib/lab/testing/index.js'
 import { Engine } from '../../../lib/runtime/drivers/docker/engine.js'
@@ -23,12 +23,12 @@ import { freshDir } from '../../cluster/support.js'
 import { selfSigned } from '../../support/self-signed.js'
 import { apiAt } from './support.js'
 
-const world = { logger: silentLogger, rights: async () => ({ isConfined: false, seesValues: true }) } as ApiWorld
+const deps = { logger: silentLogger, rights: async () => ({ isConfined: false, seesValues: true }) } as DockerApiDeps
 const echo = route('POST /echo', async ({ body }) => json(await body((value) => value)))
 const serving =
   (...routes: Route[]) =>
   (server: Server) =>
-    answerRequests(server, world, [echo, ...routes])
+    answerRequests(server, deps, [echo, ...routes])
 
 async function start(t: Test, ...routes: Route[]) {
   const path = join(freshDir(t), 'docker.sock')

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import type { Json } from '../../support/kube.js'
 import { fakeService, meta } from '../cli/fake-cluster.js'
-import { fakeWorld } from '../cli/fake-world.js'
+import { fakeDeps } from '../cli/fake-deps.js'
 import { exportIn } from './support.js'
 
 const image = 'a:1'
@@ -90,15 +90,15 @@ t.test('zones, large configs, guards, images and shared volumes', async (t) => {
 })
 
 t.test('a running stack has the names of its file, and its sent files come from ConfigMaps', async (t) => {
-  const world = fakeWorld()
+  const deps = fakeDeps()
   const mounts = [
     { type: 'files', source: '/s/nginx.conf', target: '/etc/nginx.conf', digest: `sha256:${'a'.repeat(64)}`, readOnly: true },
   ] as const
   const task = { image, configs: [{ config: 's_page-2', target: '/page' }], mounts }
-  world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
+  deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
   const labels = { 'skein.generation-of': 's_page' }
-  world.state.configs = [{ ...meta('page'), name: 's_page-2', labels, sizeBytes: 2, data: Buffer.from('hi') }]
-  const { ids, said } = await exportIn(world, 's')
+  deps.state.configs = [{ ...meta('page'), name: 's_page-2', labels, sizeBytes: 2, data: Buffer.from('hi') }]
+  const { ids, said } = await exportIn(deps, 's')
   t.same(ids, ['ConfigMap/page', 'Deployment/web', 'Service/web'])
   t.match(said, 'kubectl create configmap web-nginx-conf --from-file=nginx.conf=/s/nginx.conf')
 })
@@ -142,13 +142,13 @@ t.test('a user without root can write its volumes', async (t) => {
 })
 
 t.test('a running stack hides the variables that repeat a secret, and promises no Ingress without a route', async (t) => {
-  const world = fakeWorld()
-  world.state.secrets = [{ ...meta('key'), name: 's_key', labels: {} }]
-  world.state.calls.push({ verb: 'secrets.create', args: ['s_key', 'hush-hush-hush\n'] })
+  const deps = fakeDeps()
+  deps.state.secrets = [{ ...meta('key'), name: 's_key', labels: {} }]
+  deps.state.calls.push({ verb: 'secrets.create', args: ['s_key', 'hush-hush-hush\n'] })
   const task = { image, secrets: ['s_key'], env: { URL: 'db://u:hush-hush-hush@db', SAME: 'hush-hush-hush', PLAIN: 'kept' } }
   const labels = { [stackLabel]: 's', 'traefik.enable': 'true' }
-  world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels, task, note: '{}' } })]
-  const { yaml, said } = await exportIn(world, 's')
+  deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels, task, note: '{}' } })]
+  const { yaml, said } = await exportIn(deps, 's')
   t.notMatch(yaml + said, 'hush')
   t.match(yaml, 'kept')
   t.match(said, /gets no Ingress.*with -c/)

@@ -10,7 +10,7 @@ import { isDnsLabel, literal, uniqueName } from '../../../lib/runtime/drivers/ku
 import { root } from '../../documents.js'
 import type { Json } from '../../support/kube.js'
 import { fakeService, meta } from '../cli/fake-cluster.js'
-import { fakeWorld } from '../cli/fake-world.js'
+import { fakeDeps } from '../cli/fake-deps.js'
 import { awkward, exportIn, wideStack } from './support.js'
 
 const registry = ['--registry', 'ghcr.io/team']
@@ -162,11 +162,11 @@ t.test("a mounted folder with a secret's file stays out of the manifests", async
 })
 
 t.test('a running stack', async (t) => {
-  const worldWith = (task: TaskTemplate) => {
-    const world = fakeWorld()
-    world.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
-    world.state.configs = [{ ...meta('page'), name: 's_page', labels: {}, sizeBytes: 2, data: Buffer.from('hi') }]
-    return world
+  const depsWith = (task: TaskTemplate) => {
+    const deps = fakeDeps()
+    deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels: { [stackLabel]: 's' }, task } })]
+    deps.state.configs = [{ ...meta('page'), name: 's_page', labels: {}, sizeBytes: 2, data: Buffer.from('hi') }]
+    return deps
   }
   const task = {
     image: 'web:2',
@@ -175,12 +175,12 @@ t.test('a running stack', async (t) => {
     secrets: ['s_key'],
     stopSignal: 'SIGINT',
   }
-  const { get, said } = await exportIn(worldWith(task), 's', ...registry)
+  const { get, said } = await exportIn(depsWith(task), 's', ...registry)
   t.same(get('ConfigMap/page').data, { s_page: 'hi' })
   t.match(said, /s_web {2}task.stopSignal: .*docker tag web:2 ghcr.io\/team\/web:2.*--from-file=key=path\/to\/key/s)
-  t.match(await exportIn(worldWith({ image: 'a:1', env: { A: hiddenValue } }), 's'), { code: 2, said: /may not read the values/ })
-  t.match(await exportIn(worldWith({ command: ['node'] }), 's'), { code: 1, said: /no service of s has an image/ })
-  t.match(await exportIn(worldWith(task), 'other'), { code: 1, said: /no stack "other"/ })
+  t.match(await exportIn(depsWith({ image: 'a:1', env: { A: hiddenValue } }), 's'), { code: 2, said: /may not read the values/ })
+  t.match(await exportIn(depsWith({ command: ['node'] }), 's'), { code: 1, said: /no service of s has an image/ })
+  t.match(await exportIn(depsWith(task), 'other'), { code: 1, said: /no stack "other"/ })
 })
 
 t.test('texts survive YAML, the expansion of variables, and the rules for names', async (t) => {

@@ -1,7 +1,7 @@
 /** Runs `skein stack export --kubernetes` in memory. */
 import { parseAllDocuments } from 'yaml'
 import type { Json } from '../../support/kube.js'
-import { type FakeWorld, fakeWorld, run } from '../cli/fake-world.js'
+import { type FakeDeps, fakeDeps, run } from '../cli/fake-deps.js'
 
 export interface Exported {
   readonly code: number
@@ -13,12 +13,12 @@ export interface Exported {
   get(id: string): Json
 }
 
-export async function exportIn(place: string | FakeWorld, ...args: string[]): Promise<Exported> {
-  const world = typeof place === 'string' ? fakeWorld({ cwd: place, env: { HOME: '/home/me' } }) : place
-  const code = await run(world, 'stack export --kubernetes', ...args)
-  const objects: Json[] = parseAllDocuments(world.out(), { version: '1.1' }).map((document) => document.toJS())
+export async function exportIn(place: string | FakeDeps, ...args: string[]): Promise<Exported> {
+  const deps = typeof place === 'string' ? fakeDeps({ cwd: place, env: { HOME: '/home/me' } }) : place
+  const code = await run(deps, 'stack export --kubernetes', ...args)
+  const objects: Json[] = parseAllDocuments(deps.out(), { version: '1.1' }).map((document) => document.toJS())
   const ids = objects.map(({ kind, metadata }) => `${kind}/${metadata?.name}`)
-  return { code, yaml: world.out(), said: world.err(), objects, ids, get: (id) => objects[ids.indexOf(id)] }
+  return { code, yaml: deps.out(), said: deps.err(), objects, ids, get: (id) => objects[ids.indexOf(id)] }
 }
 
 /** Texts that YAML 1.1, Go or Kubernetes might read as something else. */

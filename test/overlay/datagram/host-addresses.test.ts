@@ -2,7 +2,7 @@ import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HostAddresses } from '../../../lib/overlay/datagram/host-addresses.js'
 
-function world() {
+function setUp() {
   const asked: string[] = []
   const answers = new Map<string, Deferred<readonly string[]>>()
   const time = { nowMs: 0 }
@@ -20,7 +20,7 @@ function world() {
 }
 
 t.test('a name lookup never blocks, runs once and is cached', async (t) => {
-  const { asked, hosts, time, turn, answer } = world()
+  const { asked, hosts, time, turn, answer } = setUp()
   for (let packet = 0; packet < 100; packet++) t.equal(hosts.find('a'), undefined)
   t.same(asked, ['a'])
   answer('a').resolve(['10.0.0.1'])
@@ -35,7 +35,7 @@ t.test('a name lookup never blocks, runs once and is cached', async (t) => {
 })
 
 t.test('a hanging resolver gets at most two concurrent lookups, and cached names stay', async (t) => {
-  const { asked, hosts, time, turn, answer } = world()
+  const { asked, hosts, time, turn, answer } = setUp()
   hosts.find('known')
   answer('known').resolve(['10.0.0.1'])
   await turn()
@@ -54,7 +54,7 @@ t.test('a hanging resolver gets at most two concurrent lookups, and cached names
 })
 
 t.test('a failed lookup is retried later and keeps the cached addresses', async (t) => {
-  const { asked, hosts, time, turn, answer } = world()
+  const { asked, hosts, time, turn, answer } = setUp()
   hosts.find('a')
   answer('a').resolve(['10.0.0.1'])
   await turn()
@@ -69,7 +69,7 @@ t.test('a failed lookup is retried later and keeps the cached addresses', async 
 })
 
 t.test('a name’s addresses are tried in turn, and an address is kept while it answers', async (t) => {
-  const { hosts, time, turn, answer } = world()
+  const { hosts, time, turn, answer } = setUp()
   const addresses = ['2001:db8::1', '10.0.0.1', '10.0.0.2']
   hosts.find('a')
   answer('a').resolve(addresses)
@@ -92,7 +92,7 @@ t.test('a name’s addresses are tried in turn, and an address is kept while it 
 })
 
 t.test('a flood of forged senders is not remembered without end', async (t) => {
-  const { hosts, turn, answer } = world()
+  const { hosts, turn, answer } = setUp()
   hosts.find('a')
   answer('a').resolve(['10.0.0.1', '10.0.0.2'])
   await turn()
@@ -102,7 +102,7 @@ t.test('a flood of forged senders is not remembered without end', async (t) => {
 })
 
 t.test('where nothing arrives any more every address is tried again', async (t) => {
-  const { hosts, time, turn, answer } = world()
+  const { hosts, time, turn, answer } = setUp()
   hosts.find('a')
   answer('a').resolve(['2001:db8::1', '10.0.0.1'])
   await turn()

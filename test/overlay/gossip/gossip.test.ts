@@ -6,7 +6,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { Gossip } from '../../../lib/overlay/gossip/index.js'
 import { decodeGossip, encodeGossip } from '../../../lib/overlay/gossip/messages.js'
 
-interface World {
+interface Fixture {
   readonly clock: ManualClock
   readonly cut: Set<string>
   readonly nodes: Map<string, Gossip>
@@ -15,7 +15,7 @@ interface World {
   add(self: string, part: 'holder' | 'author', accepts?: (from: string, owner: string) => boolean): Gossip
 }
 
-function world(): World {
+function setUp(): Fixture {
   const clock = new ManualClock()
   const random = seededRandom(4)
   const nodes = new Map<string, Gossip>()
@@ -63,7 +63,7 @@ function counting(clock: Clock, count: () => void): Clock {
 const load = (gossip: Gossip) => gossip.table('managers', 'load', natural)
 
 t.test('all managers learn the rows that each worker sends to one manager, and workers receive none', async (t) => {
-  const w = world()
+  const w = setUp()
   const managers = ['m1', 'm2', 'm3'].map((id) => w.add(id, 'holder'))
   for (const manager of managers) manager.partners('managers', ['m1', 'm2', 'm3'])
   const workers = Array.from({ length: 30 }, (_each, n) => w.add(`w${n}`, 'author'))
@@ -83,7 +83,7 @@ t.test('all managers learn the rows that each worker sends to one manager, and w
 })
 
 t.test('a worker that moves to another manager brings its rows along, and what changed while it had none', async (t) => {
-  const w = world()
+  const w = setUp()
   const m1 = w.add('m1', 'holder')
   const m2 = w.add('m2', 'holder')
   const worker = w.add('w1', 'author')
@@ -102,7 +102,7 @@ t.test('a worker that moves to another manager brings its rows along, and what c
 })
 
 t.test('a worker can neither send nor receive another owner’s rows', async (t) => {
-  const w = world()
+  const w = setUp()
   const manager = w.add('m1', 'holder', (from, owner) => !from.startsWith('w') || from === owner)
   const honest = w.add('w1', 'author')
   honest.partners('managers', ['m1'])
@@ -125,7 +125,7 @@ function forged(owner: string, value: number) {
 }
 
 t.test('watch reports old and new values, merges intermediate changes and omits reverted changes', async (t) => {
-  const w = world()
+  const w = setUp()
   const gossip = w.add('a', 'holder')
   const table = load(gossip)
   const stop = new AbortController()
@@ -149,7 +149,7 @@ t.test('watch reports old and new values, merges intermediate changes and omits 
 })
 
 t.test('undecodable rows are hidden and undecodable messages are counted, without a crash', async (t) => {
-  const w = world()
+  const w = setUp()
   const gossip = w.add('a', 'holder')
   gossip.table('managers', 'names', string).set('k', 'text')
   const other = w.add('b', 'holder')
@@ -175,7 +175,7 @@ t.test('undecodable rows are hidden and undecodable messages are counted, withou
 })
 
 t.test('a row’s age uses the holder’s clock, and a hidden owner’s rows return unchanged', async (t) => {
-  const w = world()
+  const w = setUp()
   const [a, b] = [w.add('a', 'holder'), w.add('b', 'holder')]
   a.partners('managers', ['b'])
   b.partners('managers', ['a'])
@@ -210,8 +210,8 @@ t.test('the decoder refuses unordered versions, oversized rows and invalid names
 })
 
 /** Three managers plus workers that are each linked to two managers, after gossip has converged. */
-function settled(workersTotal: number): World {
-  const w = world()
+function settled(workersTotal: number): Fixture {
+  const w = setUp()
   const managers = ['m1', 'm2', 'm3']
   for (const id of managers) w.add(id, 'holder').partners('managers', managers)
   for (let n = 0; n < workersTotal; n++) {
@@ -261,7 +261,7 @@ t.test('an update dropped by a congested link is sent as soon as there is room, 
 })
 
 t.test('leaving scopes keeps only one epoch, higher than all epochs used in them', async (t) => {
-  const gossip = world().add('a', 'holder')
+  const gossip = setUp().add('a', 'holder')
   const lifeIn = (scope: string): number => {
     gossip.join(scope, { part: 'holder' })
     return gossip.lifeOf(scope, 'a') ?? 0

@@ -17,7 +17,7 @@ function ask(budget: SyncBudget, asker: NodeId, nowMs: number, sizeBytes: number
 }
 
 t.test('an occasional requester waits at most a second plus one reply to each other requester', (t) => {
-  const world = fc.record({
+  const scenario = fc.record({
     greedy: fc.integer({ min: 1, max: 30 }),
     greedyBytes: fc.integer({ min: 10_000, max: megabyte }),
     sizeBytes: fc.integer({ min: 1_000, max: 300_000 }),
@@ -25,7 +25,7 @@ t.test('an occasional requester waits at most a second plus one reply to each ot
   })
   const waited = { mostMs: 0 }
   fc.assert(
-    fc.property(world, ({ greedy, greedyBytes, sizeBytes, everyMs }) => {
+    fc.property(scenario, ({ greedy, greedyBytes, sizeBytes, everyMs }) => {
       const budget = new SyncBudget()
       const boundMs = 1_000 + (greedy * greedyBytes) / (8 * 1024)
       let sinceMs: number | undefined

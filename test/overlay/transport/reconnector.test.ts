@@ -6,8 +6,8 @@ import { Reconnector } from '../../../lib/overlay/transport/reconnector.js'
 
 const settled = () => new Promise((resolve) => setImmediate(resolve))
 
-/** A reconnector against a world in which dialling fails with `error`, or brings the link up when there is none. */
-function world(error: () => SkeinError | undefined, random = () => 1) {
+/** A reconnector against a network in which dialling fails with `error`, or brings the link up when there is none. */
+function setUp(error: () => SkeinError | undefined, random = () => 1) {
   const clock = new ManualClock()
   const dials: { readonly atMs: number; readonly address: string }[] = []
   const state = { up: false }
@@ -42,7 +42,7 @@ function world(error: () => SkeinError | undefined, random = () => 1) {
 const refused = new SkeinError('ERR_SKEIN_UNREACHABLE', 'nobody', { address: 'a:1' })
 
 t.test('pauses double up to their bound', async (t) => {
-  const { reconnector, pass, times, clock } = world(() => refused)
+  const { reconnector, pass, times, clock } = setUp(() => refused)
   reconnector.start()
   await pass(4000)
   t.strictSame(times(), [0, 100, 300, 700, 1500, 2500, 3500])
@@ -53,7 +53,7 @@ t.test('pauses double up to their bound', async (t) => {
 t.test('pauses are drawn by chance, so that many who lost the same peer do not come back at once', async (t) => {
   const dialled = await Promise.all(
     [0, 1].map(async (chance) => {
-      const { reconnector, pass, times } = world(
+      const { reconnector, pass, times } = setUp(
         () => refused,
         () => chance,
       )
@@ -70,7 +70,7 @@ t.test('pauses are drawn by chance, so that many who lost the same peer do not c
 })
 
 t.test('a refusal only an operator can lift is asked about no faster than the slowest redial', async (t) => {
-  const { reconnector, pass, times } = world(() => new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' }))
+  const { reconnector, pass, times } = setUp(() => new SkeinError('ERR_SKEIN_REMOVED', 'removed', { node: 'x' }))
   reconnector.start()
   await pass(2500)
   t.strictSame(times(), [0, 1000, 2000])
@@ -79,7 +79,7 @@ t.test('a refusal only an operator can lift is asked about no faster than the sl
 
 t.test('while the link is up nothing is dialled; after a lasting link the pauses begin anew', async (t) => {
   let error: SkeinError | undefined = refused
-  const { reconnector, pass, times, drop } = world(() => error)
+  const { reconnector, pass, times, drop } = setUp(() => error)
   reconnector.start()
   await pass(1000)
   error = undefined
@@ -97,7 +97,7 @@ t.test('while the link is up nothing is dialled; after a lasting link the pauses
 })
 
 t.test('a new address is dialled at once', async (t) => {
-  const { reconnector, pass, dials } = world(() => refused)
+  const { reconnector, pass, dials } = setUp(() => refused)
   reconnector.start()
   await pass(2000)
   reconnector.move('b:2')
@@ -139,7 +139,7 @@ t.test('a permanent refusal is retried rarely, and a refusal of an unknown key s
     ['unknown-root', [0, 1000, 2000]],
     ['retired-root', [0, 100, 300, 700, 1500]],
   ] as const) {
-    const { reconnector, pass, times: seen } = world(() => new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no', { reason }))
+    const { reconnector, pass, times: seen } = setUp(() => new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'no', { reason }))
     reconnector.start()
     await pass(2000)
     reconnector.stop()

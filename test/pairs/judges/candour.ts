@@ -1,8 +1,8 @@
 /** Lasting failures of visitors are listed, and every alert clears after its cause. No fault excuses either. */
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import type { Answer } from '../world/proxy.js'
-import type { World } from '../world/world.js'
+import type { Answer } from '../simulation/proxy.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 const lastingMs = 10_000
 /** A longer time without a failure does not count, because nobody may have come. */
@@ -15,19 +15,19 @@ const clearsMs = 75_000
 const failedTransferMs = 600_000
 
 export class CandourJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   #outage: { readonly failingMs: number; readonly lastMs: number } | undefined
   #served = 0
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   answered({ status }: Answer): void {
-    const { nowMs } = this.#world.time
+    const { nowMs } = this.#sim.time
     this.#served = status === 200 ? this.#served + 1 : 0
     const { failingMs, lastMs } = this.#outage ?? { failingMs: 0, lastMs: nowMs }
-    if (this.#world.records.service()?.stopped) this.#outage = undefined
+    if (this.#sim.records.service()?.stopped) this.#outage = undefined
     else if (status !== 200) this.#outage = { failingMs: failingMs + Math.min(nowMs - lastMs, silenceMsMax), lastMs: nowMs }
     else if (this.#served >= servedMin) this.#outage = undefined
   }
@@ -35,29 +35,28 @@ export class CandourJudge {
   async read(service: Service): Promise<void> {
     const { id } = service
     if (!this.#isLasting()) return
-    const { items, stale } = await this.#world.cluster.problems()
+    const { items, stale } = await this.#sim.cluster.problems()
     const namesIt = (problem: Problem): boolean =>
       (problem.service === id || problem.affects?.includes(id) === true) &&
       !isAboutRollback(problem, service) &&
       problem.id !== `crashes/${id}`
     if (stale || items.some(namesIt) || !this.#isLasting()) return
     const text = `visitors have failed for ${lastingMs / 1_000} s, and the list has only [${items.map(({ title }) => title)}]`
-    this.#world.judge.finds({ promise: 'candour', text })
+    this.#sim.judge.finds({ promise: 'candour', text })
   }
 
   /** Call at rest. Only a rollback stays listed, until the next deploy, and data that a failover has left behind. */
   async expectCleared(service: Service): Promise<void> {
-    const world = this.#world
-    for (const sinceMs = world.time.nowMs; ; await world.sleep(2_000)) {
-      const { items } = await world.cluster.problems()
+    const sim = this.#sim
+    for (const sinceMs = sim.time.nowMs; ; await sim.sleep(2_000)) {
+      const { items } = await sim.cluster.problems()
       const alerts = items.filter((problem) => !isAboutRollback(problem, service) && !this.#isAboutDataLeftBehind(problem))
       if (alerts.length === 0) return
       const overdue = alerts.find(
-        ({ id }) =>
-          world.time.nowMs - sinceMs >= clearsMs + (/^volume\/.*\/(move|restore|copy)$/.test(id) ? failedTransferMs : 0),
+        ({ id }) => sim.time.nowMs - sinceMs >= clearsMs + (/^volume\/.*\/(move|restore|copy)$/.test(id) ? failedTransferMs : 0),
       )
       if (overdue !== undefined)
-        return world.judge.finds({
+        return sim.judge.finds({
           promise: 'candour',
           text: `all is well, but an alert stays: ${overdue.title}: ${overdue.detail}`,
         })
@@ -66,7 +65,7 @@ export class CandourJudge {
 
   /** That alert is true until an operator decides which data counts. */
   #isAboutDataLeftBehind({ id }: Problem): boolean {
-    return id.startsWith('missedData/') && [...this.#world.judge.met].some(({ kinds }) => kinds.includes('left-behind'))
+    return id.startsWith('missedData/') && [...this.#sim.judge.met].some(({ kinds }) => kinds.includes('left-behind'))
   }
 
   #isLasting(): boolean {

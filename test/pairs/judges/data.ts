@@ -1,7 +1,7 @@
 /** Written data remains until a command names it for removal. Each container writes when it starts and when it ends. */
 import { type Container, type Data, type Engine, isRunning } from '../../drill/simulated/engine.js'
-import { names } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 interface Home {
   readonly host: string
@@ -14,7 +14,7 @@ interface Home {
 }
 
 export class DataJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   /** By slot, where its last container wrote. */
   readonly #homes = new Map<number, Home>()
   /** The contents that restores have named, and on which no container has started yet. */
@@ -22,12 +22,12 @@ export class DataJudge {
   /** A sleeping volume equals its copy. So a task may start on the named content before the restore, and again after it. */
   readonly #mayReturn = new Set<number>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   mounted({ host, containers }: Engine, container: Container, data: Data): void {
-    const { judge, ledger, time } = this.#world
+    const { judge, ledger, time } = this.#sim
     const { slot, source, exit } = container
     this.look()
     const home = this.#homes.get(slot)
@@ -47,31 +47,31 @@ export class DataJudge {
     const next: Home = { host, data, container, missed: isOther ? home.data : undefined }
     void exit.promise.then(() => (next.leftAtMs = time.nowMs))
     this.#homes.set(slot, next)
-    if (this.#world.records.keeps(slot)) ledger.removedSlots.delete(slot)
+    if (this.#sim.records.keeps(slot)) ledger.removedSlots.delete(slot)
   }
 
   /** The hosts with the data of the slots that should run. */
   hosts(): readonly string[] {
-    return [...this.#homes].filter(([slot]) => this.#world.records.wanted.has(slot)).map(([, { host }]) => host)
+    return [...this.#homes].filter(([slot]) => this.#sim.records.wanted.has(slot)).map(([, { host }]) => host)
   }
 
   look(): void {
-    const contents = this.#world.hosts.flatMap(({ engine }) => [...engine.data.values()].map(({ content }) => content))
+    const contents = this.#sim.hosts.flatMap(({ engine }) => [...engine.data.values()].map(({ content }) => content))
     for (const [slot, { data }] of this.#homes) {
       if (contents.includes(lastWriteOf(data))) continue
       this.#homes.delete(slot)
-      this.#world.judge.finds({ promise: 'data', kind: 'deleted', slot, text: `the data of slot ${slot} is deleted` })
+      this.#sim.judge.finds({ promise: 'data', kind: 'deleted', slot, text: `the data of slot ${slot} is deleted` })
     }
   }
 
   /** True if the slot returns to its data from a failover that started without it, and never got healthy. */
   #undoesFailover({ container, missed }: Home, data: Data): boolean {
-    return missed !== undefined && lastWriteOf(missed) === data.content && !this.#world.healed.includes(container)
+    return missed !== undefined && lastWriteOf(missed) === data.content && !this.#sim.healed.includes(container)
   }
 
   /** The hosts that a move has given all of the data. Once such a host has failed, nobody knows whether a task has written there. */
   #movedTo({ data, leftAtMs }: Home): readonly string[] {
-    const { hosts, records } = this.#world
+    const { hosts, records } = this.#sim
     const moving = leftAtMs === undefined ? [] : records.hostsOf(names.volume, leftAtMs)
     const hasData = (engine: Engine): boolean => [...engine.data.values()].some(({ content }) => content === lastWriteOf(data))
     return hosts.filter(({ name, engine }) => moving.includes(name) && hasData(engine)).map(({ name }) => name)

@@ -4,9 +4,9 @@ import { nextCronMs } from '../../../lib/model/apps/cron.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Problem } from '../../../lib/protocol/contract/insight/problems.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import { isRolling } from '../world/operator.js'
-import { names, requestsPerReplica } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { isRolling } from '../simulation/operator.js'
+import { names, requestsPerReplica } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 /** How late anything may be. It covers a move of the data, or a shrink's waiting time. */
 export const lateMs = 8_000
@@ -22,16 +22,16 @@ const accounts = {
 type Duty = keyof typeof accounts
 
 export class DueJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #sinceMs = new Map<Duty, number>()
   #copy: { readonly id: string; readonly cron: string; readonly dueAtMs: number } | undefined
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   async read(service: Service): Promise<void> {
-    const { time, visitors, workers, ledger } = this.#world
+    const { time, visitors, workers, ledger } = this.#sim
     const { spec, desired, rollout } = service
     const needed =
       spec.autoscale && !service.stopped ? Math.min(spec.autoscale.max, visitors.perSecond / requestsPerReplica) : desired
@@ -54,7 +54,7 @@ export class DueJudge {
   }
 
   async #isCopyDue({ id, spec }: Service): Promise<boolean> {
-    const { time, cluster, operator } = this.#world
+    const { time, cluster, operator } = this.#sim
     const [cron, wallMs] = [spec.backup?.cron, time.clock.wallMs()]
     if (cron === undefined) return false
     const next = () => ({ id, cron, dueAtMs: nextCronMs(cron, 'UTC', wallMs) ?? 0 })
@@ -68,26 +68,26 @@ export class DueJudge {
   }
 
   async #isRestoring(): Promise<boolean> {
-    const { items } = await this.#world.operator.insist(() => this.#world.cluster.volumes.transfers())
+    const { items } = await this.#sim.operator.insist(() => this.#sim.cluster.volumes.transfers())
     return items.some(({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase))
   }
 
   #hostsFor(duty: Duty, sinceMs: number): readonly string[] {
     // The autoscaler decides without any particular host.
     if (duty === 'growth' || duty === 'a shrink') return []
-    const ofTransfers = duty === 'a scheduled copy' ? this.#world.records.hostsOf(names.volume, sinceMs) : []
-    return [...this.#world.hostsOf(undefined, sinceMs), ...ofTransfers]
+    const ofTransfers = duty === 'a scheduled copy' ? this.#sim.records.hostsOf(names.volume, sinceMs) : []
+    return [...this.#sim.hostsOf(undefined, sinceMs), ...ofTransfers]
   }
 
   async #expectProblem({ id }: Service, duty: Duty, sinceMs: number): Promise<void> {
-    const world = this.#world
-    const { items } = await world.operator.insist(() => world.cluster.problems())
+    const sim = this.#sim
+    const { items } = await sim.operator.insist(() => sim.cluster.problems())
     // The problems of a volume or a queue name no service.
     const isOwn = (problem: Problem): boolean =>
       problem.service === id ||
       (problem.namespace === undefined && problem.id.split('/').some((part) => part === names.volume || part === names.queue))
     if (items.some((problem) => isOwn(problem) && accounts[duty].some((kind) => kind === problem.kind))) return
-    world.judge.finds({
+    sim.judge.finds({
       promise: 'due',
       kind: duty === 'a scheduled copy' ? 'late-snapshot' : 'late',
       sinceMs,

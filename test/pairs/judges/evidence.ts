@@ -2,37 +2,37 @@
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { Container } from '../../drill/simulated/engine.js'
 import { tagOf } from '../../drill/simulated/programs.js'
-import { isGood, names, versionOf } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { isGood, names, versionOf } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Finding } from './finding.js'
 
 /** What the engines show against a reported success. */
 export type Doubt = Omit<Finding, 'promise'>
 
 export class EvidenceJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   succeeded(words: string, doubt: Doubt | undefined): void {
     if (doubt !== undefined)
-      this.#world.judge.finds({ ...doubt, promise: 'evidence', text: `${words} reports success, but ${doubt.text}` })
+      this.#sim.judge.finds({ ...doubt, promise: 'evidence', text: `${words} reports success, but ${doubt.text}` })
   }
 
   /** What speaks against a finished rollout of this spec. @param earlier The containers that a restart must replace. */
   doubtOf({ spec }: Pick<Service, 'spec'>, earlier: readonly Container[] = []): Doubt | undefined {
     const version = tagOf(spec.task.image)
     if (!isGood(version)) return { kind: 'untried', text: `${version} cannot serve` }
-    if (!this.#world.healed.some(({ program }) => program.version === version))
+    if (!this.#sim.healed.some(({ program }) => program.version === version))
       return { kind: 'untried', text: `${version} has never run` }
-    const other = this.#world
+    const other = this.#sim
       .running()
       .find((each) => each.state === 'healthy' && (each.program.version !== version || earlier.includes(each)))
     if (other === undefined) return undefined
     const found = other.program.version
-    return { kind: 'outdated', version: found, hosts: [this.#world.hostOf(other)], text: `${found} still runs` }
+    return { kind: 'outdated', version: found, hosts: [this.#sim.hostOf(other)], text: `${found} still runs` }
   }
 
   /** A rollback or an abort is acknowledged. Every version of a case has its own image. */
@@ -50,11 +50,11 @@ export class EvidenceJudge {
   }
 
   async readHistory(): Promise<void> {
-    for (const { image, verdict } of await this.#world.cluster.services.versions(names.service))
+    for (const { image, verdict } of await this.#sim.cluster.services.versions(names.service))
       if (verdict === 'good' && !isGood(tagOf(image))) this.#finds(`${tagOf(image)} is recorded as good`)
   }
 
   #finds(text: string): void {
-    this.#world.judge.finds({ promise: 'evidence', text })
+    this.#sim.judge.finds({ promise: 'evidence', text })
   }
 }

@@ -3,11 +3,11 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import type { Container, Data, Engine } from '../../drill/simulated/engine.js'
 import type { Witness } from '../../drill/simulated/site.js'
 import { exceptions, type Rule } from '../exceptions.js'
-import type { Answer } from '../world/proxy.js'
-import { names } from '../world/shapes.js'
-import { followStalls } from '../world/stalls.js'
-import type { Visitor } from '../world/visitors.js'
-import type { World } from '../world/world.js'
+import type { Answer } from '../simulation/proxy.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import { followStalls } from '../simulation/stalls.js'
+import type { Visitor } from '../simulation/visitors.js'
 import { CandourJudge } from './candour.js'
 import { DataJudge } from './data.js'
 import { DueJudge } from './due.js'
@@ -36,30 +36,30 @@ export class Judges implements Witness {
   readonly broken = deferred<Finding>()
   /** The exceptions that the case has met. */
   readonly met = new Set<Rule>()
-  readonly #world: World
+  readonly #sim: PairSimulation
   #isBroken = false
 
-  constructor(world: World) {
-    this.#world = world
-    this.data = new DataJudge(world)
-    this.serving = new ServingJudge(world)
-    this.settings = new SettingsJudge(world)
-    this.routes = new RoutesJudge(world)
-    this.evidence = new EvidenceJudge(world)
-    this.observed = new ObservedJudge(world)
-    this.share = new ShareJudge(world)
-    this.due = new DueJudge(world)
-    this.progress = new ProgressJudge(world)
-    this.candour = new CandourJudge(world)
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+    this.data = new DataJudge(sim)
+    this.serving = new ServingJudge(sim)
+    this.settings = new SettingsJudge(sim)
+    this.routes = new RoutesJudge(sim)
+    this.evidence = new EvidenceJudge(sim)
+    this.observed = new ObservedJudge(sim)
+    this.share = new ShareJudge(sim)
+    this.due = new DueJudge(sim)
+    this.progress = new ProgressJudge(sim)
+    this.candour = new CandourJudge(sim)
   }
 
   finds(finding: Finding): void {
     if (this.#isBroken) return
     this.record()
-    const located = { sinceMs: this.#world.time.nowMs, hosts: [], ...finding }
-    const rule = exceptions.find((each) => each.kinds.includes(finding.kind) && each.covers(located, this.#world))
+    const located = { sinceMs: this.#sim.time.nowMs, hosts: [], ...finding }
+    const rule = exceptions.find((each) => each.kinds.includes(finding.kind) && each.covers(located, this.#sim))
     if (rule !== undefined && this.met.has(rule)) return
-    this.#world.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
+    this.#sim.tell(`${rule === undefined ? 'BROKEN' : `(${rule.name})`} ${finding.promise}: ${finding.text}`)
     this.#isBroken = rule === undefined
     if (rule === undefined) this.broken.resolve(finding)
     else this.met.add(rule)
@@ -67,9 +67,9 @@ export class Judges implements Witness {
 
   /** Waits for a condition. Each `ms` without it is a finding, so an exception buys more time, and never ends the wait. */
   async expectWithin(ms: number, holds: () => boolean | Promise<boolean>, finding: Finding): Promise<void> {
-    const world = this.#world
-    for (let sinceMs = world.time.nowMs; !(await world.within(ms, holds)); sinceMs = world.time.nowMs)
-      this.finds({ kind: 'late', sinceMs, hosts: world.hostsOf(finding.about, sinceMs), ...finding })
+    const sim = this.#sim
+    for (let sinceMs = sim.time.nowMs; !(await sim.within(ms, holds)); sinceMs = sim.time.nowMs)
+      this.finds({ kind: 'late', sinceMs, hosts: sim.hostsOf(finding.about, sinceMs), ...finding })
   }
 
   escaped(error: unknown): void {
@@ -82,15 +82,15 @@ export class Judges implements Witness {
 
   /** Updates the records that limit the exceptions. */
   record(): void {
-    this.#world.outages.look()
-    this.#world.records.look()
+    this.#sim.outages.look()
+    this.#sim.records.look()
   }
 
   look(): void {
     this.record()
     this.observed.look()
-    this.#world.workers.follow()
-    followStalls(this.#world)
+    this.#sim.workers.follow()
+    followStalls(this.#sim)
   }
 
   answered(answer: Answer, visitor: Visitor): void {
@@ -101,11 +101,11 @@ export class Judges implements Witness {
 
   /** Never resolves. */
   async watch(): Promise<never> {
-    for (; ; await this.#world.sleep(readEveryMs)) await this.read()
+    for (; ; await this.#sim.sleep(readEveryMs)) await this.read()
   }
 
   async read(): Promise<void> {
-    const { ledger, operator } = this.#world
+    const { ledger, operator } = this.#sim
     const { settings } = ledger
     const service = await operator.read()
     this.data.look()
@@ -114,7 +114,7 @@ export class Judges implements Witness {
     if (service.stale) return
     if (settings === ledger.settings) this.settings.read(service)
     // A visitor who waited at a host when it shut down cannot reach the new tasks.
-    const hasSeveral = service.desired > 1 && this.#world.serving().length > 1 && ledger.rebooting === undefined
+    const hasSeveral = service.desired > 1 && this.#sim.serving().length > 1 && ledger.rebooting === undefined
     if (settings === ledger.settings && hasSeveral) ledger.replacesLoneTask = false
     this.evidence.read(service)
     await this.due.read(service)

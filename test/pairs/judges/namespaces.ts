@@ -1,8 +1,8 @@
 /** One namespace's ordinary work does not stop another's. The other judges watch the service while a team works beside it. */
 import { isRunning } from '../../drill/simulated/engine.js'
 import type { Program } from '../../drill/simulated/programs.js'
-import { names } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 /** A team's step takes about 3 s by itself. */
 const stepMs = 10_000
@@ -12,12 +12,12 @@ const stepMs = 10_000
  * @param version What the team's service must run afterwards. Undefined after a purge.
  */
 export async function judgeTeamWork(
-  world: World,
+  sim: PairSimulation,
   team: string,
   version: string | undefined,
   work: () => Promise<unknown>,
 ): Promise<boolean> {
-  const [{ judge, operator, time }, about] = [world, `${team}/`]
+  const [{ judge, operator, time }, about] = [sim, `${team}/`]
   const attempt = { words: `a ${version ? 'deploy in' : 'purge of'} another namespace`, sinceMs: time.nowMs, about }
   const finds = (words: string): void => judge.finds({ promise: 'namespaces', text: `${attempt.words} ${words}` })
   let isOver = false
@@ -29,8 +29,8 @@ export async function judgeTeamWork(
   try {
     await work()
     const isOwn = ({ program }: { readonly program: Program }): boolean => program.name === `${team}/${names.service}`
-    if (version === undefined && world.containers().filter(isRunning).some(isOwn)) finds('leaves a task running')
-    if (version !== undefined && !world.healed.some((each) => isOwn(each) && each.program.version === version))
+    if (version === undefined && sim.containers().filter(isRunning).some(isOwn)) finds('leaves a task running')
+    if (version !== undefined && !sim.healed.some((each) => isOwn(each) && each.program.version === version))
       finds('runs nothing')
     return true
   } catch (error) {
@@ -45,13 +45,13 @@ export async function judgeTeamWork(
 const quotaMs = 60_000
 
 /** A team's writer stops over its quota, and returns within it. */
-export async function judgeWriter(world: World, team: string, wanted: 'stopped' | 'running'): Promise<void> {
-  const home = world.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
-  const state = () => (world.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
+export async function judgeWriter(sim: PairSimulation, team: string, wanted: 'stopped' | 'running'): Promise<void> {
+  const home = sim.hosts.find(({ engine }) => [...engine.data.keys()].some((source) => source.includes(`.${team}.`)))
+  const state = () => (sim.running(`${team}/${names.service}`).length > 0 ? 'running' : 'stopped')
   const finding = {
     promise: 'namespaces',
     hosts: [home?.name ?? ''],
     text: `a writer is not ${wanted} after its quota has changed`,
   } as const
-  await world.judge.expectWithin(quotaMs, () => state() === wanted, finding)
+  await sim.judge.expectWithin(quotaMs, () => state() === wanted, finding)
 }

@@ -2,11 +2,11 @@
 import { defaultMonitorMs, isProven } from '../../../lib/model/tasks/rollout.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
 import type { Container } from '../../drill/simulated/engine.js'
-import { names, versionOf } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names, versionOf } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 export class ObservedJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #followed = new WeakSet<Store>()
   /** Since when each container has been healthy and in sight. */
   readonly #sinceMs = new Map<Container, number>()
@@ -14,14 +14,14 @@ export class ObservedJudge {
   readonly #longestMs = new Map<string, number>()
   readonly #judged = new Set<string>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   /** Judges each commit at once, because a proof that comes too early may be earned a moment later. */
   look(): void {
     this.#measure()
-    for (const { peer } of this.#world.hosts) {
+    for (const { peer } of this.#sim.hosts) {
       if (!peer?.isServing || this.#followed.has(peer.manager.store)) continue
       const { store } = peer.manager
       this.#followed.add(store)
@@ -30,7 +30,7 @@ export class ObservedJudge {
   }
 
   #measure(): void {
-    const { hosts, time } = this.#world
+    const { hosts, time } = this.#sim
     for (const [{ program }, sinceMs] of this.#sinceMs)
       this.#longestMs.set(program.version, Math.max(this.#longestMs.get(program.version) ?? 0, time.nowMs - sinceMs))
     const seen = hosts
@@ -52,7 +52,7 @@ export class ObservedJudge {
     this.#judged.add(version)
     const [observedMs, monitorMs] = [this.#longestMs.get(version) ?? 0, spec.update?.monitorMs ?? defaultMonitorMs]
     if (observedMs < monitorMs)
-      this.#world.judge.finds({
+      this.#sim.judge.finds({
         promise: 'observed',
         text: `${version} passes its monitor period of ${monitorMs} ms after ${Math.round(observedMs)} ms of observed time`,
       })

@@ -1,12 +1,12 @@
 /** A part of the promise of settings: a paused update reaches no further slot. */
-import type { World } from '../world/world.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 /** A command that was given this much earlier may still arrive after the pause. */
 const inFlightMs = 100
 
 /** Call once the pause is acknowledged. It holds during `work`, unless another command steers the rollout. */
-export async function judgePause(world: World, askedAtMs: number, work: () => Promise<void>): Promise<void> {
-  const { records, judge } = world
+export async function judgePause(sim: PairSimulation, askedAtMs: number, work: () => Promise<void>): Promise<void> {
+  const { records, judge } = sim
   judge.record()
   const rollout = records.service()?.rollout
   const outdated = records

@@ -1,9 +1,9 @@
 /** No operation copies a password to a place that the viewers' filter misses. */
 import { withoutValues } from '../../../lib/model/tenants/hidden.js'
-import { names, password } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names, password } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
-export async function judgePrivacy({ cluster, judge }: World): Promise<void> {
+export async function judgePrivacy({ cluster, judge }: PairSimulation): Promise<void> {
   const answers = {
     service: await cluster.services.get(names.service),
     versions: await cluster.services.versions(names.service),

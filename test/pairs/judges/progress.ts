@@ -2,9 +2,9 @@
 import type { SkeinError } from '../../../lib/base/errors.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { type Attempt, findRefusal, type Refusal, reasonOf } from '../refusals.js'
-import type { Given } from '../world/operator.js'
-import { isGood, versionOf } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import type { Given } from '../simulation/operator.js'
+import { isGood, versionOf } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 /** A command that begins or continues a rollout of the service. */
 export interface Rollout {
@@ -22,10 +22,10 @@ export class ProgressJudge {
   readonly rollouts: Rollout[] = []
   /** One entry for each expected error. */
   readonly refusals: Refusal[] = []
-  readonly #world: World
+  readonly #sim: PairSimulation
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   get newest(): Rollout | undefined {
@@ -38,20 +38,20 @@ export class ProgressJudge {
 
   /** Returns whether the error is the right response. */
   failed(attempt: Attempt, error: SkeinError): boolean {
-    const [world, { words, sinceMs, about, version }, reason] = [this.#world, attempt, reasonOf(error)]
-    world.judge.record()
-    const refusal = findRefusal(reason, attempt, world)
+    const [sim, { words, sinceMs, about, version }, reason] = [this.#sim, attempt, reasonOf(error)]
+    sim.judge.record()
+    const refusal = findRefusal(reason, attempt, sim)
     const text = `${words} fails with ${reason}: ${error.message}`
     if (refusal !== undefined) this.refusals.push(refusal)
     else
-      world.judge.finds({
+      sim.judge.finds({
         promise: 'progress',
         kind: 'failure',
         reason,
         sinceMs,
         about,
         version,
-        hosts: world.hostsOf(about, sinceMs).concat(attempt.target ?? []),
+        hosts: sim.hostsOf(about, sinceMs).concat(attempt.target ?? []),
         text,
       })
     return refusal !== undefined
@@ -59,11 +59,11 @@ export class ProgressJudge {
 
   /** Call at rest, when the containers are known to run the version of the spec. */
   rests(service: Service): void {
-    const [world, { newest }, version] = [this.#world, this, versionOf(service)]
+    const [sim, { newest }, version] = [this.#sim, this, versionOf(service)]
     if (newest === undefined || this.#mayRun(newest, version)) return
     const text = `${version} runs after ${newest.words}: ${service.rollout?.reason}`
     if (newest.outcome === 'open' && service.rollout?.rollback?.isAutomatic) this.#failsUnwatched(newest, 'ROLLED_BACK', text)
-    else world.judge.finds({ promise: 'progress', text })
+    else sim.judge.finds({ promise: 'progress', text })
   }
 
   /** The operations have ended, and the rollout is paused. */
@@ -75,15 +75,15 @@ export class ProgressJudge {
 
   /** No command was waiting, so only the service's record reports the failure. */
   #failsUnwatched(rollout: Rollout, reason: string, text: string): void {
-    const [world, { sinceMs, version }] = [this.#world, rollout]
+    const [sim, { sinceMs, version }] = [this.#sim, rollout]
     rollout.outcome = 'failed'
-    world.judge.finds({
+    sim.judge.finds({
       promise: 'progress',
       kind: 'failure',
       reason,
       sinceMs,
       version,
-      hosts: world.hostsOf(undefined, sinceMs),
+      hosts: sim.hostsOf(undefined, sinceMs),
       text,
     })
   }

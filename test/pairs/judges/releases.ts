@@ -3,7 +3,7 @@ import { isSkeinError } from '../../../lib/base/errors.js'
 import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/stacks.js'
 import type { Container } from '../../drill/simulated/engine.js'
 import { tagOf } from '../../drill/simulated/programs.js'
-import type { World } from '../world/world.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Finding } from './finding.js'
 
 /** These end a call without saying anything about its release. */
@@ -11,26 +11,26 @@ const inconclusive = ['ABORTED', 'TIMEOUT', 'NOT_CONVERGED', 'NO_QUORUM', 'OUTCO
 
 /** Judges one stack, in which version N of each service needs schema N of the job `migrate`. */
 export class ReleasesJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #stack: string
   readonly #migrations = new Set<Container>()
   /** The services that the running deploy must hold back. */
   held: readonly string[] = []
 
-  constructor(world: World, stack: string) {
-    this.#world = world
+  constructor(sim: PairSimulation, stack: string) {
+    this.#sim = sim
     this.#stack = stack
   }
 
   look(): void {
-    const [world, job] = [this.#world, `${this.#stack}_migrate`]
-    const running = world.running(job)
+    const [sim, job] = [this.#sim, `${this.#stack}_migrate`]
+    const running = sim.running(job)
     for (const migration of running.filter((each) => !this.#migrations.has(each))) void this.#expectEnd(migration)
     if (running.length > 1)
-      this.#finds('two migrations run at once', { kind: 'killed-migration', hosts: running.map((each) => world.hostOf(each)) })
-    const reached = Math.max(0, ...(world.schemas.applied.get(job) ?? []))
+      this.#finds('two migrations run at once', { kind: 'killed-migration', hosts: running.map((each) => sim.hostOf(each)) })
+    const reached = Math.max(0, ...(sim.schemas.applied.get(job) ?? []))
     for (const name of this.held) {
-      const version = tagOf(world.records.service(name)?.spec.task.image)
+      const version = tagOf(sim.records.service(name)?.spec.task.image)
       if (Number.parseInt(version.slice(1), 10) > reached)
         this.#finds(`${name} has ${version} before its migration has succeeded`)
     }
@@ -50,7 +50,7 @@ export class ReleasesJudge {
   }
 
   async #compare(release: number, code: string): Promise<void> {
-    const [{ cluster, operator }, stack] = [this.#world, this.#stack]
+    const [{ cluster, operator }, stack] = [this.#sim, this.#stack]
     const followed = await endOf(cluster.stacks.follow(stack, { release }))
     const { items, stale } = await operator.insist(() => cluster.stacks.history(stack), stack)
     const outcome = items.find(({ number }) => number === release)?.outcome
@@ -61,7 +61,7 @@ export class ReleasesJudge {
   }
 
   async #expectEnd(migration: Container): Promise<void> {
-    const [hosts, sinceMs] = [[this.#world.hostOf(migration)], this.#world.time.nowMs]
+    const [hosts, sinceMs] = [[this.#sim.hostOf(migration)], this.#sim.time.nowMs]
     this.#migrations.add(migration)
     // A migration that fails by itself exits with 1.
     if (![0, 1].includes(await migration.exit.promise))
@@ -69,7 +69,7 @@ export class ReleasesJudge {
   }
 
   #finds(text: string, facts: Partial<Finding> = {}): void {
-    this.#world.judge.finds({ promise: 'releases', about: this.#stack, text, ...facts })
+    this.#sim.judge.finds({ promise: 'releases', about: this.#stack, text, ...facts })
   }
 }
 

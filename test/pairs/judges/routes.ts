@@ -8,8 +8,8 @@ import { accessRulesFor } from '../../../lib/runtime/ingress/proxy/http/options/
 import { isAsset, taskOfOtherVersion } from '../../../lib/runtime/ingress/proxy/http/versions.js'
 import { tagOf } from '../../drill/simulated/programs.js'
 import { ServedSite } from '../../support/served-site.js'
-import { isGood } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { isGood } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 type Outcome = NonNullable<ReturnType<ServedSite['request']>>
 
@@ -23,12 +23,12 @@ interface Visit {
 const paths = ['/', '/admin', '/ADMIN', '/api/users', '/api/assets/app.js']
 
 export class RoutesJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #hosts = new Set<string>()
   readonly #followed = new Map<Store, () => void>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   /** Requests the host's URLs while `work` runs. Each version of its services must keep the routes with which it began. */
@@ -43,7 +43,7 @@ export class RoutesJudge {
   /** A restarted manager has a new store. */
   look(): void {
     if (this.#hosts.size === 0) return
-    for (const { peer } of this.#world.hosts)
+    for (const { peer } of this.#sim.hosts)
       if (peer?.isServing && !this.#followed.has(peer.manager.store)) this.#follow(peer.manager.store)
   }
 
@@ -58,7 +58,7 @@ export class RoutesJudge {
         const fault = visit
           ? (judgeSwitch(visit) ?? judgeTasks(visit) ?? judgeAsset(visit, site, balancer))
           : before && 'has lost its route'
-        if (fault !== undefined) this.#world.judge.finds({ promise: 'routes', text: `${key} ${fault}` })
+        if (fault !== undefined) this.#sim.judge.finds({ promise: 'routes', text: `${key} ${fault}` })
       }
     }
     const site = new ServedSite(store, judge)

@@ -1,23 +1,23 @@
 /** A service that has a good version, and room for it, keeps serving: its visitors, and the jobs that it has begun. */
 import type { Container } from '../../drill/simulated/engine.js'
-import type { Answer } from '../world/proxy.js'
-import { names } from '../world/shapes.js'
-import type { Visitor } from '../world/visitors.js'
-import type { World } from '../world/world.js'
+import type { Answer } from '../simulation/proxy.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import type { Visitor } from '../simulation/visitors.js'
 
 /** The leader's decision precedes a stop by the agent's notice of 500 ms, and a few writes. It cannot know what came later. */
 const noticeMs = 1_000
 
 export class ServingJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   answered({ status, version }: Answer, { host, sinceMs }: Visitor): void {
     if (status === 200) return
-    const { judge } = this.#world
+    const { judge } = this.#sim
     if (version === undefined)
       judge.finds({ promise: 'serving', kind: 'no-answer', hosts: [host], sinceMs, text: `a visitor of ${host} gets ${status}` })
     else judge.finds({ promise: 'serving', kind: 'error-answer', version, text: `a visitor gets ${status} from ${version}` })
@@ -25,11 +25,11 @@ export class ServingJudge {
 
   /** A busy worker may be replaced. Its slot must not go while an equal, idle worker stays. */
   async workerStops(stopped: Container): Promise<void> {
-    const world = this.#world
-    const { workers, time, operator, cluster, judge } = world
+    const sim = this.#sim
+    const { workers, time, operator, cluster, judge } = sim
     const sinceMs = workers.busy.get(stopped)?.sinceMs ?? time.nowMs
     if (time.nowMs - sinceMs < noticeMs || stopped.isUnready) return
-    const idle = world
+    const idle = sim
       .running()
       .filter((each) => time.nowMs - (workers.idleSinceMs.get(each) ?? 0) >= noticeMs)
       .filter((each) => !workers.busy.has(each) && !each.isUnready && each.program.version === stopped.program.version)

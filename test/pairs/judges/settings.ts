@@ -1,24 +1,24 @@
 /** An acknowledged setting remains until someone changes it. No guard comes off as a side effect, and a refusal changes nothing. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import type { Settings } from '../world/ledger.js'
-import type { Visitor } from '../world/visitors.js'
-import type { World } from '../world/world.js'
+import type { Settings } from '../simulation/ledger.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import type { Visitor } from '../simulation/visitors.js'
 
 /** The time that an acknowledged guard has to reach a proxy. */
 const spreadMs = 1_000
 
 export class SettingsJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   /** By proxy, whether its route has had the guard, or since when it has waited for it. */
   readonly #guards = new Map<object, 'guarded' | { readonly sinceMs: number }>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   read({ spec }: Service): void {
-    const { settings } = this.#world.ledger
+    const { settings } = this.#sim.ledger
     for (const key of Object.keys(settings) as (keyof Settings)[]) {
       // A service that scales by itself ignores `mode`.
       if (isDeepStrictEqual(spec[key], settings[key]) || (key === 'mode' && spec.autoscale !== undefined)) continue
@@ -28,7 +28,7 @@ export class SettingsJudge {
 
   /** A visitor has arrived at a proxy. */
   met({ proxy, host }: Visitor): void {
-    const { ledger, time, judge } = this.#world
+    const { ledger, time, judge } = this.#sim
     const [routes, state] = [proxy.service?.routes ?? [], this.#guards.get(proxy)]
     if (ledger.settings.routes === undefined || routes.length === 0) this.#guards.delete(proxy)
     else if (routes.every(({ allow }) => allow !== undefined)) this.#guards.set(proxy, 'guarded')
@@ -47,6 +47,6 @@ export class SettingsJudge {
   }
 
   #finds(text: string): void {
-    this.#world.judge.finds({ promise: 'settings', text })
+    this.#sim.judge.finds({ promise: 'settings', text })
   }
 }

@@ -3,7 +3,7 @@
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { tagOf } from '../../drill/simulated/programs.js'
-import type { World } from '../world/world.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 /** Several times a rollout's deadline. */
 const patienceMs = 40_000
@@ -11,8 +11,8 @@ const patienceMs = 40_000
 const operationsMs = 300_000
 
 /** Runs operations, which must end. */
-export async function judgeEnding(world: World, work: () => Promise<unknown>): Promise<void> {
-  const cancel = world.time.clock.after(operationsMs, () => void reportHang(world))
+export async function judgeEnding(sim: PairSimulation, work: () => Promise<unknown>): Promise<void> {
+  const cancel = sim.time.clock.after(operationsMs, () => void reportHang(sim))
   await work()
   cancel()
 }
@@ -24,9 +24,9 @@ export interface Settled {
 }
 
 /** Waits for rest, after the operations have lifted their obstacles. */
-export async function judgeSettling(world: World): Promise<Settled> {
-  const { judge, time, operator } = world
-  for (const endMs = time.nowMs + patienceMs; ; await world.sleep(500)) {
+export async function judgeSettling(sim: PairSimulation): Promise<Settled> {
+  const { judge, time, operator } = sim
+  for (const endMs = time.nowMs + patienceMs; ; await sim.sleep(500)) {
     const service = await operator.read()
     const { rollout, spec } = service
     if (rollout?.phase === 'paused') {
@@ -35,30 +35,33 @@ export async function judgeSettling(world: World): Promise<Settled> {
     }
     if (rollout?.canary?.state === 'waiting' && spec.update?.canary?.promote === 'manual')
       return { service, waitsFor: 'promotion' }
-    const unrest = unrestOf(world, service) ?? (await openTransfer(world))
+    const unrest = unrestOf(sim, service) ?? (await openTransfer(sim))
     if (unrest === undefined) return { service }
     if (time.nowMs >= endMs) judge.finds({ promise: 'settling', text: unrest })
   }
 }
 
-async function reportHang(world: World): Promise<void> {
-  const unrest = unrestOf(world, await world.operator.read()) ?? 'the service is at rest'
-  for (const { name, specVersion, desired, observed, why } of (await world.cluster.tasks.list()).items)
-    world.tell(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
-  world.judge.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
+async function reportHang(sim: PairSimulation): Promise<void> {
+  const unrest = unrestOf(sim, await sim.operator.read()) ?? 'the service is at rest'
+  for (const { name, specVersion, desired, observed, why } of (await sim.cluster.tasks.list()).items)
+    sim.tell(`  ${name}, version ${specVersion}: ${observed}, desired ${desired}: ${why}`)
+  sim.judge.finds({ promise: 'settling', text: `a command never ends, and ${unrest}` })
 }
 
-function unrestOf(world: World, { rollout, rebalance, desired, running, ready = running, spec }: Service): string | undefined {
+function unrestOf(
+  sim: PairSimulation,
+  { rollout, rebalance, desired, running, ready = running, spec }: Service,
+): string | undefined {
   if (rollout !== undefined && rollout.endedAt === undefined) return `the rollout stays ${rollout.phase} (${rollout.reason})`
   if (rebalance?.state === 'moving') return 'the rebalance goes on'
-  const all = world.running()
+  const all = sim.running()
   const fit = all.filter(({ state, program }) => state === 'healthy' && program.version === tagOf(spec.task.image))
   if ([all.length, fit.length, ready].some((count) => count !== desired))
     return `${all.length} containers run for ${desired} replicas, ${fit.length} with the right version, and ${ready} count as ready`
-  return world.workers.owed.size > 0 ? 'jobs are left' : undefined
+  return sim.workers.owed.size > 0 ? 'jobs are left' : undefined
 }
 
-async function openTransfer({ setting, cluster }: World): Promise<string | undefined> {
+async function openTransfer({ setting, cluster }: PairSimulation): Promise<string | undefined> {
   if (setting.shape !== 'named-volume') return undefined
   const open = (await cluster.volumes.transfers()).items.find(({ phase }) => !isFinalPhase(phase))
   return open && `a ${open.kind} stays ${open.phase} (${open.reason})`

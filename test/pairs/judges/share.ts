@@ -1,33 +1,33 @@
-import { isUnplanned } from '../world/outages.js'
-import type { Answer } from '../world/proxy.js'
-import type { Visitor } from '../world/visitors.js'
-import type { World } from '../world/world.js'
+import { isUnplanned } from '../simulation/outages.js'
+import type { Answer } from '../simulation/proxy.js'
+import type { PairSimulation } from '../simulation/simulation.js'
+import type { Visitor } from '../simulation/visitors.js'
 
 /** Each of the three proxies may be one request ahead. One more allows for a request that a stopping task passes on. */
 const excessMax = 4
 
 export class ShareJudge {
-  readonly #world: World
+  readonly #sim: PairSimulation
   /** By version, the answers above its share. */
   readonly #excess = new Map<string, number>()
   #wasAlone = false
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   answered(answer: Answer, { host, sinceMs }: Visitor): void {
     // A proxy whose host was away may know only the canary. Its answers must not be charged to the other proxies.
-    if (answer.version === undefined || this.#world.outages.of([host], sinceMs).some(isUnplanned)) return
+    if (answer.version === undefined || this.#sim.outages.of([host], sinceMs).some(isUnplanned)) return
     // What a canary has answered without a promoted task beside it is judged by itself.
-    const isAlone = this.#world.outages.hadNoTask(this.#world.time.nowMs)
+    const isAlone = this.#sim.outages.hadNoTask(this.#sim.time.nowMs)
     if (this.#wasAlone && !isAlone) this.#excess.clear()
     this.#wasAlone = isAlone
-    for (const [version, percent] of this.#world.ledger.unpromoted) {
+    for (const [version, percent] of this.#sim.ledger.unpromoted) {
       const excess = Math.max(0, (this.#excess.get(version) ?? 0) + Number(answer.version === version) - percent / 100)
       this.#excess.set(version, excess > excessMax ? 0 : excess)
       if (excess > excessMax)
-        this.#world.judge.finds({
+        this.#sim.judge.finds({
           promise: 'share',
           kind: 'over-share',
           hosts: [host],

@@ -12,19 +12,19 @@ export const apps = {
   sessions: {
     verbs: ['kv.put', 'kv.puts'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const { operator, judge, terminal, time } = world
+    async play(sim, meanwhile) {
+      const { operator, judge, terminal, time } = sim
       const { kv } = clusterOver(new PutGatherer(terminal.caller, time.clock), time.clock)
       const readUntilGone = async (key: string, endMs: number): Promise<void> => {
-        for (; (await operator.insist(() => kv.get(key))) !== undefined; await world.sleep(200))
+        for (; (await operator.insist(() => kv.get(key))) !== undefined; await sim.sleep(200))
           if (time.nowMs > endMs + graceMs) return judge.finds({ promise: 'evidence', text: `${key} is read after its end` })
       }
       const visit = async (ttlMs: number) => {
-        const [token, cart] = [`token${world.serial()}`, `cart${world.serial()}`]
+        const [token, cart] = [`token${sim.serial()}`, `cart${sim.serial()}`]
         await operator.insist(() => Promise.all([kv.put(token, 'valid', { ttlMs }), kv.put(cart, cart)]))
         return { cart, ended: readUntilGone(token, time.nowMs + ttlMs) }
       }
-      world.tell('an app writes tokens and carts, all at once')
+      sim.tell('an app writes tokens and carts, all at once')
       const visits = await Promise.all(lifetimesMs.map(visit))
       await Promise.all([meanwhile(), ...visits.map(({ ended }) => ended)])
       for (const { cart } of visits)
@@ -34,17 +34,17 @@ export const apps = {
   burst: {
     verbs: ['kv.put', 'kv.puts'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const { operator, judge, terminal, time } = world
+    async play(sim, meanwhile) {
+      const { operator, judge, terminal, time } = sim
       const { kv } = clusterOver(new CallQueue(new PutGatherer(terminal.caller, time.clock), time.clock), time.clock)
-      const [prefix, acknowledged] = [`burst${world.serial()}/`, new Set<string>()]
+      const [prefix, acknowledged] = [`burst${sim.serial()}/`, new Set<string>()]
       const attempt = { words: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
       const put = (key: string) =>
         kv.put(key, key).then(
           () => acknowledged.add(key),
           (error) => operator.failed(attempt, error),
         )
-      world.tell('an app starts more puts than may be in flight')
+      sim.tell('an app starts more puts than may be in flight')
       await Promise.all([...Array.from({ length: 300 }, (_, at) => put(prefix + at)), meanwhile()])
       await operator.insist(async () => {
         for await (const { key } of kv.list(prefix)) acknowledged.delete(key)
@@ -55,9 +55,9 @@ export const apps = {
   broadcasts: {
     verbs: ['topics.send', 'topics.poll'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const { operator, judge, terminal, time } = world
-      const [app, topic] = [clusterOver(terminal.caller, time.clock), `news${world.serial()}`]
+    async play(sim, meanwhile) {
+      const { operator, judge, terminal, time } = sim
+      const [app, topic] = [clusterOver(terminal.caller, time.clock), `news${sim.serial()}`]
       const unseen = new Set(Array.from({ length: 20 }, (_, at) => at))
       let hasGap = false
       using messages = app.subscribe<number>(topic, { onGap: () => (hasGap = true) })
@@ -67,13 +67,13 @@ export const apps = {
       const send = async (): Promise<void> => {
         for (const message of Array.from(unseen)) {
           await operator.insist(() => app.broadcast(topic, message))
-          await world.sleep(200)
+          await sim.sleep(200)
         }
       }
-      world.tell('an app broadcasts steadily')
+      sim.tell('an app broadcasts steadily')
       void read()
       await Promise.all([send(), meanwhile()])
-      if (!(await world.within(60_000, () => hasGap || unseen.size === 0)))
+      if (!(await sim.within(60_000, () => hasGap || unseen.size === 0)))
         judge.finds({ promise: 'data', text: `${unseen.size} broadcasts are lost without a call of onGap` })
     },
   },

@@ -6,7 +6,7 @@ import { writeRun } from '../../../lib/features/backup/off-site/write-run.js'
 import type { MountBackup } from '../../../lib/model/data/backup-mode.js'
 import { isRunCopy } from '../../../lib/model/data/copy-volume.js'
 import { key, memoryTarget } from '../../features/backup/off-site/support.js'
-import { names } from '../world/shapes.js'
+import { names } from '../simulation/shapes.js'
 import type { Operation } from './operation.js'
 
 export const backups = {
@@ -21,11 +21,11 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
   return {
     verbs: [],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      const { operator, cluster, terminal, time } = world
+    async play(sim, meanwhile) {
+      const { operator, cluster, terminal, time } = sim
       if (setting !== undefined)
         await operator.set(`choose the backup mode ${setting.mode}`, { backupModes: [{ target: '/data', ...setting }] })
-      const modeNow = () => world.ledger.settings.backupModes?.[0]?.mode
+      const modeNow = () => sim.ledger.settings.backupModes?.[0]?.mode
       const firstMode = modeNow()
       const saved = deferred()
       const over = {
@@ -46,15 +46,15 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
           const { volumes, skipped = [] } = await run
           const skips = [firstMode, modeNow()].map((mode) => mode === 'skip')
           if (skips.every(Boolean) && volumes.includes(names.volume) && skipped.includes(names.volume))
-            world.judge.finds({ promise: 'evidence', text: 'a backup holds a volume that it reports as skipped' })
+            sim.judge.finds({ promise: 'evidence', text: 'a backup holds a volume that it reports as skipped' })
           if (!volumes.includes(names.volume) && !skips.some(Boolean) && !skipped.includes(names.volume))
-            world.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
+            sim.judge.finds({ promise: 'evidence', text: 'a complete run lacks the volume' })
         },
       })
       await meanwhile()
       await ended
       const hasNoCopy = async () => !(await operator.insist(() => cluster.volumes.copies())).items.some(isRunCopy)
-      if (!(await world.within(20_000, hasNoCopy))) world.judge.finds({ promise: 'settling', text: 'the copy of a run stays' })
+      if (!(await sim.within(20_000, hasNoCopy))) sim.judge.finds({ promise: 'settling', text: 'the copy of a run stays' })
     },
   }
 }

@@ -3,7 +3,7 @@ import { loadStack } from '../../../lib/features/stacks/compose/index.js'
 import { modeLabels } from '../../../lib/model/stacks/stack-mode.js'
 import { isRunning } from '../../drill/simulated/engine.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
-import type { World } from '../world/world.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Meanwhile, Operation } from './operation.js'
 
 export const composeMode = {
@@ -27,19 +27,19 @@ async function filesOf(stack: string, port: number, edition: number, others = {}
   return { loaded: await loadStack(`/checkout-${edition}/${stack}/compose.yaml`, { stack, read }) }
 }
 
-async function play(world: World, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = world
-  const serial = world.serial()
+async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = sim
+  const serial = sim.serial()
   const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
   const labels = async () => (await operator.insist(() => cluster.services.get(`${stack}_db`))).spec.labels
   const first = await filesOf(stack, port, 1)
   await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }), stack)
   const home = (await labels())?.[modeLabels.node] ?? ''
-  world.ledger.homes.set(stack, home)
+  sim.ledger.homes.set(stack, home)
   const give = async (words: string, command: () => Promise<unknown>): Promise<void> => {
-    world.tell(`$ stack ${words} ${stack}, in Compose mode on ${home}`)
+    sim.tell(`$ stack ${words} ${stack}, in Compose mode on ${home}`)
     await operator.insist(command, stack)
-    const places = world.hosts.flatMap(({ name, engine }) =>
+    const places = sim.hosts.flatMap(({ name, engine }) =>
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
     )
     if (places.some((place) => place !== `${home}:/checkout-1/${stack}/data`))
@@ -53,38 +53,37 @@ async function play(world: World, meanwhile: Meanwhile): Promise<void> {
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
-async function playMove(world: World, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge, ledger } = world
-  const { stack, home: from } = await begin(world)
+async function playMove(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge, ledger } = sim
+  const { stack, home: from } = await begin(sim)
   const [to, path] = [hostAfter(from), `/checkout-1/${stack}/data`]
-  world.tell(`$ stack move ${stack} from ${from} to ${to}`)
+  sim.tell(`$ stack move ${stack} from ${from} to ${to}`)
   ledger.destinations.set(stack, to)
-  await Promise.all([operator.insist(() => cluster.stacks.move(stack, to), stack), world.sleep(200).then(meanwhile)])
+  await Promise.all([operator.insist(() => cluster.stacks.move(stack, to), stack), sim.sleep(200).then(meanwhile)])
   ledger.homes.set(stack, to)
   // The old spec still names the old host.
   await operator.insist(() => cluster.services.restart(`${stack}_db`, { wait: true }), stack)
-  const runsOn = (name: HostName) =>
-    [...world.host(name).engine.containers].some((each) => each.source === path && isRunning(each))
-  if (runsOn(from) || !world.host(to).engine.data.has(path))
+  const runsOn = (name: HostName) => [...sim.host(name).engine.containers].some((each) => each.source === path && isRunning(each))
+  if (runsOn(from) || !sim.host(to).engine.data.has(path))
     judge.finds({ promise: 'data', text: `${stack} has not moved from ${from} to ${to} with its data` })
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
 /** An upgrade by `down` and `up` from another checkout, and then a rollback. */
-async function playDown(world: World, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = world
-  const { stack, port, home } = await begin(world)
+async function playDown(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = sim
+  const { stack, port, home } = await begin(sim)
   const expect = async (version: string): Promise<void> => {
-    const found = world.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
+    const found = sim.running(`${stack}_db`).map(({ program, source }) => `${program.version} on ${source}`)
     if (found.join() !== (version && `${version} on /checkout-1/${stack}/data`))
       judge.finds({ promise: 'evidence', text: `${stack} runs "${found}" instead of "${version}"` })
-    if (!world.host(home).engine.data.has(`/checkout-1/${stack}/data`))
+    if (!sim.host(home).engine.data.has(`/checkout-1/${stack}/data`))
       judge.finds({ promise: 'data', text: `${stack} has lost its data on ${home}` })
   }
-  world.tell(`$ compose down ${stack}`)
+  sim.tell(`$ compose down ${stack}`)
   const down = operator.insist(() => cluster.stacks.remove(stack, { keepHistory: true }), stack)
   await Promise.all([down.then(() => expect('')), meanwhile()])
-  world.tell(`$ compose up ${stack}`)
+  sim.tell(`$ compose up ${stack}`)
   await operator.insist(async () => await cluster.stacks.deploy(await filesOf(stack, port, 2), { pull: 'missing' }), stack)
   await expect('v2-good')
   await operator.insist(() => cluster.stacks.rollback(stack, { to: 1 }), stack)
@@ -93,14 +92,14 @@ async function playDown(world: World, meanwhile: Meanwhile): Promise<void> {
 }
 
 /** The files change both services, and only the web server is deployed. */
-async function playPartial(world: World, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = world
+async function playPartial(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = sim
   const web = (edition: number) => ({
     web: { image: `registry.test/side:v${edition}-good`, depends_on: ['db'], deploy: { update_config: { monitor: '1s' } } },
   })
-  const { stack, port } = await begin(world, web(1))
+  const { stack, port } = await begin(sim, web(1))
   const files = await filesOf(stack, port, 2, web(2))
-  world.tell(`$ compose up --no-deps web, of ${stack}`)
+  sim.tell(`$ compose up --no-deps web, of ${stack}`)
   const deploy = () => cluster.stacks.deploy(files, { services: ['web'], dependencies: false, prune: true })
   await Promise.all([operator.insist(deploy, stack), meanwhile()])
   const { services } = await operator.insist(() => cluster.stacks.get(stack))
@@ -110,14 +109,14 @@ async function playPartial(world: World, meanwhile: Meanwhile): Promise<void> {
 }
 
 /** A container's own files outlast a restart and a stop, but not `--force-recreate`. */
-async function playReuse(world: World, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, judge } = world
-  const { stack, port, home } = await begin(world)
+async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, judge } = sim
+  const { stack, port, home } = await begin(sim)
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
-  const layers = () => world.host(home).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
+  const layers = () => sim.host(home).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
   const give = async (words: string, command: () => Promise<unknown>, isKept: boolean): Promise<void> => {
-    world.tell(`$ compose ${words}, of ${stack}`)
+    sim.tell(`$ compose ${words}, of ${stack}`)
     await operator.insist(command, stack)
     if (layers().length !== 1 || (layers().join() === first) !== isKept)
       judge.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${words}` })
@@ -130,9 +129,9 @@ async function playReuse(world: World, meanwhile: Meanwhile): Promise<void> {
   await operator.insist(() => cluster.stacks.remove(stack, { requestId: stack }))
 }
 
-async function begin(world: World, others = {}) {
-  const { operator, cluster, ledger } = world
-  const serial = world.serial()
+async function begin(sim: PairSimulation, others = {}) {
+  const { operator, cluster, ledger } = sim
+  const serial = sim.serial()
   const [stack, port] = [`blog${serial}`, 10_000 + (serial % 10_000)]
   const files = await filesOf(stack, port, 1, others)
   await operator.insist(() => cluster.stacks.deploy(files, { mode: 'compose', wait: false }), stack)

@@ -1,8 +1,8 @@
 /** Changes of the number of replicas, by hand and by the autoscaler. */
 import { lateMs } from '../judges/due.js'
-import { isRolling } from '../world/operator.js'
-import { autoscaleOf, names, replicasMax } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { isRolling } from '../simulation/operator.js'
+import { autoscaleOf, names, replicasMax } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
 
 /** Long enough for the judge to find a count late. */
@@ -14,53 +14,53 @@ export const counts = {
   'stop-start': {
     verbs: ['services.scale'],
     shape: 'named-volume',
-    play: (world, meanwhile) =>
-      returningToSlots(world, async (count) => {
-        await scaleTo(0).play(world, async () => undefined)
-        if (world.ledger.openStops === 0) world.ledger.stoppedUntilMs = world.time.nowMs
-        await scaleTo(count).play(world, meanwhile)
+    play: (sim, meanwhile) =>
+      returningToSlots(sim, async (count) => {
+        await scaleTo(0).play(sim, async () => undefined)
+        if (sim.ledger.openStops === 0) sim.ledger.stoppedUntilMs = sim.time.nowMs
+        await scaleTo(count).play(sim, meanwhile)
       }),
   },
   'remove-create': {
     verbs: ['services.remove', 'services.create'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
+    async play(sim, meanwhile) {
       // No other command can do anything to a service that is gone, so the removal only comes between two steps.
-      if (!world.ledger.hasOverlap) await returningToSlots(world, () => world.operator.recreate())
+      if (!sim.ledger.hasOverlap) await returningToSlots(sim, () => sim.operator.recreate())
       await meanwhile()
     },
   },
   grow: {
     verbs: ['services.replace'],
-    async play(world, meanwhile) {
-      await autoscale(world, 1)
+    async play(sim, meanwhile) {
+      await autoscale(sim, 1)
       // A service at its maximum has to shrink first.
-      await world.within(4_000, () => world.running().length < replicasMax)
-      await world.visitors.during('many', async () => {
-        await world.within(countMs, () => world.running().length > 1)
+      await sim.within(4_000, () => sim.running().length < replicasMax)
+      await sim.visitors.during('many', async () => {
+        await sim.within(countMs, () => sim.running().length > 1)
         await meanwhile()
-        await world.within(countMs, () => world.running().length >= replicasMax)
+        await sim.within(countMs, () => sim.running().length >= replicasMax)
       })
     },
   },
   shrink: {
     verbs: ['services.replace'],
-    async play(world, meanwhile) {
-      await autoscale(world, 1)
+    async play(sim, meanwhile) {
+      await autoscale(sim, 1)
       // The autoscaler decides a second or two into the next operation.
-      await world.sleep(1_000)
+      await sim.sleep(1_000)
       await meanwhile()
-      await world.within(countMs, () => world.running().length <= 1)
+      await sim.within(countMs, () => sim.running().length <= 1)
     },
   },
   sleep: {
     verbs: ['services.wake'],
-    async play(world, meanwhile) {
-      await autoscale(world, 0)
-      await world.visitors.during('none', async () => {
-        await world.within(countMs, () => world.running().length === 0)
+    async play(sim, meanwhile) {
+      await autoscale(sim, 0)
+      await sim.visitors.during('none', async () => {
+        await sim.within(countMs, () => sim.running().length === 0)
         // The leader forgets the stopped tasks.
-        await world.sleep(500)
+        await sim.sleep(500)
         await meanwhile()
       })
     },
@@ -68,24 +68,24 @@ export const counts = {
 } satisfies Record<string, Operation>
 
 /** A service that stops and starts must run in the same slots, because the volumes of the others are outdated. */
-export async function returningToSlots(world: World, stopAndStart: (count: number) => Promise<void>): Promise<void> {
-  const slotsInUse = (): readonly number[] => world.running().map(({ slot }) => slot)
-  const [before, { ledger, judge }] = [slotsInUse(), world]
+export async function returningToSlots(sim: PairSimulation, stopAndStart: (count: number) => Promise<void>): Promise<void> {
+  const slotsInUse = (): readonly number[] => sim.running().map(({ slot }) => slot)
+  const [before, { ledger, judge }] = [slotsInUse(), sim]
   // An overlapping scale-up may have slots that have not started yet.
-  const known = [...before, ...world.records.wanted]
+  const known = [...before, ...sim.records.wanted]
   ledger.stoppedUntilMs = Number.POSITIVE_INFINITY
   await stopAndStart(Math.max(1, before.length))
   const after = slotsInUse()
   // An overlapping command may add slots or remove some, but exchanges none.
-  if (after.some((slot) => !known.includes(slot)) && before.some((slot) => !world.records.keeps(slot)))
+  if (after.some((slot) => !known.includes(slot)) && before.some((slot) => !sim.records.keeps(slot)))
     judge.finds({ promise: 'data', text: `the slots ${before.join()} were stopped, and ${after.join()} have started` })
 }
 
 function scaleTo(replicas: number): Operation {
   return {
     verbs: ['services.scale'],
-    async play(world, meanwhile) {
-      const { operator, ledger, cluster } = world
+    async play(sim, meanwhile) {
+      const { operator, ledger, cluster } = sim
       const given = await operator.give({
         words: `scale ${replicas}`,
         sets: { mode: { replicas } },
@@ -97,22 +97,22 @@ function scaleTo(replicas: number): Operation {
         },
         wait: (service) => cluster.services.wait([service], { after: 'scale' }),
         doubt: (service) =>
-          world.running().length >= replicas || service.stopped
+          sim.running().length >= replicas || service.stopped
             ? undefined
             : {
                 kind: 'too-few',
-                missing: replicas - world.running().length,
-                hosts: world.hostsOf(undefined, world.time.nowMs - 1_000),
-                text: `${world.running().length} containers run`,
+                missing: replicas - sim.running().length,
+                hosts: sim.hostsOf(undefined, sim.time.nowMs - 1_000),
+                text: `${sim.running().length} containers run`,
               },
       })
-      await follow(world, given, meanwhile)
+      await follow(sim, given, meanwhile)
     },
   }
 }
 
 /** A service that may sleep keeps that setting. */
-async function autoscale({ operator, setting }: World, min: number): Promise<void> {
+async function autoscale({ operator, setting }: PairSimulation, min: number): Promise<void> {
   const before = await operator.read()
   if (before.spec.autoscale !== undefined && before.spec.autoscale.min <= min) return
   operator.limitsSlots(before, replicasMax)

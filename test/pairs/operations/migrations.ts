@@ -3,9 +3,9 @@ import { isSkeinError } from '../../../lib/base/errors.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { stackLabel } from '../../../lib/model/stacks/stack-label.js'
 import { ReleasesJudge } from '../judges/releases.js'
-import { stackOf } from '../world/set-up.js'
-import { sideSpec } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { stackOf } from '../simulation/set-up.js'
+import { sideSpec } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Meanwhile, Operation } from './operation.js'
 
 export const migrations = {
@@ -43,18 +43,18 @@ function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): O
   return {
     verbs: ['releases.begin'],
     shape: 'stop-first',
-    async play(world, meanwhile) {
-      const books = new Books(world)
+    async play(sim, meanwhile) {
+      const books = new Books(sim)
       let isOver = false
-      const watched = world.within(Number.POSITIVE_INFINITY, () => {
+      const watched = sim.within(Number.POSITIVE_INFINITY, () => {
         books.judge.look()
         return isOver
       })
       await play(books, meanwhile)
       isOver = true
       await watched
-      await world.operator.insist(() =>
-        world.cluster.stacks.remove(books.name).catch((error: unknown) => {
+      await sim.operator.insist(() =>
+        sim.cluster.stacks.remove(books.name).catch((error: unknown) => {
           if (!isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) throw error
         }),
       )
@@ -71,24 +71,24 @@ interface Push {
 class Books {
   readonly name: string
   readonly judge: ReleasesJudge
-  readonly #world: World
+  readonly #sim: PairSimulation
   /** The app waits for the migration itself, or through another service. */
   readonly #isIndirect: boolean
   #pushes = 0
 
-  constructor(world: World) {
-    this.#world = world
-    this.name = `books${world.serial()}`
-    this.judge = new ReleasesJudge(world, this.name)
-    this.#isIndirect = world.time.between(0, 2) < 1
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+    this.name = `books${sim.serial()}`
+    this.judge = new ReleasesJudge(sim, this.name)
+    this.#isIndirect = sim.time.between(0, 2) < 1
   }
 
   async deploy(schema: number, { wait = true, quality, signal }: Push = {}): Promise<void> {
-    const [{ name }, { cluster }, services] = [this, this.#world, this.#specsOf(schema, quality)]
+    const [{ name }, { cluster }, services] = [this, this.#sim, this.#specsOf(schema, quality)]
     // A first deploy creates every service at once.
-    if (this.#pushes++ > 0 && this.#world.schemas.applied.has(`${name}_migrate`))
+    if (this.#pushes++ > 0 && this.#sim.schemas.applied.has(`${name}_migrate`))
       this.judge.held = services.slice(1).map((spec) => spec.name)
-    this.#world.tell(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
+    this.#sim.tell(`$ stack deploy ${name}, with schema ${schema}${quality ? `, which is ${quality}` : ''}`)
     const loaded = { ...stackOf(services[0] as ServiceSpec), name, services }
     await this.#run(quality === 'broken' ? 'deploy a broken migration' : 'deploy a migration', (onProgress) =>
       cluster.stacks.deploy({ loaded }, { wait, signal, onProgress }),
@@ -96,34 +96,34 @@ class Books {
   }
 
   async rollBack(): Promise<void> {
-    this.#world.tell(`$ stack rollback ${this.name}`)
+    this.#sim.tell(`$ stack rollback ${this.name}`)
     await this.#run('roll back across a migration', (onProgress) =>
-      this.#world.cluster.stacks.rollback(this.name, { to: 1, onProgress }),
+      this.#sim.cluster.stacks.rollback(this.name, { to: 1, onProgress }),
     )
   }
 
   async migrates(): Promise<void> {
-    await this.#world.within(10_000, () => this.#world.running(`${this.name}_migrate`).length > 0)
+    await this.#sim.within(10_000, () => this.#sim.running(`${this.name}_migrate`).length > 0)
   }
 
   async expectVersion(schema: number): Promise<void> {
-    const [world, version] = [this.#world, `v${schema}-good`]
+    const [sim, version] = [this.#sim, `v${schema}-good`]
     const running = (): string =>
-      world
+      sim
         .running(`${this.name}_app`)
         .map(({ program }) => program.version)
         .join()
-    if (!(await world.within(60_000, () => running() === version)))
-      world.judge.finds({ promise: 'releases', text: `${this.name} runs "${running()}" instead of ${version}` })
+    if (!(await sim.within(60_000, () => running() === version)))
+      sim.judge.finds({ promise: 'releases', text: `${this.name} runs "${running()}" instead of ${version}` })
   }
 
   async expectOldVersionWorks(): Promise<void> {
-    const [world, { name }] = [this.#world, this]
-    await world.operator.insist(() => world.cluster.services.restart(`${name}_app`, { wait: true }), name)
+    const [sim, { name }] = [this.#sim, this]
+    await sim.operator.insist(() => sim.cluster.services.restart(`${name}_app`, { wait: true }), name)
     await this.expectVersion(1)
-    const runs = (): number => world.schemas.reports.filter((each) => each === `${name}_report v1-report`).length
+    const runs = (): number => sim.schemas.reports.filter((each) => each === `${name}_report v1-report`).length
     const before = runs()
-    await world.judge.expectWithin(30_000, () => runs() > before, {
+    await sim.judge.expectWithin(30_000, () => runs() > before, {
       promise: 'releases',
       about: name,
       text: 'the cron job has stopped',
@@ -132,7 +132,7 @@ class Books {
 
   /** Repeats the call until it succeeds, or gets the error that it should. */
   async #run(words: string, call: Parameters<ReleasesJudge['judged']>[0]): Promise<void> {
-    const { operator, time } = this.#world
+    const { operator, time } = this.#sim
     const attempt = { words, sinceMs: time.nowMs, about: this.name }
     const once = () =>
       this.judge.judged(call).catch((error: unknown) => {

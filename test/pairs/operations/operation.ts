@@ -1,7 +1,7 @@
 import type { Verb } from '../../../lib/protocol/contract/control.js'
-import type { Given } from '../world/operator.js'
-import type { Need, Shape } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import type { Given } from '../simulation/operator.js'
+import type { Need, Shape } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 
 /** Plays whatever the case does during an operation. */
 export type Meanwhile = () => Promise<void>
@@ -14,23 +14,23 @@ export interface Operation {
   readonly shape?: Shape
   readonly needs?: readonly Need[]
   /** Calls `meanwhile` once, when it is under way. Then it lifts its own obstacles, and ends. */
-  play(world: World, meanwhile: Meanwhile): Promise<void>
+  play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void>
 }
 
 /** A command that changes no container within this time waits for something, and so is under way too. */
 const beginMs = 1_500
 
 /** Resolves once an accepted command has started or ended a container. */
-export async function underWay(world: World, { isAccepted }: Given): Promise<void> {
-  const before = world.running()
+export async function underWay(sim: PairSimulation, { isAccepted }: Given): Promise<void> {
+  const before = sim.running()
   const hasChanged = (): boolean =>
-    world.running().some((each) => each.state === 'stopping' || !before.includes(each)) || world.running().length < before.length
-  if (isAccepted) await world.within(beginMs, hasChanged)
+    sim.running().some((each) => each.state === 'stopping' || !before.includes(each)) || sim.running().length < before.length
+  if (isAccepted) await sim.within(beginMs, hasChanged)
 }
 
 /** The usual course of an operation that is one command. */
-export async function follow(world: World, given: Given, meanwhile: Meanwhile): Promise<void> {
-  await underWay(world, given)
+export async function follow(sim: PairSimulation, given: Given, meanwhile: Meanwhile): Promise<void> {
+  await underWay(sim, given)
   await meanwhile()
   await given.ended
 }

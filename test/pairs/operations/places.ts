@@ -3,8 +3,8 @@ import { deferred } from '../../../lib/base/async/deferred.js'
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { type HostName, hostAfter } from '../../drill/steps.js'
-import { names } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { awaitRecovery } from './faults.js'
 import { follow, type Operation } from './operation.js'
 
@@ -14,24 +14,24 @@ const drainMsMax = 90_000
 export const places = {
   drain: {
     verbs: ['nodes.availability'],
-    async play(world, meanwhile) {
+    async play(sim, meanwhile) {
       const {
         operator,
         outages,
         cluster,
         firstHost: { name, engine },
-      } = world
+      } = sim
       const end = outages.begin(name, 'drain')
       const given = await operator.give({ words: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
-      await follow(world, given, meanwhile)
-      await world.within(10_000, () => engine.containers.size === 0)
+      await follow(sim, given, meanwhile)
+      await sim.within(10_000, () => engine.containers.size === 0)
       // An overlapping drain of the same host activates it.
       const isOver = async (): Promise<boolean> =>
-        !world.running().some((each) => engine.containers.has(each)) ||
+        !sim.running().some((each) => engine.containers.has(each)) ||
         (await operator.insist(() => cluster.nodes.get(name))).availability !== 'drain'
-      if (!(await world.within(world.ledger.hasOverlap ? drainMsMax : 0, isOver)))
-        world.judge.finds({ promise: 'due', text: `a task stays on the drained host ${name}` })
-      world.tell(`$ activate ${name}`)
+      if (!(await sim.within(sim.ledger.hasOverlap ? drainMsMax : 0, isOver)))
+        sim.judge.finds({ promise: 'due', text: `a task stays on the drained host ${name}` })
+      sim.tell(`$ activate ${name}`)
       await operator.insist(() => cluster.nodes.activate(name))
       end()
     },
@@ -39,16 +39,16 @@ export const places = {
   evacuate: {
     verbs: ['volumes.evacuate'],
     shape: 'image-volume',
-    async play(world, meanwhile) {
-      const { operator, ledger, terminal, firstHost } = world
-      ledger.replacedDataAtMs = world.time.nowMs
-      const head = () => ({ requestId: `evacuate${world.serial()}`, deadlineMs: 60_000 })
+    async play(sim, meanwhile) {
+      const { operator, ledger, terminal, firstHost } = sim
+      ledger.replacedDataAtMs = sim.time.nowMs
+      const head = () => ({ requestId: `evacuate${sim.serial()}`, deadlineMs: 60_000 })
       const write = () => terminal.caller.call('volumes.evacuate', { node: firstHost.name }, head())
       const isMoving = async () =>
-        (await operator.insist(() => world.cluster.volumes.transfers())).items.some(({ phase }) => !isFinalPhase(phase))
-      const wait = () => world.within(drainMsMax, async () => !(await isMoving()))
+        (await operator.insist(() => sim.cluster.volumes.transfers())).items.some(({ phase }) => !isFinalPhase(phase))
+      const wait = () => sim.within(drainMsMax, async () => !(await isMoving()))
       await follow(
-        world,
+        sim,
         await operator.give({ words: `move the volumes of ${firstHost.name}`, replacesTasks: true, write, wait }),
         meanwhile,
       )
@@ -56,50 +56,50 @@ export const places = {
   },
   'shut-down': {
     verbs: ['nodes.shutdown'],
-    async play(world, meanwhile) {
-      const { ledger, setting, hosts, firstHost: host } = world
+    async play(sim, meanwhile) {
+      const { ledger, setting, hosts, firstHost: host } = sim
       // Hosts are patched in turn, because a second one would take the quorum with it.
       if (ledger.rebooting !== undefined || hosts.some(({ peer }) => !peer?.isServing)) return await meanwhile()
       const reboot = async (): Promise<void> => {
-        world.tell(`$ reboot ${host.name}`)
+        sim.tell(`$ reboot ${host.name}`)
         ledger.rebooting = host.name
-        ledger.changedTasksAtMs = world.time.nowMs
-        const end = world.outages.begin(host.name, 'reboot')
+        ledger.changedTasksAtMs = sim.time.nowMs
+        const end = sim.outages.begin(host.name, 'reboot')
         // A task that a scale-down has removed still runs for a moment.
         const view = host.peer?.manager.store.view()
-        const serving = world.serving().filter(({ task }) => view?.taskById(task)?.desired === 'running')
+        const serving = sim.serving().filter(({ task }) => view?.taskById(task)?.desired === 'running')
         ledger.replacesLoneTask ||= setting.shape === 'named-volume' || serving.length <= 1
         await host.peer?.drainForShutdown()
         const allowPeer = await host.stopPeer('stop-tasks')
         const boot = host.cutPower()
         allowPeer()
-        await world.sleep(3_000)
+        await sim.sleep(3_000)
         boot()
-        await awaitRecovery(world)
+        await awaitRecovery(sim)
         end()
         ledger.rebooting = undefined
       }
-      await Promise.all([reboot(), world.sleep(100).then(meanwhile)])
+      await Promise.all([reboot(), sim.sleep(100).then(meanwhile)])
     },
   },
   rebalance: {
     verbs: ['services.rebalance'],
     needs: ['crowd'],
-    async play(world, meanwhile) {
-      const write = () => world.cluster.services.rebalance(names.service)
-      await follow(world, await world.operator.give({ words: 'rebalance', write }), meanwhile)
+    async play(sim, meanwhile) {
+      const write = () => sim.cluster.services.rebalance(names.service)
+      await follow(sim, await sim.operator.give({ words: 'rebalance', write }), meanwhile)
     },
   },
   move: {
     verbs: ['volumes.move'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      const to = hostAfter(world.hosts.find(({ engine }) => engine.data.has(names.volume))?.name)
-      world.ledger.replacedDataAtMs = world.time.nowMs
-      const command = transfer(world, (call) => world.cluster.volumes.move(names.volume, to, call))
+    async play(sim, meanwhile) {
+      const to = hostAfter(sim.hosts.find(({ engine }) => engine.data.has(names.volume))?.name)
+      sim.ledger.replacedDataAtMs = sim.time.nowMs
+      const command = transfer(sim, (call) => sim.cluster.volumes.move(names.volume, to, call))
       await follow(
-        world,
-        await world.operator.give({ words: `move to ${to}`, target: to, replacesTasks: true, ...command }),
+        sim,
+        await sim.operator.give({ words: `move to ${to}`, target: to, replacesTasks: true, ...command }),
         meanwhile,
       )
     },
@@ -107,10 +107,10 @@ export const places = {
   copy: {
     verbs: ['volumes.copy'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      const { ended } = await world.operator.give({
+    async play(sim, meanwhile) {
+      const { ended } = await sim.operator.give({
         words: 'copy',
-        ...transfer(world, (call) => world.cluster.volumes.copy(names.volume, call)),
+        ...transfer(sim, (call) => sim.cluster.volumes.copy(names.volume, call)),
       })
       await meanwhile()
       await ended
@@ -124,7 +124,7 @@ export interface Begun {
 }
 
 /** A transfer is acknowledged with its first progress. */
-export function transfer(world: World, run: (call: TransferCall) => Promise<VolumeTransfer>) {
+export function transfer(sim: PairSimulation, run: (call: TransferCall) => Promise<VolumeTransfer>) {
   return {
     async write(): Promise<Begun> {
       const begun = deferred<VolumeTransfer>()
@@ -132,6 +132,6 @@ export function transfer(world: World, run: (call: TransferCall) => Promise<Volu
       return { ended, to: (await Promise.race([begun.promise, ended])).to }
     },
     wait: ({ ended }: Begun) => ended,
-    doubt: ({ to }: Begun) => (world.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` }),
+    doubt: ({ to }: Begun) => (sim.host(to as HostName).engine.data.size > 0 ? undefined : { text: `${to} has no data` }),
   }
 }

@@ -5,7 +5,7 @@ import { callerIn } from '../../../lib/control/client/namespaces.js'
 import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 import type { StackEvent } from '../../../lib/protocol/contract/stacks.js'
 import { clusterOver } from '../../support/cluster-over.js'
-import type { World } from '../world/world.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { faults } from './faults.js'
 import type { Meanwhile, Operation } from './operation.js'
 
@@ -23,7 +23,7 @@ function operationOf(disturbance: Disturbance): Operation {
   return {
     verbs: disturbance === 'cancel' ? ['releases.cancel'] : ['releases.submit'],
     shape: 'start-first',
-    play: (world, meanwhile) => rename(world, disturbance, meanwhile),
+    play: (sim, meanwhile) => rename(sim, disturbance, meanwhile),
   }
 }
 
@@ -33,9 +33,9 @@ function filesOf(team: string, edition: number) {
   return { name: 'site', text: JSON.stringify({ services: { [`api${edition}`]: common, [`web${edition}`]: web } }, null, 1) }
 }
 
-async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhile): Promise<void> {
-  const { operator, cluster, time } = world
-  const team = `tenant${world.serial()}`
+async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: Meanwhile): Promise<void> {
+  const { operator, cluster, time } = sim
+  const team = `tenant${sim.serial()}`
   const { stacks, services } = cluster.namespace(team)
   await operator.insist(() =>
     cluster.namespaces.create({ name: team, hosts: [`${team}.test`], quota: { services: 2 } }, { requestId: team }),
@@ -43,18 +43,18 @@ async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhi
   await operator.insist(() => stacks.deploy(filesOf(team, 1)), team)
   const key = { name: team, role: 'deployer', namespace: team } as const
   const { id } = await operator.insist(() => cluster.access.create(key, { requestId: `${team}-key` }))
-  const [inner, submitted, stop] = [callerIn(team, world.terminal.caller), deferred<boolean>(), new AbortController()]
+  const [inner, submitted, stop] = [callerIn(team, sim.terminal.caller), deferred<boolean>(), new AbortController()]
   const call: ControlCaller['call'] = async (verb, params, head) => {
     if (verb === 'releases.read' && disturbance === 'kill-client') await deferred().promise
     if (verb !== 'releases.submit') return await inner.call(verb, params, head)
     // Simulated links carry no identity.
-    const control = world.leader?.peer?.manager.control
+    const control = sim.leader?.peer?.manager.control
     if (control === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader', { leader: undefined })
     const principal = { role: 'key', name: team, key: { ...key, id } } as const
     return await control.call(verb, params, { ...head, requestId: `${team}-submit`, principal })
   }
   const onProgress = ({ type }: StackEvent) => void (type === 'submitted' && submitted.resolve(true))
-  world.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
+  sim.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
   const attempt = { words: `rename (${disturbance})`, sinceMs: time.nowMs, about: team }
   void clusterOver({ ...inner, call }, time.clock)
     .stacks.deploy(filesOf(team, 2), { prune: true, signal: stop.signal, onProgress })
@@ -63,16 +63,16 @@ async function rename(world: World, disturbance: Disturbance, meanwhile: Meanwhi
   const isSubmitted = await submitted.promise
   if (disturbance === 'cancel') stop.abort()
   if (disturbance === 'revoke') await operator.insist(() => cluster.access.revoke(id, { requestId: `${team}-revoke` }))
-  await (disturbance === 'kill-leader' ? faults['crash-leader'].play(world, meanwhile) : meanwhile())
+  await (disturbance === 'kill-leader' ? faults['crash-leader'].play(sim, meanwhile) : meanwhile())
   const outcome = async () => (await operator.insist(() => stacks.history('site'))).items[0]?.outcome
-  await world.within(120_000, async () => (await outcome()) !== 'under-way')
+  await sim.within(120_000, async () => (await outcome()) !== 'under-way')
   const left = (await operator.insist(() => services.list())).items.map(({ name }) => name).join()
   const [isRenamed, isKept] = [left === 'site_api2,site_web2', /api1.*web1/.test(left)]
   const isStopped = disturbance === 'cancel' || disturbance === 'revoke'
   const text = `a rename is ${await outcome()}, and leaves ${left}`
   if (isSubmitted && isStopped && isRenamed)
-    world.judge.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
-  else if (!isRenamed && !(isKept && (isStopped || !isSubmitted))) world.judge.finds({ promise: 'settling', text })
+    sim.judge.finds({ promise: 'settling', kind: 'late', sinceMs: attempt.sinceMs, text })
+  else if (!isRenamed && !(isKept && (isStopped || !isSubmitted))) sim.judge.finds({ promise: 'settling', text })
   // The list of problems names the pending switch until the tenant deploys again.
   if (!isRenamed) await operator.insist(() => stacks.deploy(filesOf(team, 2), { prune: true }), team)
 }

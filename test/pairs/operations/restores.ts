@@ -2,9 +2,9 @@
 import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import type { SpareCopy, TransferCall, VolumeTransfer } from '../../../lib/protocol/contract/data/transfers.js'
 import { archiveOf } from '../../drill/simulated/uploads.js'
-import type { Given } from '../world/operator.js'
-import { names } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import type { Given } from '../simulation/operator.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
 import { transfer } from './places.js'
 
@@ -12,41 +12,41 @@ export const restores = {
   restore: {
     verbs: ['volumes.restore'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      await world.operator.run({ words: 'copy', ...transfer(world, (call) => world.cluster.volumes.copy(names.volume, call)) })
-      await follow(world, await restoreNewest(world, 'copy'), meanwhile)
+    async play(sim, meanwhile) {
+      await sim.operator.run({ words: 'copy', ...transfer(sim, (call) => sim.cluster.volumes.copy(names.volume, call)) })
+      await follow(sim, await restoreNewest(sim, 'copy'), meanwhile)
     },
   },
   import: {
     verbs: ['volumes.upload', 'volumes.feed'],
     shape: 'named-volume',
-    play: async (world, meanwhile) => follow(world, await importArchive(world), meanwhile),
+    play: async (sim, meanwhile) => follow(sim, await importArchive(sim), meanwhile),
   },
   'undo-import': {
     verbs: ['volumes.restore'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      await waitBriefly(world, await importArchive(world))
-      await follow(world, await restoreNewest(world, 'undo'), meanwhile)
+    async play(sim, meanwhile) {
+      await waitBriefly(sim, await importArchive(sim))
+      await follow(sim, await restoreNewest(sim, 'undo'), meanwhile)
     },
   },
   'cancel-import': {
     verbs: ['volumes.cancel'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
+    async play(sim, meanwhile) {
       const {
         operator,
         cluster: { volumes },
-      } = world
-      const { isAccepted, ended } = await importArchive(world)
+      } = sim
+      const { isAccepted, ended } = await importArchive(sim)
       // The import may be over already, and a cancellation would then hit a scheduled copy.
       const imports = async () =>
         (await operator.insist(() => volumes.transfers())).items.filter(
           ({ kind, phase }) => kind === 'restore' && !isFinalPhase(phase),
         )
-      if (isAccepted) await world.within(patienceMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
+      if (isAccepted) await sim.within(patienceMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
       const isOpen = isAccepted && (await imports()).length > 0
-      if (isOpen) world.ledger.cancelledAtMs = world.time.nowMs
+      if (isOpen) sim.ledger.cancelledAtMs = sim.time.nowMs
       const cancelled = isOpen && operator.run({ words: 'cancel', write: () => volumes.cancel(names.volume) })
       await meanwhile()
       await Promise.all([cancelled, ended])
@@ -57,45 +57,43 @@ export const restores = {
 /** An enclosing operation may hold the task up until this operation has ended. */
 const patienceMs = 20_000
 
-function waitBriefly(world: World, { ended }: Given): Promise<unknown> {
-  return Promise.race([ended, world.sleep(patienceMs)])
+function waitBriefly(sim: PairSimulation, { ended }: Given): Promise<unknown> {
+  return Promise.race([ended, sim.sleep(patienceMs)])
 }
 
-function importArchive(world: World): Promise<Given> {
-  const content = world.serial()
-  return replace(world, 'import', content, (call) =>
-    world.cluster.volumes.import(names.volume, archiveOf(content), { ...call, force: true }),
+function importArchive(sim: PairSimulation): Promise<Given> {
+  const content = sim.serial()
+  return replace(sim, 'import', content, (call) =>
+    sim.cluster.volumes.import(names.volume, archiveOf(content), { ...call, force: true }),
   )
 }
 
-async function restoreNewest(world: World, kind: SpareCopy['kind']): Promise<Given> {
-  const { volumes } = world.cluster
-  const copy = (await world.operator.insist(() => volumes.copies())).items.find(
+async function restoreNewest(sim: PairSimulation, kind: SpareCopy['kind']): Promise<Given> {
+  const { volumes } = sim.cluster
+  const copy = (await sim.operator.insist(() => volumes.copies())).items.find(
     (each) => each.kind === kind && each.volumes.includes(names.volume),
   )?.id
-  const [content] = contentsOf(world, `skein-copy-${copy}`)
+  const [content] = contentsOf(sim, `skein-copy-${copy}`)
   if (content === undefined) return { isAccepted: false, ended: Promise.resolve(undefined) }
-  return await replace(world, `restore the ${kind}`, content, (call) =>
+  return await replace(sim, `restore the ${kind}`, content, (call) =>
     volumes.restore(names.volume, { ...call, copy, force: true }),
   )
 }
 
 function replace(
-  world: World,
+  sim: PairSimulation,
   words: string,
   content: number,
   run: (call: TransferCall) => Promise<VolumeTransfer>,
 ): Promise<Given> {
-  const { restored } = world.judge.data
+  const { restored } = sim.judge.data
   restored.add(content)
-  world.ledger.replacedDataAtMs = world.time.nowMs
+  sim.ledger.replacedDataAtMs = sim.time.nowMs
   const doubt = () =>
-    restored.has(content) && !contentsOf(world, names.volume).includes(content)
-      ? { text: 'the volume has other data' }
-      : undefined
-  return world.operator.give({ words, replacesTasks: true, ...transfer(world, run), doubt })
+    restored.has(content) && !contentsOf(sim, names.volume).includes(content) ? { text: 'the volume has other data' } : undefined
+  return sim.operator.give({ words, replacesTasks: true, ...transfer(sim, run), doubt })
 }
 
-function contentsOf({ hosts }: World, volume: string): readonly number[] {
+function contentsOf({ hosts }: PairSimulation, volume: string): readonly number[] {
   return hosts.flatMap(({ engine }) => engine.data.get(volume)?.content ?? [])
 }

@@ -3,10 +3,10 @@
 import type { CanaryPolicy } from '../../../lib/model/tasks/canary.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import { judgePause } from '../judges/pause.js'
-import { deployWithDocker } from '../world/docker-client.js'
-import { type Given, isRolling } from '../world/operator.js'
-import { names, type Quality, versionOf, withVersion } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { deployWithDocker } from '../simulation/docker-client.js'
+import { type Given, isRolling } from '../simulation/operator.js'
+import { names, type Quality, versionOf, withVersion } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation, underWay } from './operation.js'
 
 /** A few visitors give this canary about twenty requests. */
@@ -24,136 +24,136 @@ export const rollouts = {
   'deploy-faulty': {
     verbs: ['services.replace'],
     // Without any visitor, nothing could tell this version from a sound version.
-    play: (world, meanwhile) =>
-      world.visitors.during('few', async () => {
-        await deployOf('faulty', timed).play(world, meanwhile)
+    play: (sim, meanwhile) =>
+      sim.visitors.during('few', async () => {
+        await deployOf('faulty', timed).play(sim, meanwhile)
       }),
   },
   // The version is good, so it must neither pass nor fail while the engine of its first task is frozen.
   'deploy-unobserved': {
     verbs: ['services.replace'],
-    async play(world, meanwhile) {
-      const version = world.operator.newVersion('good')
-      const given = await deploy(world, version)
-      await Promise.all([freezeUnder(world, version, given), follow(world, given, meanwhile)])
+    async play(sim, meanwhile) {
+      const version = sim.operator.newVersion('good')
+      const given = await deploy(sim, version)
+      await Promise.all([freezeUnder(sim, version, given), follow(sim, given, meanwhile)])
     },
   },
   'docker-deploy': {
     verbs: ['services.replace'],
-    async play(world, meanwhile) {
-      const version = world.operator.newVersion('good')
+    async play(sim, meanwhile) {
+      const version = sim.operator.newVersion('good')
       const given = await roll(
-        world,
+        sim,
         `docker stack deploy ${version}`,
         (before) => {
           // Docker's API has no field for a canary, so the service keeps its policy. A timed canary promotes itself.
-          if (before.spec.update?.canary?.promote === 'manual') world.ledger.deploysCanary(version, manual)
-          return deployWithDocker(world, before, withVersion(before.spec, world.setting, version))
+          if (before.spec.update?.canary?.promote === 'manual') sim.ledger.deploysCanary(version, manual)
+          return deployWithDocker(sim, before, withVersion(before.spec, sim.setting, version))
         },
         version,
       )
-      await follow(world, given, meanwhile)
+      await follow(sim, given, meanwhile)
     },
   },
   'canary-promote': canaryOf('promote'),
   'canary-abort': canaryOf('abort'),
   pause: {
     verbs: ['rollouts.steer'],
-    async play(world, meanwhile) {
-      const [{ operator, ledger }, { services }] = [world, world.cluster]
+    async play(sim, meanwhile) {
+      const [{ operator, ledger }, { services }] = [sim, sim.cluster]
       // It pauses the rollout that is open, or else its own.
-      if (!isRolling(await operator.read())) await underWay(world, await deploy(world, operator.newVersion('good')))
+      if (!isRolling(await operator.read())) await underWay(sim, await deploy(sim, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
-      const askedAtMs = world.time.nowMs
+      const askedAtMs = sim.time.nowMs
       const refusal = await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
-      await (refusal === undefined ? judgePause(world, askedAtMs, meanwhile) : meanwhile())
+      await (refusal === undefined ? judgePause(sim, askedAtMs, meanwhile) : meanwhile())
       // A stopped service takes no resume, and its pause outlasts the start.
-      if (refusal === undefined) await world.within(120_000, () => !world.records.service()?.stopped)
-      ledger.pausedUntilMs = world.time.nowMs
-      await (await roll(world, 'resume', () => services.resumeRollout(names.service))).ended
+      if (refusal === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
+      ledger.pausedUntilMs = sim.time.nowMs
+      await (await roll(sim, 'resume', () => services.resumeRollout(names.service))).ended
     },
   },
   rollback: {
     verbs: ['rollouts.rollback'],
     needs: ['history'],
-    play: async (world, meanwhile) =>
-      follow(world, await roll(world, 'rollback', () => world.cluster.services.rollback(names.service)), meanwhile),
+    play: async (sim, meanwhile) =>
+      follow(sim, await roll(sim, 'rollback', () => sim.cluster.services.rollback(names.service)), meanwhile),
   },
   restart: {
     verbs: ['services.restart'],
-    play: async (world, meanwhile) =>
-      follow(world, await roll(world, 'restart', () => world.cluster.services.restart(names.service)), meanwhile),
+    play: async (sim, meanwhile) =>
+      follow(sim, await roll(sim, 'restart', () => sim.cluster.services.restart(names.service)), meanwhile),
   },
 } satisfies Record<string, Operation>
 
 function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
   return {
     verbs: ['services.replace'],
-    play: async (world, meanwhile) => follow(world, await deploy(world, world.operator.newVersion(quality), canary), meanwhile),
+    play: async (sim, meanwhile) => follow(sim, await deploy(sim, sim.operator.newVersion(quality), canary), meanwhile),
   }
 }
 
-async function freezeUnder(world: World, version: string, { ended }: Given): Promise<void> {
+async function freezeUnder(sim: PairSimulation, version: string, { ended }: Given): Promise<void> {
   let hasEnded = false
   void ended.finally(() => (hasEnded = true))
-  const first = () => world.running().find(({ program, state }) => program.version === version && state === 'healthy')
-  while (!hasEnded && first() === undefined) await world.sleep(100)
+  const first = () => sim.running().find(({ program, state }) => program.version === version && state === 'healthy')
+  while (!hasEnded && first() === undefined) await sim.sleep(100)
   // By then the task has passed its first probe, and its monitor period is not over.
-  await world.sleep(700)
-  const host = world.hosts.find(({ engine }) => [...engine.containers].some((each) => each === first()))
+  await sim.sleep(700)
+  const host = sim.hosts.find(({ engine }) => [...engine.containers].some((each) => each === first()))
   if (host === undefined) return
-  world.tell(`FAULT the engine of ${host.name} freezes`)
-  const [end, thaw] = [world.outages.begin(host.name, 'stall'), host.engine.freeze()]
-  await world.sleep(frozenMs)
+  sim.tell(`FAULT the engine of ${host.name} freezes`)
+  const [end, thaw] = [sim.outages.begin(host.name, 'stall'), host.engine.freeze()]
+  await sim.sleep(frozenMs)
   thaw()
   // The monitor period begins again.
-  await world.sleep(3_000)
+  await sim.sleep(3_000)
   end()
 }
 
 function canaryOf(decision: 'promote' | 'abort'): Operation {
   return {
     verbs: ['rollouts.decide'],
-    async play(world, meanwhile) {
-      const { operator } = world
+    async play(sim, meanwhile) {
+      const { operator } = sim
       const version = operator.newVersion('good')
-      await (await deploy(world, version, manual)).ended
+      await (await deploy(sim, version, manual)).ended
       await meanwhile()
       // The operator decides only about this version, not about a later deploy.
-      if (versionOf(await operator.read()) === version) await decide(world, decision, version)
+      if (versionOf(await operator.read()) === version) await decide(sim, decision, version)
     },
   }
 }
 
-export async function decide(world: World, decision: 'promote' | 'abort', version: string): Promise<void> {
-  if (decision === 'promote') world.ledger.unpromoted.delete(version)
-  await (await roll(world, decision, () => world.cluster.services[`${decision}Rollout`](names.service))).ended
+export async function decide(sim: PairSimulation, decision: 'promote' | 'abort', version: string): Promise<void> {
+  if (decision === 'promote') sim.ledger.unpromoted.delete(version)
+  await (await roll(sim, decision, () => sim.cluster.services[`${decision}Rollout`](names.service))).ended
 }
 
-export function deploy(world: World, version: string, canary?: CanaryPolicy): Promise<Given> {
-  const { cluster, setting, ledger } = world
+export function deploy(sim: PairSimulation, version: string, canary?: CanaryPolicy): Promise<Given> {
+  const { cluster, setting, ledger } = sim
   const write = () => {
     if (canary !== undefined) ledger.deploysCanary(version, canary)
     return cluster.services.update(names.service, (spec) => withVersion(spec, setting, version, canary))
   }
-  return roll(world, `deploy ${version}`, write, version)
+  return roll(sim, `deploy ${version}`, write, version)
 }
 
 /** Gives a command that begins or continues a rollout. */
 export function roll(
-  world: World,
+  sim: PairSimulation,
   words: string,
   write: (before: Service) => Promise<Service>,
   version?: string,
 ): Promise<Given> {
-  const { operator, cluster, judge } = world
-  const earlier = words === 'restart' ? world.running() : []
+  const { operator, cluster, judge } = sim
+  const earlier = words === 'restart' ? sim.running() : []
   return operator.give<Service>({
     words,
     async write(before) {
       const service = await write(before)
       // The autoscaler may have shrunk the service just before the write.
-      world.ledger.replacesLoneTask ||= version !== undefined && service.desired <= 1
+      sim.ledger.replacesLoneTask ||= version !== undefined && service.desired <= 1
       if (words === 'rollback' || words === 'abort') judge.evidence.wentBack(words, before, service)
       return service
     },

@@ -2,8 +2,8 @@
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import { acmeSecretName, type Route } from '../../../lib/model/traffic/http-route.js'
 import { selfSigned } from '../../support/self-signed.js'
-import { sideSpec } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { sideSpec } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Operation } from './operation.js'
 
 const allow = ['10.0.0.0/8']
@@ -13,8 +13,8 @@ export const routes = {
   'split-path': {
     verbs: ['services.create'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const site = new Site(world)
+    async play(sim, meanwhile) {
+      const site = new Site(sim)
       await site.create('web', 'v0-good', [{}])
       await site.change(async () => {
         await site.create('api', 'v1-deaf', [{ path: '/api' }, { path: '/admin', allow }])
@@ -26,8 +26,8 @@ export const routes = {
   'strip-path': {
     verbs: ['services.replace'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const [site, api] = [new Site(world), { path: '/api', assets: '/api/assets' }]
+    async play(sim, meanwhile) {
+      const [site, api] = [new Site(sim), { path: '/api', assets: '/api/assets' }]
       await site.create('web', 'v0-good', [{}, api, { path: '/admin', allow }])
       await site.change(async () => {
         await site.update('web', 'v1-good', [{}, { ...api, stripPath: true }])
@@ -38,8 +38,8 @@ export const routes = {
   'delay-certificate': {
     verbs: ['services.replace'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const site = new Site(world)
+    async play(sim, meanwhile) {
+      const site = new Site(sim)
       await site.certify(site.name)
       await site.create('web', 'v0-good', [{ tls: { secret: site.name } }])
       await site.change(async () => {
@@ -56,12 +56,12 @@ export const routes = {
 class Site {
   readonly name: string
   readonly host: string
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #services: string[] = []
 
-  constructor(world: World) {
-    this.#world = world
-    this.name = `site${world.serial()}`
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
+    this.name = `site${sim.serial()}`
     this.host = `${this.name}.test`
   }
 
@@ -69,37 +69,37 @@ class Site {
     const spec = this.#specOf(part, version, routes)
     this.#services.push(spec.name)
     await this.#run(`create ${spec.name}`, (call) =>
-      this.#world.cluster.services.create(spec, { ...call, wait: version.endsWith('good') }),
+      this.#sim.cluster.services.create(spec, { ...call, wait: version.endsWith('good') }),
     )
   }
 
   async update(part: string, version: string, routes: readonly Route[]): Promise<void> {
     const spec = this.#specOf(part, version, routes)
-    await this.#run(`update ${spec.name}`, () => this.#world.cluster.services.update(spec.name, () => spec))
+    await this.#run(`update ${spec.name}`, () => this.#sim.cluster.services.update(spec.name, () => spec))
   }
 
   async certify(name: string): Promise<void> {
-    const { cluster, time } = this.#world
+    const { cluster, time } = this.#sim
     const data = selfSigned(`DNS:${this.host}`, undefined, time.clock.wallMs() - 3_600_000)
     await this.#run(`create secret ${name}`, (call) => cluster.secrets.create({ name, data }, call))
   }
 
   /** Judges the site until `work` has taken effect, and then removes it. */
   async change(work: () => Promise<void>): Promise<void> {
-    const world = this.#world
+    const sim = this.#sim
     const isSettled = (name: string): boolean => {
-      const service = world.hosts
+      const service = sim.hosts
         .find(({ peer }) => peer?.isLeading)
         ?.peer?.manager.store.view()
         .serviceByName(name)
       return service !== undefined && service.served === undefined && service.rollout?.phase !== 'updating'
     }
-    await world.judge.routes.during(this.host, async () => {
+    await sim.judge.routes.during(this.host, async () => {
       await work()
-      if (!(await world.within(settleMs, () => this.#services.every(isSettled))))
-        world.judge.finds({ promise: 'routes', text: `the switch of ${this.host} does not finish` })
+      if (!(await sim.within(settleMs, () => this.#services.every(isSettled))))
+        sim.judge.finds({ promise: 'routes', text: `the switch of ${this.host} does not finish` })
     })
-    for (const name of this.#services) await this.#run(`remove ${name}`, (call) => world.cluster.services.remove(name, call))
+    for (const name of this.#services) await this.#run(`remove ${name}`, (call) => sim.cluster.services.remove(name, call))
   }
 
   #specOf(part: string, version: string, routes: readonly Route[]): ServiceSpec {
@@ -107,7 +107,7 @@ class Site {
   }
 
   async #run(words: string, write: (call: { readonly requestId: string }) => Promise<unknown>): Promise<void> {
-    const { operator } = this.#world
+    const { operator } = this.#sim
     await operator.run({ words, write: () => operator.insist(() => write({ requestId: words }), this.name) })
   }
 }

@@ -1,22 +1,22 @@
 /** Changes of routes, ports and schedules. */
 import { lateMs } from '../judges/due.js'
-import { proxyAt } from '../world/proxy.js'
-import { route, sideSpec } from '../world/shapes.js'
+import { proxyAt } from '../simulation/proxy.js'
+import { route, sideSpec } from '../simulation/shapes.js'
 import type { Operation } from './operation.js'
 
 export const settings = {
   guard: {
     verbs: ['services.replace'],
-    async play(world, meanwhile) {
-      await world.operator.set('guard the route', { routes: [{ ...route, allow: [`10.${world.operator.commands}.0.0/16`] }] })
+    async play(sim, meanwhile) {
+      await sim.operator.set('guard the route', { routes: [{ ...route, allow: [`10.${sim.operator.commands}.0.0/16`] }] })
       await meanwhile()
     },
   },
   'drop-guard': {
     verbs: ['services.replace'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const [name, { operator, cluster, hosts }] = [`office${world.serial()}`, world]
+    async play(sim, meanwhile) {
+      const [name, { operator, cluster, hosts }] = [`office${sim.serial()}`, sim]
       const site = { ...route, host: `${name}.test` }
       const guarded = { ...sideSpec(name, 'v0-good'), routes: [site, { ...site, path: '/admin', allow: ['10.0.0.0/8'] }] }
       await operator.run({ words: `create ${name}`, write: () => cluster.services.create(guarded, { wait: true }) })
@@ -26,26 +26,26 @@ export const settings = {
         write: () => cluster.services.update(name, () => ({ ...sideSpec(name, 'v1-deaf'), routes: [site] })),
       })
       const isOpen = () => hosts.some((host) => proxyAt(host)?.named(name)?.routes?.length === 1)
-      const [wasOpen] = await Promise.all([world.within(3_000, isOpen), meanwhile()])
-      if (wasOpen) world.judge.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })
+      const [wasOpen] = await Promise.all([sim.within(3_000, isOpen), meanwhile()])
+      if (wasOpen) sim.judge.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })
       await operator.run({ words: `remove ${name}`, write: () => cluster.services.remove(name) })
     },
   },
   publish: {
     verbs: ['services.replace'],
-    async play(world, meanwhile) {
-      await world.operator.set('publish another port', { ports: [`${8_001 + world.operator.commands}:80`] })
+    async play(sim, meanwhile) {
+      await sim.operator.set('publish another port', { ports: [`${8_001 + sim.operator.commands}:80`] })
       await meanwhile()
     },
   },
   schedule: {
     verbs: ['services.replace'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      await world.operator.set('schedule more copies', { backup: { cron: '*/5 * * * * *' } })
+    async play(sim, meanwhile) {
+      await sim.operator.set('schedule more copies', { backup: { cron: '*/5 * * * * *' } })
       await meanwhile()
       // Long enough for the service to fall asleep, and for the next copy to be late.
-      await world.sleep(lateMs + 10_000)
+      await sim.sleep(lateMs + 10_000)
     },
   },
 } satisfies Record<string, Operation>

@@ -1,15 +1,15 @@
 /** A service beside the main one whose task exits with 0: a periodic one, and one that runs once. */
 import { isSkeinError } from '../../../lib/base/errors.js'
 import type { RestartPolicy } from '../../../lib/model/spec/service.js'
-import type { World } from '../world/world.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Operation } from './operation.js'
 
 export const shortRuns = {
   'periodic-task': {
     verbs: [],
     shape: 'stop-first',
-    async play(world, meanwhile) {
-      const chore = choreIn(world, { delayMs: 7 * 86_400_000 })
+    async play(sim, meanwhile) {
+      const chore = choreIn(sim, { delayMs: 7 * 86_400_000 })
       await chore.deploy(1)
       await Promise.all([chore.deploy(2), meanwhile()])
       await chore.deploy(2)
@@ -19,8 +19,8 @@ export const shortRuns = {
   'rollback-finished': {
     verbs: [],
     shape: 'stop-first',
-    async play(world, meanwhile) {
-      const chore = choreIn(world, { when: 'none' })
+    async play(sim, meanwhile) {
+      const chore = choreIn(sim, { when: 'none' })
       for (const version of [1, 2]) await chore.deploy(version)
       await Promise.all([chore.rollBack(), meanwhile()])
       await chore.end()
@@ -28,20 +28,20 @@ export const shortRuns = {
   },
 } satisfies Record<string, Operation>
 
-function choreIn(world: World, restart: RestartPolicy) {
-  const { operator, cluster, schemas, judge } = world
-  const name = `chore${world.serial()}`
+function choreIn(sim: PairSimulation, restart: RestartPolicy) {
+  const { operator, cluster, schemas, judge } = sim
+  const name = `chore${sim.serial()}`
   const runs = () => schemas.reports.filter((each) => each.startsWith(`${name} `))
   return {
     async deploy(version: number): Promise<void> {
-      world.tell(`$ deploy ${name}, version ${version}`)
+      sim.tell(`$ deploy ${name}, version ${version}`)
       const spec = { name, restart, task: { image: `registry.test/side:v${version}-report` } }
       await operator.insist(() => cluster.services.ensure(spec, { wait: true }), name)
       if (!runs().includes(`${name} v${version}-report`))
         judge.finds({ promise: 'evidence', text: `the deploy of ${name} succeeded before version ${version} had run` })
     },
     async rollBack(): Promise<void> {
-      world.tell(`$ rollback ${name}`)
+      sim.tell(`$ rollback ${name}`)
       await operator.insist(() => cluster.services.rollback(name, { to: 1, wait: true }), name)
     },
     async end(): Promise<void> {

@@ -9,36 +9,36 @@ import type { Service } from '../../../lib/protocol/contract/service-state.js'
 import type { DeployResult, StackEvent } from '../../../lib/protocol/contract/stacks.js'
 import type { LongCall } from '../../../lib/protocol/contract/waiting.js'
 import { clusterOver } from '../../support/cluster-over.js'
-import type { Given } from '../world/operator.js'
-import { stackOf } from '../world/set-up.js'
-import { names, replicasMax, sideSpec, versionOf, withVersion } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import type { Given } from '../simulation/operator.js'
+import { stackOf } from '../simulation/set-up.js'
+import { names, replicasMax, sideSpec, versionOf, withVersion } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { follow, type Operation } from './operation.js'
 
 export const stacks = {
   'stack-deploy': {
     verbs: ['releases.enter', 'releases.begin', 'releases.report', 'releases.leave'],
     needs: ['stack'],
-    async play(world, meanwhile) {
-      const version = world.operator.newVersion('good')
+    async play(sim, meanwhile) {
+      const version = sim.operator.newVersion('good')
       // The files state the service's present settings.
       const given = await release(
-        world,
+        sim,
         `stack deploy ${version}`,
-        ({ spec }, call) => world.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, world.setting, version)) }, call),
+        ({ spec }, call) => sim.cluster.stacks.deploy({ loaded: stackOf(withVersion(spec, sim.setting, version)) }, call),
         version,
       )
-      await follow(world, given, meanwhile)
+      await follow(sim, given, meanwhile)
     },
   },
   'stack-race': {
     verbs: ['releases.enter'],
     needs: ['stack'],
-    async play(world, meanwhile) {
-      const { operator, cluster, setting, judge } = world
+    async play(sim, meanwhile) {
+      const { operator, cluster, setting, judge } = sim
       const [older, newer] = [operator.newVersion('good'), operator.newVersion('good')]
       const filesOf = ({ spec }: Service, version: string) => ({ loaded: stackOf(withVersion(spec, setting, version)) })
-      const [begun, built, { caller }] = [deferred(), deferred<boolean>(), world.terminal]
+      const [begun, built, { caller }] = [deferred(), deferred<boolean>(), sim.terminal]
       // A delay after the deploy has taken its place stands in for a slow build.
       const call: ControlCaller['call'] = async (verb, params, head) => {
         const answer = await caller.call(verb, params, head)
@@ -46,9 +46,9 @@ export const stacks = {
         if (!(await built.promise)) throw new SkeinError('ERR_SKEIN_ABORTED', 'the later deploy was refused', { what: verb })
         return answer
       }
-      world.tell(`$ stack deploy ${older}, which is slow`)
-      const attempt = { words: `stack deploy ${older}`, sinceMs: world.time.nowMs }
-      const slow = clusterOver({ ...caller, call }, world.time.clock)
+      sim.tell(`$ stack deploy ${older}, which is slow`)
+      const attempt = { words: `stack deploy ${older}`, sinceMs: sim.time.nowMs }
+      const slow = clusterOver({ ...caller, call }, sim.time.clock)
         .stacks.deploy(filesOf(await operator.read(), older))
         .then(
           () => judge.evidence.succeeded(attempt.words, { text: 'a later deploy has overtaken it' }),
@@ -56,12 +56,12 @@ export const stacks = {
         )
       await Promise.race([begun.promise, slow])
       const given = await release(
-        world,
+        sim,
         `stack deploy ${newer}`,
         (before, call) => cluster.stacks.deploy(filesOf(before, newer), call),
         newer,
       )
-      await follow(world, given, async () => {
+      await follow(sim, given, async () => {
         built.resolve(given.isAccepted)
         await Promise.all([slow, meanwhile()])
       })
@@ -70,33 +70,33 @@ export const stacks = {
   'shared-secret': {
     verbs: ['secrets.create'],
     shape: 'start-first',
-    async play(world, meanwhile) {
-      const [owner, user, secret] = [`owner${world.serial()}`, `user${world.serial()}`, `password${world.serial()}`]
+    async play(sim, meanwhile) {
+      const [owner, user, secret] = [`owner${sim.serial()}`, `user${sim.serial()}`, `password${sim.serial()}`]
       const deploy = async (stack: string, value?: string): Promise<string> => {
-        world.tell(`$ stack deploy ${stack}, with ${value ?? 'an external'} secret`)
+        sim.tell(`$ stack deploy ${stack}, with ${value ?? 'an external'} secret`)
         const loaded = stackWithSecret(stack, secret, value)
-        await world.operator.insist(() => world.cluster.stacks.deploy({ loaded }), stack)
-        const { spec } = await world.operator.insist(() => world.cluster.services.get(`${stack}_app`))
+        await sim.operator.insist(() => sim.cluster.stacks.deploy({ loaded }), stack)
+        const { spec } = await sim.operator.insist(() => sim.cluster.services.get(`${stack}_app`))
         return namesUsed(spec, 'secret').join()
       }
       await deploy(owner, 'the first')
       await deploy(user)
       const [changed] = await Promise.all([deploy(owner, 'a new'), meanwhile()])
       const taken = await deploy(user)
-      world.judge.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : { text: `it keeps ${taken}` })
+      sim.judge.evidence.succeeded(`stack deploy ${user}`, taken === changed ? undefined : { text: `it keeps ${taken}` })
     },
   },
   'stack-rollback': {
     verbs: ['releases.begin', 'releases.report'],
     needs: ['stack', 'history'],
-    async play(world, meanwhile) {
+    async play(sim, meanwhile) {
       // This command asks for all settings of the earlier release.
-      world.ledger.settings = {}
-      const given = await release(world, 'stack rollback', (before, call) => {
-        world.operator.limitsSlots(before, replicasMax)
-        return world.cluster.stacks.rollback(names.stack, call)
+      sim.ledger.settings = {}
+      const given = await release(sim, 'stack rollback', (before, call) => {
+        sim.operator.limitsSlots(before, replicasMax)
+        return sim.cluster.stacks.rollback(names.stack, call)
       })
-      await follow(world, given, meanwhile)
+      await follow(sim, given, meanwhile)
     },
   },
 } satisfies Record<string, Operation>
@@ -110,7 +110,7 @@ function stackWithSecret(name: string, secret: string, value: string | undefined
 
 /** A stack's command is acknowledged when it begins to wait. */
 function release(
-  { operator, judge }: World,
+  { operator, judge }: PairSimulation,
   words: string,
   run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,
   version?: string,

@@ -1,8 +1,8 @@
 /** Visitors with open streams, which keep a stopping task draining. */
 import { deferred } from '../../../lib/base/async/deferred.js'
-import { isRolling } from '../world/operator.js'
-import { names } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { isRolling } from '../simulation/operator.js'
+import { names } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import { type Operation, underWay } from './operation.js'
 import { roll } from './rollouts.js'
 
@@ -15,21 +15,21 @@ export const streams = {
     verbs: ['rollouts.rollback'],
     shape: 'start-first',
     needs: ['history'],
-    async play(world, meanwhile) {
-      const { operator, cluster, time, judge } = world
-      const { ended } = await withStreams(world, async () => {
-        const given = await roll(world, 'rollback', () => cluster.services.rollback(names.service))
+    async play(sim, meanwhile) {
+      const { operator, cluster, time, judge } = sim
+      const { ended } = await withStreams(sim, async () => {
+        const given = await roll(sim, 'rollback', () => cluster.services.rollback(names.service))
         const sinceMs = time.nowMs
         const [isOver] = await Promise.all([
-          world.within(rollbackMs, async () => !isRolling(await operator.read())),
-          underWay(world, given).then(meanwhile),
+          sim.within(rollbackMs, async () => !isRolling(await operator.read())),
+          underWay(sim, given).then(meanwhile),
         ])
         if (given.isAccepted && !isOver)
           judge.finds({
             promise: 'settling',
             kind: 'late-rollout',
             sinceMs,
-            hosts: world.hostsOf(undefined, sinceMs),
+            hosts: sim.hostsOf(undefined, sinceMs),
             text: 'the rollback waits for open streams',
           })
         return given
@@ -40,12 +40,12 @@ export const streams = {
 } satisfies Record<string, Operation>
 
 /** Each running task has a stream until `work` ends. */
-async function withStreams<T>(world: World, work: () => Promise<T>): Promise<T> {
+async function withStreams<T>(sim: PairSimulation, work: () => Promise<T>): Promise<T> {
   const closed = deferred()
-  world.tell('visitors open streams')
-  for (const container of world.running()) container.stream = closed.promise
+  sim.tell('visitors open streams')
+  for (const container of sim.running()) container.stream = closed.promise
   const result = await work()
-  world.tell('the streams close')
+  sim.tell('the streams close')
   closed.resolve()
   return result
 }

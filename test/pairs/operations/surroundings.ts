@@ -4,8 +4,8 @@ import { callerIn } from '../../../lib/control/client/namespaces.js'
 import type { Services } from '../../../lib/protocol/contract/services.js'
 import { clusterOver } from '../../support/cluster-over.js'
 import { judgeTeamWork, judgeWriter } from '../judges/namespaces.js'
-import { names, progressDeadlineMs, sideSpec } from '../world/shapes.js'
-import type { World } from '../world/world.js'
+import { names, progressDeadlineMs, sideSpec } from '../simulation/shapes.js'
+import type { PairSimulation } from '../simulation/simulation.js'
 import type { Meanwhile, Operation } from './operation.js'
 
 /** The time in which a ready check's result reaches the leader and the proxies. */
@@ -15,56 +15,56 @@ export const surroundings = {
   unready: {
     verbs: [],
     needs: ['ready-check'],
-    async play(world, meanwhile) {
-      const [[container], { lastUnready }] = [world.serving(), world.ledger]
+    async play(sim, meanwhile) {
+      const [[container], { lastUnready }] = [sim.serving(), sim.ledger]
       if (container === undefined) return await meanwhile()
-      world.tell(`slot ${container.slot} (${container.program.version}) turns unready`)
+      sim.tell(`slot ${container.slot} (${container.program.version}) turns unready`)
       // Nobody could know of an unready task that no probe reaches.
       container.isUnreached = false
       container.isUnready = true
-      const cancel = world.time.clock.after(progressDeadlineMs, () => world.ledger.longUnready.add(container.program.version))
+      const cancel = sim.time.clock.after(progressDeadlineMs, () => sim.ledger.longUnready.add(container.program.version))
       // Until the leader knows, it may stop the other tasks.
       lastUnready.add(container)
-      await world.sleep(noticeMs)
-      if (world.serving().length > 0) lastUnready.delete(container)
+      await sim.sleep(noticeMs)
+      if (sim.serving().length > 0) lastUnready.delete(container)
       await meanwhile()
-      world.tell(`slot ${container.slot} turns ready`)
+      sim.tell(`slot ${container.slot} turns ready`)
       cancel()
       container.isUnready = false
-      await world.sleep(noticeMs)
+      await sim.sleep(noticeMs)
       lastUnready.delete(container)
     },
   },
   unreached: {
     verbs: [],
     needs: ['ready-check'],
-    async play(world, meanwhile) {
+    async play(sim, meanwhile) {
       // The engines call a container healthy before its first probe has passed.
-      const containers = world.serving()
-      await world.sleep(noticeMs)
-      world.tell('probes do not reach the tasks that serve')
+      const containers = sim.serving()
+      await sim.sleep(noticeMs)
+      sim.tell('probes do not reach the tasks that serve')
       for (const each of containers) each.isUnreached = true
-      await world.sleep(noticeMs)
+      await sim.sleep(noticeMs)
       await meanwhile()
-      world.tell('probes reach the tasks again')
+      sim.tell('probes reach the tasks again')
       for (const each of containers) each.isUnreached = false
     },
   },
   'busy-worker': {
     verbs: ['queues.add', 'queues.exchange', 'leases.open', 'leases.setTask', 'leases.renew', 'leases.close'],
     needs: ['workers'],
-    async play(world, meanwhile) {
-      const { workers, operator } = world
-      const jobs = Array.from({ length: Math.max(1, world.serving().length) }, () => `job${world.serial()}`)
+    async play(sim, meanwhile) {
+      const { workers, operator } = sim
+      const jobs = Array.from({ length: Math.max(1, sim.serving().length) }, () => `job${sim.serial()}`)
       await operator.run({ words: 'add a job for each worker', write: () => workers.add(jobs) })
-      await world.within(2_000, () => workers.busy.size >= jobs.length)
+      await sim.within(2_000, () => workers.busy.size >= jobs.length)
       // Only the highest slot stays busy, because a shrink by slot numbers would stop it first.
-      const kept = world
+      const kept = sim
         .running()
         .flatMap((each) => workers.busy.get(each)?.job ?? [])
         .at(-1)
       for (const job of jobs) if (job !== kept) workers.held.delete(job)
-      await world.sleep(noticeMs)
+      await sim.sleep(noticeMs)
       await meanwhile()
       for (const job of jobs) workers.held.delete(job)
     },
@@ -92,60 +92,60 @@ export const surroundings = {
   },
   neighbour: {
     verbs: ['namespaces.create', 'services.create'],
-    play: (world, meanwhile) =>
-      besideTeam(world, meanwhile, (team, services) =>
-        judgeTeamWork(world, team, 'second', () =>
+    play: (sim, meanwhile) =>
+      besideTeam(sim, meanwhile, (team, services) =>
+        judgeTeamWork(sim, team, 'second', () =>
           services.update(names.service, () => sideSpec(names.service, 'second'), { wait: true }),
         ),
       ),
   },
   purge: {
     verbs: ['namespaces.purge'],
-    play: (world, meanwhile) =>
-      besideTeam(world, meanwhile, (team) => {
-        world.tell(`$ namespace rm ${team} --purge`)
-        return judgeTeamWork(world, team, undefined, () => world.cluster.namespaces.remove(team, { purge: true }))
+    play: (sim, meanwhile) =>
+      besideTeam(sim, meanwhile, (team) => {
+        sim.tell(`$ namespace rm ${team} --purge`)
+        return judgeTeamWork(sim, team, undefined, () => sim.cluster.namespaces.remove(team, { purge: true }))
       }),
   },
   'over-quota': {
     verbs: ['namespaces.create', 'namespaces.update', 'services.create'],
     shape: 'named-volume',
-    async play(world, meanwhile) {
-      const [team, { namespaces }] = [`team${world.serial()}`, world.cluster]
-      const { services } = clusterOver(callerIn(team, world.terminal.caller), world.time.clock)
+    async play(sim, meanwhile) {
+      const [team, { namespaces }] = [`team${sim.serial()}`, sim.cluster]
+      const { services } = clusterOver(callerIn(team, sim.terminal.caller), sim.time.clock)
       const { task } = sideSpec(names.service, 'first')
       const mounts = [{ type: 'volume', source: names.volume, target: '/data' } as const]
-      world.tell(`$ ${team} fills a volume of the same name`)
-      const isCreated = await judgeTeamWork(world, team, 'first', async () => {
+      sim.tell(`$ ${team} fills a volume of the same name`)
+      const isCreated = await judgeTeamWork(sim, team, 'first', async () => {
         await namespaces.create({ name: team, quota: { volumeBytes: 2 ** 20 } })
         await services.create({ name: names.service, task: { ...task, mounts }, update: { monitorMs: 1_000 } }, { wait: true })
       })
       if (!isCreated) return await meanwhile()
-      for (const [source, data] of world.hosts.flatMap(({ engine }) => [...engine.data]))
+      for (const [source, data] of sim.hosts.flatMap(({ engine }) => [...engine.data]))
         if (source.includes(`.${team}.`)) data.sizeBytes = 2 ** 21
       await meanwhile()
-      await judgeWriter(world, team, 'stopped')
-      await world.operator.run({
+      await judgeWriter(sim, team, 'stopped')
+      await sim.operator.run({
         words: 'lift the quota',
         write: () => namespaces.update(team, { quota: { volumeBytes: null } }),
       })
-      await judgeWriter(world, team, 'running')
-      await world.operator.run({ words: "remove the team's service", write: () => services.remove(names.service) })
+      await judgeWriter(sim, team, 'running')
+      await sim.operator.run({ words: "remove the team's service", write: () => services.remove(names.service) })
     },
   },
 } satisfies Record<string, Operation>
 
 /** Gives a new team a service, and plays the team's next step together with `meanwhile`. */
 async function besideTeam(
-  world: World,
+  sim: PairSimulation,
   meanwhile: Meanwhile,
   step: (team: string, services: Services) => Promise<unknown>,
 ): Promise<void> {
-  const team = `team${world.serial()}`
-  const { services } = clusterOver(callerIn(team, world.terminal.caller), world.time.clock)
-  world.tell(`$ ${team} deploys a service of the same name`)
-  const isCreated = await judgeTeamWork(world, team, 'first', async () => {
-    await world.cluster.namespaces.create({ name: team })
+  const team = `team${sim.serial()}`
+  const { services } = clusterOver(callerIn(team, sim.terminal.caller), sim.time.clock)
+  sim.tell(`$ ${team} deploys a service of the same name`)
+  const isCreated = await judgeTeamWork(sim, team, 'first', async () => {
+    await sim.cluster.namespaces.create({ name: team })
     await services.create(sideSpec(names.service, 'first'), { wait: true })
   })
   await Promise.all([isCreated ? step(team, services) : Promise.resolve(), meanwhile()])

@@ -3,14 +3,14 @@ import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { Seeds } from '../../../lib/control/client/connection/seeds.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { awaitNames, type NamesWorld } from '../../../lib/peer/address/await-names.js'
+import { type AwaitNamesDeps, awaitNames } from '../../../lib/peer/address/await-names.js'
 import { advertisedAddress } from '../../../lib/peer/address/listen.js'
 
 const interfaces = ['172.18.0.2', '10.192.0.33'].map((address) => ({ address, family: 'IPv4', internal: false }))
 const sourceTo = async (host: string) => (host.startsWith('10.192.') ? '10.192.0.33' : '172.18.0.2')
 
 /** A founder in a container whose default route is not on the network of `tasks.app`. */
-async function start(resolvesAfterMs: number, more: Partial<NamesWorld> = {}) {
+async function start(resolvesAfterMs: number, more: Partial<AwaitNamesDeps> = {}) {
   const clock = new ManualClock()
   const startMs = clock.now()
   const lookup = async () => (clock.now() - startMs < resolvesAfterMs ? Promise.reject(new Error('ENOTFOUND')) : ['10.192.0.65'])
@@ -33,7 +33,7 @@ t.test('if no name resolves, it says that it takes its default route', async (t)
 })
 
 t.test('a peer that has no choice, founds alone or stops does not wait', async (t) => {
-  const cases: Partial<NamesWorld>[] = [
+  const cases: Partial<AwaitNamesDeps>[] = [
     { interfaces: interfaces.slice(1) },
     { advertise: 'app-1:7470' },
     { bound: '10.192.0.33:7470' },

@@ -1,10 +1,10 @@
 import t from 'tap'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
-import { type AddressWorld, followAddress } from '../../../lib/peer/address/follow-address.js'
+import { type AddressDeps, followAddress } from '../../../lib/peer/address/follow-address.js'
 
 /** A machine with one address, among managers. */
-function world(more: Partial<AddressWorld> = {}) {
+function setUp(more: Partial<AddressDeps> = {}) {
   const clock = new ManualClock()
   const stopping = new AbortController()
   const [told, warned]: [string[], string[]] = [[], []]
@@ -39,7 +39,7 @@ function world(more: Partial<AddressWorld> = {}) {
 }
 
 t.test('a running peer announces a new address once, within seconds', async (t) => {
-  const { machine, told, warned, pass } = world()
+  const { machine, told, warned, pass } = setUp()
   await pass(10_000)
   t.same(told, [])
   machine.address = '10.0.0.9'
@@ -50,7 +50,7 @@ t.test('a running peer announces a new address once, within seconds', async (t) 
 })
 
 t.test('a temporary loss of the address only warns once; a stopped peer stops polling', async (t) => {
-  const { clock, stopping, machine, told, warned, pass } = world()
+  const { clock, stopping, machine, told, warned, pass } = setUp()
   machine.address = undefined
   await pass(60_000)
   t.same([told.length, warned.length], [0, 1])
@@ -62,7 +62,7 @@ t.test('a temporary loss of the address only warns once; a stopped peer stops po
 })
 
 t.test('a failure to save the new address logs a warning', async (t) => {
-  const { machine, warned, pass } = world({ moved: () => Promise.reject(new Error('disk full')) })
+  const { machine, warned, pass } = setUp({ moved: () => Promise.reject(new Error('disk full')) })
   machine.address = '10.0.0.9'
   await pass(5_000)
   t.equal(warned.length, 1)
@@ -70,14 +70,14 @@ t.test('a failure to save the new address logs a warning', async (t) => {
 
 t.test('a peer with a fixed address does not poll', async (t) => {
   for (const fixed of [{ advertise: 'a.example:7946' }, { bound: '10.0.0.1:7946' }, { bound: '' }])
-    t.equal(world(fixed).clock.pending, 0, JSON.stringify(fixed))
+    t.equal(setUp(fixed).clock.pending, 0, JSON.stringify(fixed))
 })
 
 /** A host that started on its uplink, 192.168.1.10. Its VPN comes up later. */
-function lateVpn(manager: string, more: Partial<AddressWorld> = {}) {
+function lateVpn(manager: string, more: Partial<AddressDeps> = {}) {
   const vpn = { isUp: false }
   const addresses = () => ['192.168.1.10', ...(vpn.isUp ? ['10.0.0.1'] : [])]
-  const made = world({
+  const made = setUp({
     told: '192.168.1.10:7946',
     interfaces: () => addresses().map((address) => ({ address, family: 'IPv4', internal: false })),
     sourceTo: async (host) => (vpn.isUp && host.startsWith('10.') ? '10.0.0.1' : '192.168.1.10'),

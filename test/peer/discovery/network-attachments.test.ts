@@ -5,7 +5,7 @@ import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 const id = 'network0000a'
 
-async function world() {
+async function setUp() {
   const { store, submit } = await openHarness()
   const clock = { nowMs: 0 }
   const lately = { nowMs: () => clock.nowMs, forMs: 5_000 }
@@ -34,7 +34,7 @@ async function world() {
 }
 
 t.test('a node belongs to the networks of its tasks from their assignment to the end of the last of them', async (t) => {
-  const { submit, observe, nodes, hasChanged, followed } = await world()
+  const { submit, observe, nodes, hasChanged, followed } = await setUp()
   t.equal(nodes(id), '', 'a task that waits is on no node')
   hasChanged()
   await submit({ op: 'tasks.assign', tasks: [1, 2, 3], nodes: ['n1', 'n1', 'n2'] })
@@ -52,7 +52,7 @@ t.test('a node belongs to the networks of its tasks from their assignment to the
 })
 
 t.test('a node’s departure is remembered for a while, by the local clock', async (t) => {
-  const { submit, observe, followed, clock } = await world()
+  const { submit, observe, followed, clock } = await setUp()
   await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: ['n1', 'n2'] })
   t.notOk(followed.hasLeftLately(id, 'n1'), 'it is there')
   for (const task of [1, 2]) {
@@ -72,7 +72,7 @@ t.test('a node’s departure is remembered for a while, by the local clock', asy
 })
 
 t.test('removing a node ends its attachments, but removing a service keeps them until its tasks end', async (t) => {
-  const { submit, observe, nodes } = await world()
+  const { submit, observe, nodes } = await setUp()
   await submit({ op: 'tasks.assign', tasks: [1, 2], nodes: ['n1', 'n2'] })
   await submit({ op: 'node.remove', id: 'n2' })
   t.equal(nodes(id), 'n1', 'its tasks are over')

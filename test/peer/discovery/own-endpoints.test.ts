@@ -9,7 +9,7 @@ import { aTask } from '../../runtime/agent/fakes.js'
 const a: NetworkRef = { id: 'a', name: 'a' }
 const b: NetworkRef = { id: 'b', name: 'b' }
 
-function world(address = '10.0.0.1:7946') {
+function setUp(address = '10.0.0.1:7946') {
   const told: string[] = []
   const rows: EndpointRow[] = []
   const own = new OwnEndpoints(address, {
@@ -39,7 +39,7 @@ function world(address = '10.0.0.1:7946') {
 t.test(
   'a node belongs to a network from its first task there to the end of its last, and publishes rows for running tasks',
   async (t) => {
-    const { saw, news } = world()
+    const { saw, news } = setUp()
     saw('x', 'accepted', [a, b])
     t.same(news(), ['attach a', 'attach b'], 'given, and not running yet')
     saw('y', 'running', [a])
@@ -55,7 +55,7 @@ t.test(
 )
 
 t.test('a task’s end is reported once; forgetting a live task also ends it', async (t) => {
-  const { own, saw, news } = world()
+  const { own, saw, news } = setUp()
   saw('x', 'running', [a])
   saw('x', 'complete', [a])
   news()
@@ -68,7 +68,7 @@ t.test('a task’s end is reported once; forgetting a live task also ends it', a
 })
 
 t.test('a task found ended at a restart detaches its network, unless another task uses it', async (t) => {
-  const { saw, news } = world()
+  const { saw, news } = setUp()
   saw('x', 'failed', [a])
   t.same(news(), ['detach a'])
   saw('y', 'running', [b])
@@ -78,7 +78,7 @@ t.test('a task found ended at a restart detaches its network, unless another tas
 })
 
 t.test('all remaining endpoints are republished when the node’s address changes', async (t) => {
-  const { own, saw, news, rows } = world()
+  const { own, saw, news, rows } = setUp()
   saw('x', 'running', [a, b])
   saw('y', 'running', [a])
   saw('z', 'accepted', [a])
@@ -97,7 +97,7 @@ t.test('an endpoint has the host the node advertises, and the port its environme
     ['[fd00::1]:7946', 'fd00::1'],
     ['node-7.example:7946', 'node-7.example'],
   ] as const) {
-    const { saw, rows } = world(address)
+    const { saw, rows } = setUp(address)
     saw('x', 'running', [a])
     t.same(rows, [{ serviceName: 'web', host, ports: [], state: 'ready' }])
   }
@@ -112,7 +112,7 @@ t.test('an endpoint has the host the node advertises, and the port its environme
     ['-1', []],
     ['1e3', []],
   ] as const) {
-    const { saw, rows } = world()
+    const { saw, rows } = setUp()
     saw('x', 'running', [a], 'running', { PORT })
     t.same(rows[0]?.ports, ports, JSON.stringify(PORT))
   }

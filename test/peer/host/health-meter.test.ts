@@ -1,7 +1,7 @@
 import t from 'tap'
 import { type Deferred, deferred } from '../../../lib/base/async/deferred.js'
 import { HealthMeter } from '../../../lib/peer/host/health-meter.js'
-import { freeDiskBytes } from '../../../lib/peer/host/system-world.js'
+import { freeDiskBytes } from '../../../lib/peer/host/system-info.js'
 
 t.test('the meter reports recent log sync times only while there is a log', async (t) => {
   let syncs: { count: number; sum: number; max: number } | undefined = { count: 0, sum: 0, max: 0 }

@@ -7,7 +7,7 @@ import { SeedKeeper } from '../../../lib/peer/joining/rediscover-managers.js'
 import type { ManagerAddress } from '../../../lib/protocol/contract/peers/session.js'
 
 /** A `SeedKeeper` with fake DNS and links. It has a join string only if names are given, and is a worker's unless a leader is. */
-function world(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {
+function setUp(names: string[] | undefined, manager?: { leaderNode(): string | undefined }) {
   const clock = new ManualClock()
   const here = new Map<string, { readonly node: string; readonly role: 'manager' | 'worker' }>()
   const linked = new Set<string>()
@@ -54,7 +54,7 @@ function world(names: string[] | undefined, manager?: { leaderNode(): string | u
 
 t.test('a worker that lost all known managers finds them by resolving its join string again', async (t) => {
   const names = ['10.0.0.1']
-  const { keeper, here, linked, dialled, pass, managers } = world(names)
+  const { keeper, here, linked, dialled, pass, managers } = setUp(names)
   linked.add('ma')
   keeper.start()
   await pass(60_000)
@@ -72,7 +72,7 @@ t.test('a worker that lost all known managers finds them by resolving its join s
 t.test('a worker whose only manager was demoted asks that node and tries its join string', async (t) => {
   const moved = { node: 'mb', address: '10.0.0.2:7946' }
   for (const names of [undefined, ['10.0.0.1', '10.0.0.2']]) {
-    const { keeper, here, linked, demoted, dialled, pass, managers } = world(names)
+    const { keeper, here, linked, demoted, dialled, pass, managers } = setUp(names)
     linked.add('ma')
     demoted.set('ma', names === undefined ? [moved.address] : [])
     here.set(moved.address, { node: moved.node, role: 'manager' })
@@ -86,7 +86,7 @@ t.test('a worker whose only manager was demoted asks that node and tries its joi
 
 t.test('the search ends when a manager is found or the keeper stops', async (t) => {
   const names = ['10.0.0.1', '10.0.0.2', '10.0.0.3']
-  const { keeper, clock, here, linked, dialled, pass, managers } = world(names)
+  const { keeper, clock, here, linked, dialled, pass, managers } = setUp(names)
   here.set('10.0.0.2:7946', { node: 'mb', role: 'manager' })
   const set = here.get.bind(here)
   here.get = (address) => {
@@ -110,7 +110,7 @@ t.test('the search ends when a manager is found or the keeper stops', async (t) 
 
 t.test('a manager dials its join string only while it has no leader, and leaves existing links alone', async (t) => {
   let leader: string | undefined
-  const { keeper, here, linked, dialled, pass, managers } = world(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
+  const { keeper, here, linked, dialled, pass, managers } = setUp(['10.0.0.1', '10.0.0.8', '10.0.0.9'], {
     leaderNode: () => leader,
   })
   const known = managers()
@@ -127,7 +127,7 @@ t.test('a manager dials its join string only while it has no leader, and leaves 
 })
 
 t.test('a manager that is known by a name is found at its address once, and its link left alone', async (t) => {
-  const { keeper, here, linked, dialled, pass } = world(['10.0.0.8'], { leaderNode: () => undefined })
+  const { keeper, here, linked, dialled, pass } = setUp(['10.0.0.8'], { leaderNode: () => undefined })
   here.set('10.0.0.8:7946', { node: 'ma', role: 'manager' })
   linked.add('ma')
   keeper.start()
@@ -137,7 +137,7 @@ t.test('a manager that is known by a name is found at its address once, and its 
 })
 
 t.test('a removed node learns of its removal from any current manager', async (t) => {
-  const { keeper, here, pass, refusals } = world(['10.0.0.8'])
+  const { keeper, here, pass, refusals } = setUp(['10.0.0.8'])
   here.set('10.0.0.8:7946', { node: 'strict', role: 'manager' })
   keeper.start()
   await pass(4_000)
@@ -146,7 +146,7 @@ t.test('a removed node learns of its removal from any current manager', async (t
 })
 
 t.test('a manager without a leader soon learns from a follower where the leader has moved', async (t) => {
-  const { keeper, here, linked, dialled, pass, follower } = world(undefined, { leaderNode: () => undefined })
+  const { keeper, here, linked, dialled, pass, follower } = setUp(undefined, { leaderNode: () => undefined })
   linked.add('ma')
   keeper.start()
   await pass(4_000)

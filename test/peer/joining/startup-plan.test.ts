@@ -1,17 +1,17 @@
 import t from 'tap'
 import { seededRandom } from '../../../lib/base/random.js'
 import type { StoredIdentity } from '../../../lib/peer/directory/state-dir.js'
-import { type PlanWorld, planPeer } from '../../../lib/peer/joining/startup-plan.js'
+import { planPeer, type StartupPlanDeps } from '../../../lib/peer/joining/startup-plan.js'
 import type { StoredKeys } from '../../../lib/protocol/security/index.js'
 
-const world = { dir: '/d', name: 'm', isNamed: true, joinString: undefined, nowMs: Date.now(), random: seededRandom(1) }
+const deps = { dir: '/d', name: 'm', isNamed: true, joinString: undefined, nowMs: Date.now(), random: seededRandom(1) }
 
 t.test('founding data is used only until the first records are written, even if it is still on disk', async (t) => {
-  const founder = await planPeer({ ...world, stored: undefined, keys: undefined })
+  const founder = await planPeer({ ...deps, stored: undefined, keys: undefined })
   const keys: StoredKeys = { ...founder.keys, meeting: new Uint8Array(9) }
   const planned = async (more: Partial<StoredIdentity>): Promise<StoredKeys> => {
     const stored = { ...founder.identity, epoch: 1, ...more } as StoredIdentity
-    return (await planPeer({ ...world, stored, keys } satisfies PlanWorld)).keys
+    return (await planPeer({ ...deps, stored, keys } satisfies StartupPlanDeps)).keys
   }
   t.equal(await planned({}), keys, 'stopped before the first records')
   const { founding: _, meeting: __, ...rest } = keys

@@ -10,7 +10,7 @@ const authority = await TestAuthority.make()
 const startMs = Date.now()
 
 /** A keeper and a leader with separate clocks. @param ageMs age of the initial certificate by the keeper's clock */
-function world(t: { teardown(act: () => unknown): void }, ageMs: number) {
+function setUp(t: { teardown(act: () => unknown): void }, ageMs: number) {
   const clock = new SetClock({ wallStartMs: startMs })
   const warnings: string[] = []
   const adopted: RenewAnswer[] = []
@@ -57,7 +57,7 @@ function world(t: { teardown(act: () => unknown): void }, ageMs: number) {
 }
 
 t.test('a certificate from a leader whose clock is ahead is refused, with both times logged, and requested again', async (t) => {
-  const { credentials, state, warnings, adopted, pass } = world(t, 45 * dayMs)
+  const { credentials, state, warnings, adopted, pass } = setUp(t, 45 * dayMs)
   const { certificate } = credentials
   state.leaderAheadMs = 30 * dayMs
   await pass(3 * hourMs, hourMs)
@@ -84,7 +84,7 @@ t.test('a certificate from a leader whose clock is ahead is refused, with both t
 })
 
 t.test('renewal fails while the local clock is behind, and succeeds once it is corrected', async (t) => {
-  const { clock, state, warnings, adopted, pass } = world(t, 60 * dayMs)
+  const { clock, state, warnings, adopted, pass } = setUp(t, 60 * dayMs)
   clock.aheadMs = -10 * dayMs
   await pass(3 * hourMs, hourMs)
   t.equal(adopted.length, 0)
@@ -96,7 +96,7 @@ t.test('renewal fails while the local clock is behind, and succeeds once it is c
 })
 
 t.test('a certificate that has already expired by the local clock is refused', async (t) => {
-  const { state, warnings, adopted, pass } = world(t, 45 * dayMs)
+  const { state, warnings, adopted, pass } = setUp(t, 45 * dayMs)
   state.leaderAheadMs = -91 * dayMs
   await pass(hourMs, hourMs)
   t.equal(adopted.length, 0)
@@ -105,17 +105,17 @@ t.test('a certificate that has already expired by the local clock is refused', a
 
 t.test('a certificate that is not yet valid is due for renewal', async (t) => {
   for (const aheadMs of [2 * dayMs, 30 * dayMs]) {
-    const { adopted, pass } = world(t, -aheadMs)
+    const { adopted, pass } = setUp(t, -aheadMs)
     await pass(1, 1)
     t.equal(adopted.length, 1)
   }
-  const { adopted, pass } = world(t, -2 * hourMs)
+  const { adopted, pass } = setUp(t, -2 * hourMs)
   await pass(dayMs, hourMs)
   t.equal(adopted.length, 0, 'clocks may differ by hours')
 })
 
 t.test('a certificate issued while the clock was ahead is renewed within an hour', async (t) => {
-  const { clock, credentials, state, adopted, pass } = world(t, 0)
+  const { clock, credentials, state, adopted, pass } = setUp(t, 0)
   // The renewal is due by both the leader's and the node's clock.
   clock.aheadMs = state.leaderAheadMs = 50 * dayMs
   await pass(2 * hourMs, hourMs)
@@ -128,7 +128,7 @@ t.test('a certificate issued while the clock was ahead is renewed within an hour
 })
 
 t.test('renewal backs off if every new certificate is already due by the local clock', async (t) => {
-  const { state, adopted, pass } = world(t, 45 * dayMs)
+  const { state, adopted, pass } = setUp(t, 45 * dayMs)
   state.leaderAheadMs = -80 * dayMs
   await pass(6 * hourMs, 60_000)
   t.ok(adopted.length > 0)

@@ -35,7 +35,7 @@ function issue(publicKey: Uint8Array, nowMs: number, lifeMs: number = lifetimes.
 }
 
 /** One of two managers. @param ageMs age of the initial certificate by the manager's clock */
-async function world(t: { teardown(act: () => unknown): void }, ageMs: number, store?: Pick<KeyStore, 'seals' | 'write'>) {
+async function setUp(t: { teardown(act: () => unknown): void }, ageMs: number, store?: Pick<KeyStore, 'seals' | 'write'>) {
   const clock = new SetClock({ wallStartMs: startMs })
   const keys = await makeKeyPair()
   const certificate = issue(keys.publicKey, startMs - ageMs)
@@ -147,7 +147,7 @@ async function world(t: { teardown(act: () => unknown): void }, ageMs: number, s
 }
 
 t.test('a manager whose certificate is not yet valid presents a self-issued one and requests a renewal', async (t) => {
-  const { clock, state, isTaken, until, lead } = await world(t, -30 * dayMs)
+  const { clock, state, isTaken, until, lead } = await setUp(t, -30 * dayMs)
   t.notOk(isTaken(startMs))
   clock.advance(1)
   await until(() => state.dials === 1)
@@ -160,7 +160,7 @@ t.test('a manager whose certificate is not yet valid presents a self-issued one 
 t.test(
   'a manager whose clock is behind stays accepted, and returns to its stored certificate once the clock is corrected',
   async (t) => {
-    const { clock, own, certificate, state, isTaken, until, pass } = await world(t, dayMs)
+    const { clock, own, certificate, state, isTaken, until, pass } = await setUp(t, dayMs)
     clock.aheadMs = -10 * dayMs
     clock.advance(hourMs)
     await until(() => state.dials === 1)
@@ -176,7 +176,7 @@ t.test(
 )
 
 t.test('renewal also asks newly found managers, since all known ones may be demoted', async (t) => {
-  const { clock, dialled, until } = await world(t, 100 * dayMs)
+  const { clock, dialled, until } = await setUp(t, 100 * dayMs)
   for (const address of ['there:1', 'found:1']) {
     await until(() => {
       clock.advance(100)
@@ -186,7 +186,7 @@ t.test('renewal also asks newly found managers, since all known ones may be demo
 })
 
 t.test('a manager that is elected during a renewal issues its own certificate at once', async (t) => {
-  const { clock, state, until, lead } = await world(t, 100 * dayMs)
+  const { clock, state, until, lead } = await setUp(t, 100 * dayMs)
   clock.advance(1)
   await until(() => state.dials === 1)
   t.equal(state.adopted, 0)
@@ -202,7 +202,7 @@ t.test('while the disk is full the new certificate is not shown, and no further 
     if (disk.isFull) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', 'no space left', { dir: 'here' })
     disk.written++
   }
-  const { clock, own, certificate, state, until, pass, lead } = await world(t, 80 * dayMs, { seals: false, write })
+  const { clock, own, certificate, state, until, pass, lead } = await setUp(t, 80 * dayMs, { seals: false, write })
   const shown = (): Uint8Array | undefined => own.credentials.state.own?.certificate
   lead()
   clock.advance(1)

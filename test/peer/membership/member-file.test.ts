@@ -14,7 +14,7 @@ const turns = async (): Promise<void> => {
 }
 
 /** A list of `number` members. Their shared epoch counts the changes. */
-function world(number = 3) {
+function setUp(number = 3) {
   const clock = new ManualClock()
   const group = { epoch: 0, snapshots: 0 }
   const snapshot = (): MemberSnapshot => {
@@ -59,7 +59,7 @@ function world(number = 3) {
 }
 
 t.test('no writes queue behind a hung disk, and the next write has the latest state', async (t) => {
-  const { clock, group, file, writes, live } = world()
+  const { clock, group, file, writes, live } = setUp()
   await live(600_000, { everyMs: 1_000, writeMs: Number.POSITIVE_INFINITY })
   t.same([writes.length, group.snapshots, clock.pending], [1, 1, 0])
   writes[0]?.end.resolve()
@@ -78,12 +78,12 @@ t.test('no writes queue behind a hung disk, and the next write has the latest st
 })
 
 t.test('a change is saved within a second; under constant change, larger groups are saved less often', async (t) => {
-  const first = world()
+  const first = setUp()
   await first.live(1_000, { everyMs: 500, writeMs: 10 })
   t.equal(first.writes.length, 1)
   const counts: number[] = []
   for (const members of [3, 1_000, 10_000]) {
-    const { writes, live } = world(members)
+    const { writes, live } = setUp(members)
     await live(120_000, { everyMs: 500, writeMs: 10 })
     counts.push(writes.length)
   }
@@ -93,7 +93,7 @@ t.test('a change is saved within a second; under constant change, larger groups 
 })
 
 t.test('a suspicion, or a member that is slow for a while, writes nothing', async (t) => {
-  const { clock, file, writes } = world()
+  const { clock, file, writes } = setUp()
   for (const type of ['suspect', 'degraded'] as const) file.heard(type)
   t.equal(clock.pending, 0)
   for (const type of ['joined', 'alive', 'failed', 'left', 'updated'] as const) {
@@ -108,7 +108,7 @@ t.test('a suspicion, or a member that is slow for a while, writes nothing', asyn
 })
 
 t.test('stop saves the current state once, after the pending write', async (t) => {
-  const { clock, group, file, writes, live } = world()
+  const { clock, group, file, writes, live } = setUp()
   await live(2_000, { everyMs: 1_000, writeMs: Number.POSITIVE_INFINITY })
   t.equal(writes.length, 1)
   group.epoch = 77
@@ -126,7 +126,7 @@ t.test('stop saves the current state once, after the pending write', async (t) =
 })
 
 t.test('a failed write is logged once and retried until it succeeds', async (t) => {
-  const { clock, file, writes, warnings } = world()
+  const { clock, file, writes, warnings } = setUp()
   file.changed()
   for (let time = 0; time < 4; time++) {
     clock.advance(10_000)

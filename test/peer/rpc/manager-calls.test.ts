@@ -5,7 +5,7 @@ import { managerCalls } from '../../../lib/peer/rpc/manager-calls.js'
 
 const line = { stream: 'stdout', at: new Date(0), text: 'a line' } as const
 
-function world() {
+function setUp() {
   const clock = new ManualClock()
   const links = new Set<string>()
   const observers = new Set<(event: LinkEvent) => void>()
@@ -38,14 +38,14 @@ function world() {
 const never = new AbortController().signal
 
 t.test('logs are requested at once over an existing link', async (t) => {
-  const { up, read, clock } = world()
+  const { up, read, clock } = setUp()
   up('w')
   t.same(await read(never), [line])
   t.equal(clock.pending, 0)
 })
 
 t.test('a log request waits a bounded time for a worker’s link, and cleans up', async (t) => {
-  const { up, read, clock, observers } = world()
+  const { up, read, clock, observers } = setUp()
   const reading = read(never)
   await new Promise(setImmediate)
   up('another')
@@ -53,13 +53,13 @@ t.test('a log request waits a bounded time for a worker’s link, and cleans up'
   t.same(await reading, [line])
   t.equal(clock.pending + observers.size, 0)
 
-  const lost = world()
+  const lost = setUp()
   const failing = t.rejects(lost.read(never), { message: /no connection/ })
   await new Promise(setImmediate)
   lost.clock.advance(1_500)
   await failing
 
-  const left = world()
+  const left = setUp()
   const over = new AbortController()
   const ending = t.rejects(left.read(over.signal), { message: /no link/ })
   await new Promise(setImmediate)

@@ -5,14 +5,14 @@ import { seededRandom } from '../../../lib/base/random.js'
 import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import type { LinkEvent } from '../../../lib/overlay/transport/index.js'
 import { settleMs, spreadMs } from '../../../lib/peer/session/rebalance.js'
-import { type FoundSession, SessionFinder, type SessionFinderWorld } from '../../../lib/peer/session/session-finder.js'
+import { type FoundSession, SessionFinder, type SessionFinderDeps } from '../../../lib/peer/session/session-finder.js'
 import type { ManagerAddress, SessionHello } from '../../../lib/protocol/contract/peers/session.js'
 
 const hello = {} as SessionHello
 const managers: readonly ManagerAddress[] = ['ma', 'mb', 'mc'].map((node) => ({ node, address: `${node}:1` }))
 
 /** A `SessionFinder` over a fake pool. Links come up as soon as they are requested, and go down through `lose`. */
-function worker(node: string, known = managers, clock = new ManualClock(), manager?: ReturnType<SessionFinderWorld['manager']>) {
+function worker(node: string, known = managers, clock = new ManualClock(), manager?: ReturnType<SessionFinderDeps['manager']>) {
   const kept = new Map<string, Set<string>>()
   const dead = new Set<string>()
   /** Managers whose link is replaced during the next call. */
@@ -356,7 +356,7 @@ function follower() {
         return () => observers.delete(observer)
       },
     },
-  } as unknown as NonNullable<ReturnType<SessionFinderWorld['manager']>>
+  } as unknown as NonNullable<ReturnType<SessionFinderDeps['manager']>>
   const self = worker('mc', managers, new ManualClock(), manager)
   for (const { node } of managers) if (node !== 'mc') self.kept.set(node, new Set(['mesh']))
   return {

@@ -21,7 +21,7 @@ function managers() {
   const agesMs: (number | undefined)[] = []
   const clock = new ManualClock()
   const ended = deferred<unknown>()
-  const world = {
+  const deps = {
     leader: 'ma' as string | undefined,
     thinks: new Map<string, string>(),
     fails: undefined as ErrorCode | undefined,
@@ -62,18 +62,18 @@ function managers() {
     const manager = {
       node: self,
       get leading() {
-        return world.leader === self
+        return deps.leader === self
       },
       isStopped: () => false,
-      leaderNode: () => world.thinks.get(self) ?? world.leader,
+      leaderNode: () => deps.thinks.get(self) ?? deps.leader,
       servingWithin: async () => undefined,
       sessions: () => {
-        if (world.leader === self) return api
+        if (deps.leader === self) return api
         throw notLeader
       },
     }
     const ask = (to: string, method: string, params: unknown): ReturnType<RpcHandler> => {
-      if (world.fails !== undefined) throw new SkeinError(world.fails as 'ERR_SKEIN_BUSY', 'on the way', { limit: 'x' })
+      if (deps.fails !== undefined) throw new SkeinError(deps.fails as 'ERR_SKEIN_BUSY', 'on the way', { limit: 'x' })
       return handlerOf(to, method)(params, context(self, 'manager'))
     }
     installSessionHandlers(own, {
@@ -93,7 +93,7 @@ function managers() {
   const say = (to: string, method: string, params: unknown, worker = 'worker000001'): ReturnType<RpcHandler> =>
     handlerOf(to, method)(params, context(worker, 'worker'))
   return {
-    world,
+    deps,
     asked,
     /** Calls sent on the priority channel. */
     ahead,
@@ -141,22 +141,22 @@ t.test('the leader answers directly, without naming a leader', async (t) => {
 })
 
 t.test('two managers that take each other for the leader refuse instead of looping', async (t) => {
-  const { world, asked, tell } = managers()
-  world.leader = undefined
-  world.thinks.set('ma', 'mb').set('mb', 'ma')
+  const { deps, asked, tell } = managers()
+  deps.leader = undefined
+  deps.thinks.set('ma', 'mb').set('mb', 'ma')
   await t.rejects(tell('ma', 'session.beat', { session: 's1' }), { code: 'ERR_SKEIN_NOT_LEADER' })
   t.same(asked, [])
 })
 
 t.test('an unreachable leader is reported as gone, and other errors pass unchanged', async (t) => {
-  const { world, say, tell } = managers()
+  const { deps, say, tell } = managers()
   for (const code of ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_TIMEOUT', 'ERR_SKEIN_STOPPED'] as const) {
-    world.fails = code
+    deps.fails = code
     await t.rejects(tell('mb', 'session.beat', { session: 's1' }), { code: 'ERR_SKEIN_NOT_LEADER' }, code)
   }
-  world.fails = 'ERR_SKEIN_BUSY'
+  deps.fails = 'ERR_SKEIN_BUSY'
   await t.rejects(tell('mb', 'session.open', hello), { code: 'ERR_SKEIN_BUSY' })
-  world.fails = undefined
+  deps.fails = undefined
   await t.rejects(tell('mb', 'session.open', { ...hello, address: 7 }), {
     code: 'ERR_SKEIN_BAD_MESSAGE',
     detail: { path: 'address' },
@@ -202,9 +202,9 @@ t.test('a full batch of 1,000 heartbeats is sent at once', async (t) => {
 })
 
 t.test('when the links end, a beat that waits is answered and leaves no timer behind', async (t) => {
-  const { world, clock, say, end } = managers()
+  const { deps, clock, say, end } = managers()
   const beat = say('mb', 'session.beat', { session: 's1' }) as Promise<unknown>
-  world.fails = 'ERR_SKEIN_STOPPED'
+  deps.fails = 'ERR_SKEIN_STOPPED'
   end()
   await t.rejects(beat, { code: 'ERR_SKEIN_NOT_LEADER' })
   t.equal(clock.pending, 0)

@@ -17,7 +17,7 @@ function cluster(left: readonly string[], voters: readonly string[] | undefined,
     gone.add(node)
     tell()
   }
-  return { world: { membership, voters: () => voters, managers: () => managers }, leave }
+  return { deps: { membership, voters: () => voters, managers: () => managers }, leave }
 }
 
 t.test('a cluster is deserted once half of the voters have left, or, for a worker, all managers', (t) => {
@@ -34,21 +34,21 @@ t.test('a cluster is deserted once half of the voters have left, or, for a worke
     [[], undefined, [], false],
   ]
   for (const [left, voters, managers, is] of rows)
-    t.equal(isDeserted(cluster(left, voters, managers).world), is, JSON.stringify({ left, voters, managers }))
+    t.equal(isDeserted(cluster(left, voters, managers).deps), is, JSON.stringify({ left, voters, managers }))
   t.end()
 })
 
 t.test('the callback runs when the quorum is lost, or at once if it already was', (t) => {
   let told = 0
-  const { world, leave } = cluster(['a'], ['a', 'b', 'c'])
-  const undo = whenDeserted(world, () => told++)
+  const { deps, leave } = cluster(['a'], ['a', 'b', 'c'])
+  const undo = whenDeserted(deps, () => told++)
   t.equal(told, 0)
   leave('b')
   t.equal(told, 1)
   undo()
   leave('c')
   t.equal(told, 1)
-  whenDeserted(world, () => told++)()
+  whenDeserted(deps, () => told++)()
   t.equal(told, 2)
   t.end()
 })

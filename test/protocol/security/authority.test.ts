@@ -27,78 +27,78 @@ import {
 
 const random = seededRandom(11)
 const dayMs = 86_400_000
-const world = { cluster: 'cluster00001', dataKey: makeSealKey(), nowMs: Date.UTC(2026, 10, 21) }
-const access = await foundAccess(world, random)
+const context = { cluster: 'cluster00001', dataKey: makeSealKey(), nowMs: Date.UTC(2026, 10, 21) }
+const access = await foundAccess(context, random)
 const keys = await makeKeyPair()
-const node = { cluster: world.cluster, role: 'worker', id: 'node00000001' } as const
+const node = { cluster: context.cluster, role: 'worker', id: 'node00000001' } as const
 
 t.test('the access record contains no plaintext secret', async (t) => {
   const open = Buffer.from(
     JSON.stringify(access, (_, value: unknown) => (value instanceof Uint8Array ? Buffer.from(value).toString('latin1') : value)),
   )
-  for (const role of ['manager', 'worker'] as const) t.notOk(open.includes(tokenSecret(access, world, role)), role)
+  for (const role of ['manager', 'worker'] as const) t.notOk(open.includes(tokenSecret(access, context, role)), role)
   t.throws(
-    () => tokenSecret(access, { ...world, dataKey: makeSealKey() }, 'worker'),
+    () => tokenSecret(access, { ...context, dataKey: makeSealKey() }, 'worker'),
     { code: 'ERR_SKEIN_CORRUPT' },
     'another key opens nothing',
   )
   const swapped = { ...access, tokens: { manager: access.tokens.worker, worker: access.tokens.manager } }
-  t.throws(() => tokenSecret(swapped, world, 'worker'), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does one in the place of the other')
+  t.throws(() => tokenSecret(swapped, context, 'worker'), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does one in the place of the other')
 })
 
 t.test('a certificate is backdated by an hour and has the requested lifetime', async (t) => {
-  const { notBeforeMs, notAfterMs } = readCertificate(issueFrom(access, world, node, keys.publicKey, 90 * dayMs))
-  t.equal(notBeforeMs, world.nowMs - 3_600_000)
-  t.equal(notAfterMs, world.nowMs + 90 * dayMs)
+  const { notBeforeMs, notAfterMs } = readCertificate(issueFrom(access, context, node, keys.publicKey, 90 * dayMs))
+  t.equal(notBeforeMs, context.nowMs - 3_600_000)
+  t.equal(notAfterMs, context.nowMs + 90 * dayMs)
 })
 
 t.test('two certificates of the same key differ: their serials are random', async (t) => {
-  const [one, two] = [1, 2].map(() => readCertificate(issueFrom(access, world, node, keys.publicKey, dayMs)))
+  const [one, two] = [1, 2].map(() => readCertificate(issueFrom(access, context, node, keys.publicKey, dayMs)))
   t.not(one?.x509.serialNumber, two?.x509.serialNumber)
 })
 
 t.test('the right token secret is accepted, and any other is refused with the reason', async (t) => {
-  const secret = tokenSecret(access, world, 'worker')
-  t.equal(checkSecret(access, world, 'worker', secret), undefined)
-  t.match(checkSecret(access, world, 'manager', secret), {
+  const secret = tokenSecret(access, context, 'worker')
+  t.equal(checkSecret(access, context, 'worker', secret), undefined)
+  t.match(checkSecret(access, context, 'manager', secret), {
     code: 'ERR_SKEIN_BAD_JOIN_SECRET',
     detail: { part: 'role' },
     message: /of the worker token/,
   })
-  t.match(checkSecret(access, world, 'worker', 'x'.repeat(26)), { detail: { part: 'secret' } })
-  const rotated = rotateToken(access, world, 'worker', random)
-  t.match(checkSecret(rotated, world, 'worker', secret), { detail: { part: 'revoked' }, message: /revoked by a rotation/ })
-  t.equal(checkSecret(rotated, world, 'worker', tokenSecret(rotated, world, 'worker')), undefined)
-  t.equal(tokenSecret(rotated, world, 'manager'), tokenSecret(access, world, 'manager'), 'the other one stays')
+  t.match(checkSecret(access, context, 'worker', 'x'.repeat(26)), { detail: { part: 'secret' } })
+  const rotated = rotateToken(access, context, 'worker', random)
+  t.match(checkSecret(rotated, context, 'worker', secret), { detail: { part: 'revoked' }, message: /revoked by a rotation/ })
+  t.equal(checkSecret(rotated, context, 'worker', tokenSecret(rotated, context, 'worker')), undefined)
+  t.equal(tokenSecret(rotated, context, 'manager'), tokenSecret(access, context, 'manager'), 'the other one stays')
   let many = rotated
-  for (let turn = 0; turn < 40; turn++) many = rotateToken(many, world, 'worker', random)
+  for (let turn = 0; turn < 40; turn++) many = rotateToken(many, context, 'worker', random)
   t.equal(many.revoked.length, 16, 'what is remembered is bounded')
-  t.match(checkSecret(many, world, 'worker', secret), { detail: { part: 'secret' } })
+  t.match(checkSecret(many, context, 'worker', secret), { detail: { part: 'secret' } })
 })
 
 t.test('a rotation of the root: one at a time, the new one issues, the old key is gone from the record', async (t) => {
-  const rotating = await addRoot(access, world, random)
-  const old = tokenSecret(access, world, 'manager')
-  t.match(checkSecret(rotating, world, 'manager', old), { detail: { part: 'revoked' }, message: /skein invite manager/ })
-  t.equal(checkSecret(rotating, world, 'manager', tokenSecret(rotating, world, 'manager')), undefined)
-  t.equal(tokenSecret(rotating, world, 'worker'), tokenSecret(access, world, 'worker'), 'the worker’s token stays')
+  const rotating = await addRoot(access, context, random)
+  const old = tokenSecret(access, context, 'manager')
+  t.match(checkSecret(rotating, context, 'manager', old), { detail: { part: 'revoked' }, message: /skein invite manager/ })
+  t.equal(checkSecret(rotating, context, 'manager', tokenSecret(rotating, context, 'manager')), undefined)
+  t.equal(tokenSecret(rotating, context, 'worker'), tokenSecret(access, context, 'worker'), 'the worker’s token stays')
   t.equal(rotating.roots.length, 2)
   t.equal(rotating.roots.filter(({ key }) => key !== undefined).length, 1)
   t.not(digestOf(issuingRoot(rotating).certificate), digestOf(issuingRoot(access).certificate))
-  t.strictSame(trustOf(world.cluster, rotating).crosses.length, 1)
-  await t.rejects(addRoot(rotating, world, random), { code: 'ERR_SKEIN_PRECONDITION' })
+  t.strictSame(trustOf(context.cluster, rotating).crosses.length, 1)
+  await t.rejects(addRoot(rotating, context, random), { code: 'ERR_SKEIN_PRECONDITION' })
   const done = retireRoots(rotating)
   t.strictSame(
     done.roots.map(({ state }) => state),
     ['trusted', 'retired'],
   )
-  t.equal(trustOf(world.cluster, done).roots.length, 1)
-  t.equal((await addRoot(done, world, random)).roots.length, 3)
+  t.equal(trustOf(context.cluster, done).roots.length, 1)
+  t.equal((await addRoot(done, context, random)).roots.length, 3)
 })
 
 t.test('a rotation waits for live nodes, but not for nodes that are down', async (t) => {
   t.strictSame(rotationStep(access, []), { type: 'idle' })
-  const rotating = await addRoot(access, world, random)
+  const rotating = await addRoot(access, context, random)
   const [fresh, old] = rotating.roots.map(({ certificate }) => ({ key: 'k', root: digestOf(certificate), notAfterMs: 0 }))
   const nodes = [
     { id: 'renewed', state: 'ready', certificate: fresh },
@@ -142,14 +142,14 @@ t.test('possession is proved for one purpose, id, key and connection', async (t)
 })
 
 t.test('a key string comes back as it was, and its errors never show the key', async (t) => {
-  const certificate = issueFrom(access, world, { ...node, role: 'operator' }, keys.publicKey, dayMs)
-  const trust = trustOf(world.cluster, access)
+  const certificate = issueFrom(access, context, { ...node, role: 'operator' }, keys.publicKey, dayMs)
+  const trust = trustOf(context.cluster, access)
   const text = formatKeyString({ own: { certificate, keys }, trust, addresses: ['a:1', '[::1]:2'] })
   const read = parseKeyString(text)
   t.strictSame(read.addresses, ['a:1', '[::1]:2'])
   t.strictSame(Buffer.from(read.own.certificate), Buffer.from(certificate))
   t.strictSame(Buffer.from(read.own.keys.publicKey), Buffer.from(keys.publicKey))
-  t.equal(read.trust.cluster, world.cluster)
+  t.equal(read.trust.cluster, context.cluster)
   for (const bad of [text.slice(0, 40), text.replace(/@.*/, '@nowhere'), text.slice(0, 30) + text.slice(60)]) {
     t.throws(() => parseKeyString(bad), {
       code: 'ERR_SKEIN_BAD_JOIN_STRING',

@@ -6,10 +6,10 @@ import { openKeyring, withNextKeyring } from '../../../lib/protocol/security/ind
 const authority = await TestAuthority.make()
 
 t.test('without the data key, the record reveals only the ids of datagram keys', async (t) => {
-  const world = authority.world(1_000)
-  const { keyring } = withNextKeyring(authority.access, world, 0)
+  const context = authority.world(1_000)
+  const { keyring } = withNextKeyring(authority.access, context, 0)
   if (keyring === undefined) throw new Error('no keys')
-  const ring = openKeyring(keyring, world)
+  const ring = openKeyring(keyring, context)
   t.equal(ring.rotatedAtMs, 1_000)
   t.same([ring.previous, ring.primary.id, ring.next.id], [undefined, 0, 1])
   t.equal(ring.primary.secret.length, 32)
@@ -21,16 +21,16 @@ t.test('without the data key, the record reveals only the ids of datagram keys',
   const other = await TestAuthority.make()
   t.throws(() => openKeyring(keyring, other.world()), { code: 'ERR_SKEIN_CORRUPT' }, 'another data key opens nothing')
   const swapped = { ...keyring, primary: { ...keyring.primary, secret: keyring.next.secret } }
-  t.throws(() => openKeyring(swapped, world), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does a key stand in for another')
+  t.throws(() => openKeyring(swapped, context), { code: 'ERR_SKEIN_CORRUPT' }, 'nor does a key stand in for another')
 })
 
 t.test('a rotation keeps what all nodes hold already: the next key becomes the primary', async (t) => {
-  const world = authority.world(1_000)
-  const first = withNextKeyring(authority.access, world, 0)
+  const context = authority.world(1_000)
+  const first = withNextKeyring(authority.access, context, 0)
   const later = authority.world(1_000 + rotationPeriodMs)
   const second = withNextKeyring(first, later, 0)
   if (first.keyring === undefined || second.keyring === undefined) throw new Error('no keys')
-  const [before, after] = [openKeyring(first.keyring, world), openKeyring(second.keyring, later)]
+  const [before, after] = [openKeyring(first.keyring, context), openKeyring(second.keyring, later)]
   t.same(after.previous, before.primary)
   t.same(after.primary, before.next)
   t.equal(after.next.id, 2)

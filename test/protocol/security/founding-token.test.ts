@@ -94,17 +94,17 @@ t.test('a founding token mistyped anywhere is refused for the part that is wrong
 
 t.test('a founding token authenticates the nodes of its cluster and carries the manager secret', async (t) => {
   const before = foundingRoot(seed)
-  const world = { cluster: before.cluster, dataKey: makeSealKey(), nowMs }
-  const access = await foundAccess(world, seededRandom(1), before)
+  const context = { cluster: before.cluster, dataKey: makeSealKey(), nowMs }
+  const access = await foundAccess(context, seededRandom(1), before)
   const keys = await makeKeyPair()
   const subject = { cluster: before.cluster, role: 'manager', id: 'node00000001' } as const
-  const certificate = issueFrom(access, world, subject, keys.publicKey, lifetimes.nodeMs)
+  const certificate = issueFrom(access, context, subject, keys.publicKey, lifetimes.nodeMs)
   const trust = trustOf(before.cluster, access)
   const chain = [...trust.roots, ...trust.crosses]
   const { root: digest, secret } = parseToken(makeFoundingToken(seed))
   // The pinned root is sent along with the cluster's other roots.
   const seen = identify({ type: 'pin', digest }, { certificate, chain: [...chain, ...trust.retired] }, 'acceptor', nowMs)
   t.equal(seen.role, 'manager')
-  t.equal(checkSecret(access, world, 'manager', secret), undefined)
-  t.match(checkSecret(access, world, 'worker', secret), { detail: { part: 'role' } })
+  t.equal(checkSecret(access, context, 'manager', secret), undefined)
+  t.match(checkSecret(access, context, 'worker', secret), { detail: { part: 'role' } })
 })

@@ -15,7 +15,7 @@ import { command, commands } from './commands.js'
 
 const web = { name: 'web', task: { command: ['node', 'server.js'] }, mode: { replicas: 3 } }
 
-class World {
+class Fixture {
   readonly tables = new Tables()
   #index = 0
   apply(...ops: Op[]): Outcome {
@@ -45,18 +45,18 @@ class World {
   }
 }
 
-function founded(): World {
-  const world = new World()
-  world.apply({
+function founded(): Fixture {
+  const fixture = new Fixture()
+  fixture.apply({
     op: 'cluster.found',
     id: 'c',
     access: someAccess,
     settings: { heartbeatMs: 1000, graceFactor: 3, pauseToleranceMs: 30_000, taskHistory: 5 },
   })
-  world.node('node00000001')
-  world.node('node00000002')
-  world.apply({ op: 'service.create', id: 'service00001', spec: web })
-  return world
+  fixture.node('node00000001')
+  fixture.node('node00000002')
+  fixture.apply({ op: 'service.create', id: 'service00001', spec: web })
+  return fixture
 }
 
 const makeTasks = (slotFrom: number, slotTo: number): Op => ({
@@ -171,101 +171,105 @@ t.test('exactly the last requestsKept requests are remembered', async (t) => {
 })
 
 t.test('all operations of a command happen or none does', async (t) => {
-  const world = founded()
-  const before = [...world.tables.tasks()]
-  const outcome = world.apply(
+  const fixture = founded()
+  const before = [...fixture.tables.tasks()]
+  const outcome = fixture.apply(
     makeTasks(1, 3),
     { op: 'kv.put', key: 'k', value: Uint8Array.of(1) },
     { op: 'service.remove', id: 'x' },
   )
   t.match(outcome, { ok: false, code: 'ERR_SKEIN_NOT_FOUND', message: /service x/ })
-  t.same([...world.tables.tasks()], before)
-  t.equal(world.tables.key('k'), undefined)
-  world.apply(makeTasks(1, 1))
-  t.equal(world.tables.taskById('service00001.1.1')?.handle, 1, 'handles and generations of the refused command were not used up')
+  t.same([...fixture.tables.tasks()], before)
+  t.equal(fixture.tables.key('k'), undefined)
+  fixture.apply(makeTasks(1, 1))
+  t.equal(
+    fixture.tables.taskById('service00001.1.1')?.handle,
+    1,
+    'handles and generations of the refused command were not used up',
+  )
 })
 
 t.test('one range operation makes a task in every slot, and a generation is never given twice', async (t) => {
-  const world = founded()
-  world.apply(makeTasks(1, 3))
-  t.same(world.states(), ['1.1 pending/running -', '2.1 pending/running -', '3.1 pending/running -'])
-  const task = world.tables.taskById('service00001.2.1') as Task
-  world.apply({ op: 'tasks.remove', tasks: [task.handle] })
-  world.apply(makeTasks(2, 2))
-  t.same(world.states(), ['1.1 pending/running -', '2.2 pending/running -', '3.1 pending/running -'])
-  t.equal(world.tables.taskById('service00001.2.2')?.handle, 4)
+  const fixture = founded()
+  fixture.apply(makeTasks(1, 3))
+  t.same(fixture.states(), ['1.1 pending/running -', '2.1 pending/running -', '3.1 pending/running -'])
+  const task = fixture.tables.taskById('service00001.2.1') as Task
+  fixture.apply({ op: 'tasks.remove', tasks: [task.handle] })
+  fixture.apply(makeTasks(2, 2))
+  t.same(fixture.states(), ['1.1 pending/running -', '2.2 pending/running -', '3.1 pending/running -'])
+  t.equal(fixture.tables.taskById('service00001.2.2')?.handle, 4)
 })
 
 t.test('an assignment is checked again when it commits', async (t) => {
-  const world = founded()
-  world.apply(makeTasks(1, 4))
-  world.apply({ op: 'node.update', id: 'node00000002', availability: 'drain' })
-  world.apply({ op: 'tasks.desire', tasks: [3], desired: 'shutdown' })
+  const fixture = founded()
+  fixture.apply(makeTasks(1, 4))
+  fixture.apply({ op: 'node.update', id: 'node00000002', availability: 'drain' })
+  fixture.apply({ op: 'tasks.desire', tasks: [3], desired: 'shutdown' })
   const nodes = ['node00000001', 'node00000002', 'node00000001', 'gone00000000', 'node00000001']
-  t.match(world.apply({ op: 'tasks.assign', tasks: [1, 2, 3, 4, 99], nodes }), { ok: true })
-  t.same(world.states(), [
+  t.match(fixture.apply({ op: 'tasks.assign', tasks: [1, 2, 3, 4, 99], nodes }), { ok: true })
+  t.same(fixture.states(), [
     '1.1 assigned/running node00000001',
     '2.1 pending/running -',
     '3.1 pending/shutdown -',
     '4.1 pending/running -',
   ])
-  t.match(world.apply({ op: 'tasks.assign', tasks: [1], nodes: [] }), { ok: false, code: 'ERR_SKEIN_INVALID_OPTION' })
+  t.match(fixture.apply({ op: 'tasks.assign', tasks: [1], nodes: [] }), { ok: false, code: 'ERR_SKEIN_INVALID_OPTION' })
 })
 
 t.test('a lower observation is skipped and keeps message and exit code', async (t) => {
-  const world = founded()
-  world.apply(makeTasks(1, 2), { op: 'tasks.assign', tasks: [1], nodes: ['node00000001'] })
-  world.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: 'exit 3', exitCode: 3 }] })
-  world.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'running', message: 'late' }] })
-  t.match(world.tables.task(1), { observed: 'failed', message: 'exit 3', exitCode: 3 })
-  world.apply({ op: 'tasks.observe', updates: [{ task: 2, state: 'running', message: 'without a node' }] })
-  t.match(world.tables.task(2), { observed: 'pending' })
-  t.match(world.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'remove', message: '' }] }), { ok: false })
+  const fixture = founded()
+  fixture.apply(makeTasks(1, 2), { op: 'tasks.assign', tasks: [1], nodes: ['node00000001'] })
+  fixture.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'failed', message: 'exit 3', exitCode: 3 }] })
+  fixture.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'running', message: 'late' }] })
+  t.match(fixture.tables.task(1), { observed: 'failed', message: 'exit 3', exitCode: 3 })
+  fixture.apply({ op: 'tasks.observe', updates: [{ task: 2, state: 'running', message: 'without a node' }] })
+  t.match(fixture.tables.task(2), { observed: 'pending' })
+  t.match(fixture.apply({ op: 'tasks.observe', updates: [{ task: 1, state: 'remove', message: '' }] }), { ok: false })
 })
 
 t.test('removing a service deletes its record at once; its tasks are marked for removal and keep their names', async (t) => {
-  const world = founded()
-  world.apply(makeTasks(1, 2))
-  world.apply({ op: 'service.remove', id: 'service00001' })
-  t.equal(world.tables.serviceByName('web'), undefined)
-  t.same(world.states(), ['1.1 pending/remove -', '2.1 pending/remove -'])
-  t.equal(world.tables.spec('service00001', 1)?.name, 'web')
-  t.match(world.apply({ op: 'service.create', id: 'service00001', spec: web }), { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS' })
-  t.match(world.apply({ op: 'service.create', id: 'service00002', spec: web }), { ok: true }, 'the name is free again')
-  world.apply({ op: 'tasks.remove', tasks: [1, 2] })
-  t.equal(world.tables.spec('service00001', 1), undefined)
-  t.equal(world.tables.lastGeneration('service00001', 1), 0)
+  const fixture = founded()
+  fixture.apply(makeTasks(1, 2))
+  fixture.apply({ op: 'service.remove', id: 'service00001' })
+  t.equal(fixture.tables.serviceByName('web'), undefined)
+  t.same(fixture.states(), ['1.1 pending/remove -', '2.1 pending/remove -'])
+  t.equal(fixture.tables.spec('service00001', 1)?.name, 'web')
+  t.match(fixture.apply({ op: 'service.create', id: 'service00001', spec: web }), { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS' })
+  t.match(fixture.apply({ op: 'service.create', id: 'service00002', spec: web }), { ok: true }, 'the name is free again')
+  fixture.apply({ op: 'tasks.remove', tasks: [1, 2] })
+  t.equal(fixture.tables.spec('service00001', 1), undefined)
+  t.equal(fixture.tables.lastGeneration('service00001', 1), 0)
 })
 
 t.test(
   'scaling keeps the spec version and raises the version; a changed task raises both; the same spec raises none',
   async (t) => {
-    const world = founded()
-    const service = () => world.tables.service('service00001')
+    const fixture = founded()
+    const service = () => fixture.tables.service('service00001')
     const created = service()?.version as number
-    world.apply({ op: 'service.update', id: 'service00001', spec: { ...web, mode: { replicas: 5 } }, ifVersion: created })
+    fixture.apply({ op: 'service.update', id: 'service00001', spec: { ...web, mode: { replicas: 5 } }, ifVersion: created })
     t.match(service(), { specVersion: 1, previous: { mode: { replicas: 3 } } })
     t.ok((service()?.version as number) > created)
-    t.equal(world.tables.spec('service00001', 1)?.mode.replicas, 5, 'the resolved spec follows')
-    t.match(world.apply({ op: 'service.update', id: 'service00001', spec: web, ifVersion: created }), {
+    t.equal(fixture.tables.spec('service00001', 1)?.mode.replicas, 5, 'the resolved spec follows')
+    t.match(fixture.apply({ op: 'service.update', id: 'service00001', spec: web, ifVersion: created }), {
       ok: false,
       code: 'ERR_SKEIN_VERSION_CONFLICT',
       detail: { expected: created },
     })
 
-    world.apply(makeTasks(1, 1))
+    fixture.apply(makeTasks(1, 1))
     const scaled = service()?.version
     t.equal(service()?.version, scaled, 'tasks do not raise it')
-    world.apply({ op: 'service.update', id: 'service00001', spec: { ...web, task: { command: ['other'] } } })
+    fixture.apply({ op: 'service.update', id: 'service00001', spec: { ...web, task: { command: ['other'] } } })
     t.equal(service()?.specVersion, 2)
-    t.same(world.tables.spec('service00001', 1)?.task.command, ['node', 'server.js'], 'kept while a task refers to it')
-    world.apply({ op: 'tasks.remove', tasks: [1] })
-    t.equal(world.tables.spec('service00001', 1), undefined)
+    t.same(fixture.tables.spec('service00001', 1)?.task.command, ['node', 'server.js'], 'kept while a task refers to it')
+    fixture.apply({ op: 'tasks.remove', tasks: [1] })
+    t.equal(fixture.tables.spec('service00001', 1), undefined)
 
     const version = service()?.version
-    world.apply({ op: 'service.update', id: 'service00001', spec: { ...web, task: { command: ['other'] } } })
+    fixture.apply({ op: 'service.update', id: 'service00001', spec: { ...web, task: { command: ['other'] } } })
     t.equal(service()?.version, version)
-    t.match(world.apply({ op: 'service.update', id: 'service00001', spec: { ...web, name: 'other' } }), {
+    t.match(fixture.apply({ op: 'service.update', id: 'service00001', spec: { ...web, name: 'other' } }), {
       ok: false,
       code: 'ERR_SKEIN_PRECONDITION',
     })
@@ -273,24 +277,24 @@ t.test(
 )
 
 t.test('a restart starts a new spec version; only a restart of all tasks sets restartedVersion', async (t) => {
-  const world = founded()
-  const service = () => world.tables.service('service00001')
+  const fixture = founded()
+  const service = () => fixture.tables.service('service00001')
   const before = service()
-  world.apply(makeTasks(1, 1))
-  world.apply({ op: 'service.restart', id: 'service00001', tasks: 'failed' })
+  fixture.apply(makeTasks(1, 1))
+  fixture.apply({ op: 'service.restart', id: 'service00001', tasks: 'failed' })
   t.match(service(), { specVersion: 2, restartedVersion: undefined, previous: before?.previous, spec: before?.spec })
   t.ok((service()?.version ?? 0) > (before?.version ?? 0), 'an update that was made before it is compared')
-  t.same(world.tables.spec('service00001', 2), world.tables.spec('service00001', 1))
-  world.apply({ op: 'service.restart', id: 'service00001', tasks: 'all' })
-  world.apply({ op: 'service.restart', id: 'service00001', tasks: 'failed' })
+  t.same(fixture.tables.spec('service00001', 2), fixture.tables.spec('service00001', 1))
+  fixture.apply({ op: 'service.restart', id: 'service00001', tasks: 'all' })
+  fixture.apply({ op: 'service.restart', id: 'service00001', tasks: 'failed' })
   t.match(service(), { specVersion: 4, restartedVersion: 3 })
-  t.equal(world.tables.spec('service00001', 2), undefined, 'no task was made from it')
-  t.match(world.apply({ op: 'service.restart', id: 'service00009', tasks: 'all' }), { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
+  t.equal(fixture.tables.spec('service00001', 2), undefined, 'no task was made from it')
+  t.match(fixture.apply({ op: 'service.restart', id: 'service00009', tasks: 'all' }), { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
 t.test('a service that was never restarted is stored in the same bytes as before that operation existed', async (t) => {
-  const world = founded()
-  const record = world.tables.service('service00001')
+  const fixture = founded()
+  const record = fixture.tables.service('service00001')
   if (record === undefined) throw new Error('founded with a service')
   const fieldsOf = (record: Service): number => {
     const [, , parts] = packRow({ kind: 'service', key: record.id, record }) as [number, string, unknown[]]
@@ -301,14 +305,14 @@ t.test('a service that was never restarted is stored in the same bytes as before
 })
 
 t.test('names of services are unique and a bad spec is refused with its path', async (t) => {
-  const world = founded()
-  t.match(world.apply({ op: 'service.create', id: 'service00002', spec: web }), {
+  const fixture = founded()
+  t.match(fixture.apply({ op: 'service.create', id: 'service00002', spec: web }), {
     ok: false,
     code: 'ERR_SKEIN_ALREADY_EXISTS',
     detail: { name: 'web' },
   })
   const bad = { name: 'api', task: { commnad: ['x'] } } as unknown as typeof web
-  t.match(world.apply({ op: 'service.create', id: 'service00002', spec: bad }), {
+  t.match(fixture.apply({ op: 'service.create', id: 'service00002', spec: bad }), {
     ok: false,
     code: 'ERR_SKEIN_INVALID_SPEC',
     detail: { path: 'task.commnad' },
@@ -316,7 +320,7 @@ t.test('names of services are unique and a bad spec is refused with its path', a
 })
 
 t.test('recovery keeps one manager and every worker; the other managers are refused for ever', async (t) => {
-  const world = founded()
+  const fixture = founded()
   const manager = (id: string, raftId: number): Op => ({
     op: 'node.create',
     id,
@@ -328,21 +332,25 @@ t.test('recovery keeps one manager and every worker; the other managers are refu
     raftId,
   })
   const managers = [manager('node00000003', 77), manager('node00000004', 78), manager('node00000005', 79)]
-  for (const each of managers) world.apply(each)
-  t.match(world.apply({ op: 'cluster.recover', keep: 'node00000001' }), { ok: false, code: 'ERR_SKEIN_PRECONDITION' }, 'a worker')
-  t.match(world.apply({ op: 'cluster.recover', keep: 'node00000009' }), { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
-  t.match(world.apply({ op: 'cluster.recover', keep: 'node00000004' }), { ok: true })
+  for (const each of managers) fixture.apply(each)
+  t.match(
+    fixture.apply({ op: 'cluster.recover', keep: 'node00000001' }),
+    { ok: false, code: 'ERR_SKEIN_PRECONDITION' },
+    'a worker',
+  )
+  t.match(fixture.apply({ op: 'cluster.recover', keep: 'node00000009' }), { ok: false, code: 'ERR_SKEIN_NOT_FOUND' })
+  t.match(fixture.apply({ op: 'cluster.recover', keep: 'node00000004' }), { ok: true })
   t.same(
-    [...world.tables.nodes()].map(({ id }) => id),
+    [...fixture.tables.nodes()].map(({ id }) => id),
     ['node00000001', 'node00000002', 'node00000004'],
   )
-  t.same(world.tables.cluster?.removedNodes, ['node00000003', 'node00000005'])
-  t.same(world.tables.cluster?.removedRaftIds, [77, 79])
-  t.match(world.apply(manager('node00000003', 80)), { ok: false, code: 'ERR_SKEIN_REMOVED' })
+  t.same(fixture.tables.cluster?.removedNodes, ['node00000003', 'node00000005'])
+  t.same(fixture.tables.cluster?.removedRaftIds, [77, 79])
+  t.match(fixture.apply(manager('node00000003', 80)), { ok: false, code: 'ERR_SKEIN_REMOVED' })
 })
 
 t.test('removing a node orphans its unfinished tasks and refuses its ids permanently', async (t) => {
-  const world = founded()
+  const fixture = founded()
   const create: Op = {
     op: 'node.create',
     id: 'node00000003',
@@ -353,25 +361,25 @@ t.test('removing a node orphans its unfinished tasks and refuses its ids permane
     address: '',
     raftId: 77,
   }
-  world.apply(create, { op: 'node.status', id: 'node00000003', state: 'ready', message: '' })
-  world.apply(makeTasks(1, 2), { op: 'tasks.assign', tasks: [1, 2], nodes: ['node00000003', 'node00000003'] })
-  world.apply({ op: 'tasks.observe', updates: [{ task: 2, state: 'complete', message: 'done' }] })
-  world.apply({ op: 'node.remove', id: 'node00000003' })
-  t.same(world.states(), ['1.1 orphaned/running node00000003', '2.1 complete/running node00000003'])
-  t.same(world.tables.cluster?.removedNodes, ['node00000003'])
-  t.same(world.tables.cluster?.removedRaftIds, [77])
-  t.match(world.apply(create), { ok: false, code: 'ERR_SKEIN_REMOVED', detail: { node: 'node00000003' } })
-  t.match(world.apply({ ...create, id: 'node00000004' }), { ok: false, code: 'ERR_SKEIN_REMOVED' }, 'its raft id as well')
+  fixture.apply(create, { op: 'node.status', id: 'node00000003', state: 'ready', message: '' })
+  fixture.apply(makeTasks(1, 2), { op: 'tasks.assign', tasks: [1, 2], nodes: ['node00000003', 'node00000003'] })
+  fixture.apply({ op: 'tasks.observe', updates: [{ task: 2, state: 'complete', message: 'done' }] })
+  fixture.apply({ op: 'node.remove', id: 'node00000003' })
+  t.same(fixture.states(), ['1.1 orphaned/running node00000003', '2.1 complete/running node00000003'])
+  t.same(fixture.tables.cluster?.removedNodes, ['node00000003'])
+  t.same(fixture.tables.cluster?.removedRaftIds, [77])
+  t.match(fixture.apply(create), { ok: false, code: 'ERR_SKEIN_REMOVED', detail: { node: 'node00000003' } })
+  t.match(fixture.apply({ ...create, id: 'node00000004' }), { ok: false, code: 'ERR_SKEIN_REMOVED' }, 'its raft id as well')
   t.match(
-    world.apply({ op: 'node.status', id: 'node00000003', state: 'ready', message: '' }),
+    fixture.apply({ op: 'node.status', id: 'node00000003', state: 'ready', message: '' }),
     { ok: true },
     'a late report is skipped',
   )
 })
 
 t.test('no two nodes share a name, not even with one that is down', async (t) => {
-  const world = founded()
-  world.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: '' })
+  const fixture = founded()
+  fixture.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: '' })
   const twin: Op = {
     op: 'node.create',
     id: 'node00000009',
@@ -383,56 +391,56 @@ t.test('no two nodes share a name, not even with one that is down', async (t) =>
     raftId: undefined,
   }
   const taken = { ok: false, code: 'ERR_SKEIN_ALREADY_EXISTS', detail: { kind: 'node', name: 'name-node00000001' } }
-  t.match(world.apply(twin), taken)
-  t.match(world.apply({ op: 'node.update', id: 'node00000002', name: 'name-node00000001' }), taken)
+  t.match(fixture.apply(twin), taken)
+  t.match(fixture.apply({ op: 'node.update', id: 'node00000002', name: 'name-node00000001' }), taken)
   t.match(
-    world.apply({ op: 'node.update', id: 'node00000001', name: 'name-node00000001' }),
+    fixture.apply({ op: 'node.update', id: 'node00000001', name: 'name-node00000001' }),
     { ok: true },
     'a node may keep its own name',
   )
-  world.apply({ op: 'node.remove', id: 'node00000001' })
-  t.match(world.apply(twin), { ok: true }, 'free again once that node is removed')
+  fixture.apply({ op: 'node.remove', id: 'node00000001' })
+  t.match(fixture.apply(twin), { ok: true }, 'free again once that node is removed')
 })
 
 t.test('a status report causes no version conflict for an operator’s update', async (t) => {
-  const world = founded()
-  const { version } = world.tables.node('node00000001') as { version: number }
-  world.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: 'silent' })
-  world.apply({ op: 'node.update', id: 'node00000001', address: 'b:2' })
-  t.match(world.tables.node('node00000001'), { state: 'down', address: 'b:2', version })
-  t.match(world.apply({ op: 'node.update', id: 'node00000001', labels: { zone: 'eu' }, ifVersion: version }), { ok: true })
-  t.match(world.apply({ op: 'node.update', id: 'node00000001', labels: { zone: null }, ifVersion: version }), {
+  const fixture = founded()
+  const { version } = fixture.tables.node('node00000001') as { version: number }
+  fixture.apply({ op: 'node.status', id: 'node00000001', state: 'down', message: 'silent' })
+  fixture.apply({ op: 'node.update', id: 'node00000001', address: 'b:2' })
+  t.match(fixture.tables.node('node00000001'), { state: 'down', address: 'b:2', version })
+  t.match(fixture.apply({ op: 'node.update', id: 'node00000001', labels: { zone: 'eu' }, ifVersion: version }), { ok: true })
+  t.match(fixture.apply({ op: 'node.update', id: 'node00000001', labels: { zone: null }, ifVersion: version }), {
     ok: false,
     code: 'ERR_SKEIN_VERSION_CONFLICT',
   })
-  world.apply({ op: 'node.update', id: 'node00000001', labels: { zone: null, disk: 'ssd' } })
-  t.same(world.tables.node('node00000001')?.labels, { disk: 'ssd' })
+  fixture.apply({ op: 'node.update', id: 'node00000001', labels: { zone: null, disk: 'ssd' } })
+  t.same(fixture.tables.node('node00000001')?.labels, { disk: 'ssd' })
 })
 
 t.test('a key is put under a condition, listed by prefix in order, and bounded', async (t) => {
-  const world = new World()
+  const fixture = new Fixture()
   const put = (key: string, ifVersion?: number | 'absent'): Outcome =>
-    world.apply({ op: 'kv.put', key, value: Uint8Array.of(1), ...(ifVersion !== undefined && { ifVersion }) })
+    fixture.apply({ op: 'kv.put', key, value: Uint8Array.of(1), ...(ifVersion !== undefined && { ifVersion }) })
   t.same(put('b/2', 'absent'), { ok: true, version: 1 })
   t.match(put('b/2', 'absent'), { ok: false, code: 'ERR_SKEIN_VERSION_CONFLICT', detail: { current: { version: 1 } } })
   t.match(put('b/9', 5), { ok: false, code: 'ERR_SKEIN_VERSION_CONFLICT' })
   t.match(put('b/2', 1), { ok: true })
   for (const key of ['b/10', 'a', 'c', 'b']) put(key)
   t.same(
-    Array.from(world.tables.keys('b/'), (each) => each.key),
+    Array.from(fixture.tables.keys('b/'), (each) => each.key),
     ['b/10', 'b/2'],
   )
   t.match(put('é'.repeat(257)), { ok: false, code: 'ERR_SKEIN_TOO_LARGE', detail: { size: 514, limit: 512 } })
-  const tooLarge = world.apply({ op: 'kv.put', key: 'k', value: new Uint8Array(1024 * 1024 + 1) })
+  const tooLarge = fixture.apply({ op: 'kv.put', key: 'k', value: new Uint8Array(1024 * 1024 + 1) })
   t.match(tooLarge, { ok: false, code: 'ERR_SKEIN_TOO_LARGE', detail: { what: 'value' } })
-  t.match(world.apply({ op: 'kv.delete', key: 'b/2' }, { op: 'kv.delete', key: 'nothing' }), { ok: true })
-  t.equal(world.tables.key('b/2'), undefined)
+  t.match(fixture.apply({ op: 'kv.delete', key: 'b/2' }, { op: 'kv.delete', key: 'nothing' }), { ok: true })
+  t.equal(fixture.tables.key('b/2'), undefined)
 })
 
 t.test('an operation of a newer version is refused, not guessed', async (t) => {
-  const world = new World()
+  const fixture = new Fixture()
   for (const op of ['volumes.create', 'constructor', '__proto__']) {
-    t.match(world.apply({ op } as unknown as Op), { ok: false, code: 'ERR_SKEIN_BAD_MESSAGE' })
+    t.match(fixture.apply({ op } as unknown as Op), { ok: false, code: 'ERR_SKEIN_BAD_MESSAGE' })
   }
 })
 
@@ -451,7 +459,7 @@ t.test('a command yields one change per object, with the values before and after
 })
 
 t.test('the total size of labels is limited from creation on, and the error stays short', async (t) => {
-  const world = founded()
+  const fixture = founded()
   const node = (labels: Readonly<Record<string, string>>): Op => ({
     op: 'node.create',
     id: 'node00000009',
@@ -463,26 +471,26 @@ t.test('the total size of labels is limited from creation on, and the error stay
     raftId: undefined,
   })
   const many = Object.fromEntries(Array.from({ length: 300 }, (_, at) => [`label${at}`, 'x'.repeat(250)]))
-  t.match(world.apply(node(many)), { ok: false, code: 'ERR_SKEIN_TOO_LARGE' })
-  const outcome = world.apply(node({ ['x'.repeat(1_000_000)]: 'y' }))
+  t.match(fixture.apply(node(many)), { ok: false, code: 'ERR_SKEIN_TOO_LARGE' })
+  const outcome = fixture.apply(node({ ['x'.repeat(1_000_000)]: 'y' }))
   t.match(outcome, { ok: false, code: 'ERR_SKEIN_INVALID_SPEC' })
   t.ok(JSON.stringify(outcome).length < 4_000, 'it is remembered with the command')
 })
 
 t.test('rolling back a command restores the slot generations of a removed service', async (t) => {
-  const world = founded()
-  world.apply(makeTasks(1, 3))
-  const tasks = Array.from(world.tables.tasks(), ({ handle }) => handle)
+  const fixture = founded()
+  fixture.apply(makeTasks(1, 3))
+  const tasks = Array.from(fixture.tables.tasks(), ({ handle }) => handle)
   const forget: Op[] = [
     { op: 'service.remove', id: 'service00001' },
     { op: 'tasks.remove', tasks },
   ]
-  const slots = [...world.tables.slotsOfService('service00001')]
+  const slots = [...fixture.tables.slotsOfService('service00001')]
   t.equal(slots.length, 3)
-  t.match(world.apply(...forget, { op: 'service.remove', id: 'none' }), { ok: false })
-  t.same([...world.tables.slotsOfService('service00001')], slots)
-  t.same(brokenInvariants(world.tables), [])
-  t.match(world.apply(...forget), { ok: true })
-  t.same([...world.tables.slotsOfService('service00001')], [])
-  t.same([...world.tables.servicesOfTasks()], [])
+  t.match(fixture.apply(...forget, { op: 'service.remove', id: 'none' }), { ok: false })
+  t.same([...fixture.tables.slotsOfService('service00001')], slots)
+  t.same(brokenInvariants(fixture.tables), [])
+  t.match(fixture.apply(...forget), { ok: true })
+  t.same([...fixture.tables.slotsOfService('service00001')], [])
+  t.same([...fixture.tables.servicesOfTasks()], [])
 })

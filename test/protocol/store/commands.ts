@@ -1,4 +1,4 @@
-// Random commands over a small world, so that names, ids, slots and handles collide often.
+// Random commands over a small set of values, so that names, ids, slots and handles collide often.
 import fc from 'fast-check'
 import { defaultClusterSettings } from '../../../lib/model/cluster.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'

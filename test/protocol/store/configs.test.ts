@@ -15,14 +15,14 @@ const web = (configs: readonly (string | { config: string; target?: string })[])
   spec: { name: 'web', task: { command: ['true'], configs } },
 })
 
-async function world(...ops: Op[]) {
+async function setUp(...ops: Op[]) {
   const harness = await openHarness()
   await harness.submit(found, ...ops)
   return { ...harness, view: harness.store.view() }
 }
 
 t.test('a config is found by id, name and prefix; its name is taken, its data never change', async (t) => {
-  const { submit, view } = await world(nginx)
+  const { submit, view } = await setUp(nginx)
   for (const ref of [id, 'nginx.conf', 'config0']) t.match(findConfig(view, ref), { id, name: 'nginx.conf' })
   t.same(Buffer.from(findConfig(view, id).data), data)
   t.throws(() => findConfig(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND', detail: { kind: 'config', ref: 'nothing' } })
@@ -40,14 +40,14 @@ t.test('a config is found by id, name and prefix; its name is taken, its data ne
 
 t.test('a secret and a config may share a name', async (t) => {
   const secret: Op = { op: 'secret.create', id: 'secret000001', name: 'nginx.conf', labels: {}, sealed: Uint8Array.of(1) }
-  const { submit, view } = await world(nginx, secret, web(['nginx.conf']))
+  const { submit, view } = await setUp(nginx, secret, web(['nginx.conf']))
   t.match(view.spec('service00001', 1)?.task, { configs: [{ id, target: 'nginx.conf' }], secrets: [] })
   await submit({ op: 'secret.remove', id: 'secret000001' })
   t.equal(view.configByName('nginx.conf')?.id, id)
 })
 
 t.test('invalid names, labels and sizes are refused, and nothing is stored', async (t) => {
-  const { submit, view } = await world()
+  const { submit, view } = await setUp()
   for (const name of ['', '-x', 'a b', 'a/b', 'x'.repeat(65)])
     await t.rejects(submit({ ...nginx, name }), { code: 'ERR_SKEIN_INVALID_SPEC' }, JSON.stringify(name))
   await t.rejects(submit({ ...nginx, labels: { 'a b': 'c' } }), { code: 'ERR_SKEIN_INVALID_SPEC' })
@@ -60,7 +60,7 @@ t.test('invalid names, labels and sizes are refused, and nothing is stored', asy
 })
 
 t.test('a service’s configs must exist, and their paths may not escape or overlap', async (t) => {
-  const { submit, view } = await world(nginx)
+  const { submit, view } = await setUp(nginx)
   await t.rejects(submit(web(['nginx.conf', 'nobody'])), {
     code: 'ERR_SKEIN_NOT_FOUND',
     message: /config nobody: there is none; create it before/,
@@ -88,7 +88,7 @@ t.test('a service’s configs must exist, and their paths may not escape or over
 })
 
 t.test('a config cannot be removed while in use, and the error names the services', async (t) => {
-  const { submit, view } = await world(nginx, web(['nginx.conf']))
+  const { submit, view } = await setUp(nginx, web(['nginx.conf']))
   await t.rejects(submit({ op: 'config.remove', id }), {
     code: 'ERR_SKEIN_PRECONDITION',
     message: /config nginx\.conf is used by web; update or remove/,
@@ -100,7 +100,7 @@ t.test('a config cannot be removed while in use, and the error names the service
 })
 
 t.test('configs pass through a snapshot', async (t) => {
-  const { store, view } = await world(nginx, web(['nginx.conf']))
+  const { store, view } = await setUp(nginx, web(['nginx.conf']))
   const tables = await tablesFromChunks(
     (async function* () {
       yield* snapshotChunks(store.view() as never)

@@ -45,9 +45,9 @@ t.test('ephemeral keys are limited, stay out of backups, and end with their leas
 })
 
 t.test('keys expire at their time, unless a later write replaced the lifetime', async (t) => {
-  const world = await open()
-  const { store, submit, pass } = world
-  const duty = keyExpiry(world)
+  const deps = await open()
+  const { store, submit, pass } = deps
+  const duty = keyExpiry(deps)
   duty.start()
   await submit(...ttl('late', 5_000))
   await submit(...ttl('early', 100), ...ttl('kept', 100), ...ttl('renewed', 100))
@@ -124,8 +124,8 @@ t.test('a flapping node cannot push out the changes', async (t) => {
 })
 
 t.test('a thousand failures cost one command, even if their node stops answering', async (t) => {
-  const world = await open()
-  const { store, submit, pass, log } = world
+  const deps = await open()
+  const { store, submit, pass, log } = deps
   const tasks = Array.from({ length: 1_000 }, (_, at) => at + 1)
   await submit(...node('node00000001'), ...service('service00001', 'web', 1_000), {
     op: 'tasks.assign',
@@ -136,7 +136,7 @@ t.test('a thousand failures cost one command, even if their node stops answering
     yield { stream: 'stderr' as const, at: new Date(0), text: 'x'.repeat(9_000) }
     await new Promise(() => undefined)
   }
-  const duty = new EventRecorder({ ...world, node: 'node00000001', term: 1, agentLogs }).loop
+  const duty = new EventRecorder({ ...deps, node: 'node00000001', term: 1, agentLogs }).loop
   duty.start()
   await pass(0)
   await submit({ op: 'tasks.observe', updates: tasks.map((task) => ({ task, state: 'failed', message: 'exit code 1' })) })

@@ -17,14 +17,14 @@ const web = (networks?: readonly string[]): Op => ({
   spec: { name: 'web', task: { command: ['true'], ...(networks && { networks }) } },
 })
 
-async function world(...ops: Op[]) {
+async function setUp(...ops: Op[]) {
   const harness = await openHarness()
   await harness.submit(found, ...ops)
   return { ...harness, view: harness.store.view() }
 }
 
 t.test('the default network is there from the beginning, cannot be made a second time, and cannot be removed', async (t) => {
-  const { submit, view } = await world()
+  const { submit, view } = await setUp()
   t.same([...view.networks()], [defaultNetwork])
   await t.rejects(submit({ ...front, name: 'default' }), { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /network default exists/ })
   await t.rejects(submit({ ...front, id: 'default' }), { code: 'ERR_SKEIN_ALREADY_EXISTS' })
@@ -37,7 +37,7 @@ t.test('the default network is there from the beginning, cannot be made a second
 })
 
 t.test('a network is found by id, name and prefix; its name is taken until it is removed', async (t) => {
-  const { submit, view } = await world(front)
+  const { submit, view } = await setUp(front)
   for (const ref of [id, 'front', 'network0']) t.match(findNetwork(view, ref), { id, name: 'front', labels: { of: 'shop' } })
   t.throws(() => findNetwork(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(submit({ ...back, name: 'front' }), { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /choose another name/ })
@@ -50,7 +50,7 @@ t.test('a network is found by id, name and prefix; its name is taken until it is
 })
 
 t.test('names and labels that are not allowed are refused', async (t) => {
-  const { submit, view } = await world()
+  const { submit, view } = await setUp()
   for (const name of ['', '-x', 'x-', 'a b', 'a/b', '../x', 'x'.repeat(64)])
     await t.rejects(submit({ ...front, name }), { code: 'ERR_SKEIN_INVALID_SPEC' }, JSON.stringify(name))
   await t.rejects(submit({ ...front, labels: { 'a b': 'c' } }), { code: 'ERR_SKEIN_INVALID_SPEC' })
@@ -60,7 +60,7 @@ t.test('names and labels that are not allowed are refused', async (t) => {
 t.test(
   'a service belongs to the networks it names, or else to the default one; unknown and doubled names are refused',
   async (t) => {
-    const { submit, view } = await world(front, back)
+    const { submit, view } = await setUp(front, back)
     await t.rejects(submit(web(['front', 'nobody'])), {
       code: 'ERR_SKEIN_NOT_FOUND',
       message: /network nobody: there is none; create it before/,
@@ -91,7 +91,7 @@ t.test(
 )
 
 t.test('a network cannot be removed while in use, and the error names the services', async (t) => {
-  const { submit, view } = await world(front, web(['front']))
+  const { submit, view } = await setUp(front, web(['front']))
   await t.rejects(submit({ op: 'network.remove', id }), {
     code: 'ERR_SKEIN_PRECONDITION',
     message: /front is used by web; update or/,
@@ -105,7 +105,7 @@ t.test('the number of networks is limited, and removing a network makes room', a
   const made = Array.from({ length: networksOfClusterMax - 1 }, (_, at): Op => {
     return { op: 'network.create', id: `net${String(at).padStart(9, '0')}`, name: `net-${at}`, labels: {} }
   })
-  const { submit, view } = await world(...made)
+  const { submit, view } = await setUp(...made)
   t.equal([...view.networks()].length, networksOfClusterMax, 'the default one is counted')
   await t.rejects(submit(front), { code: 'ERR_SKEIN_TOO_LARGE', message: /remove those that no service uses/ })
   await submit({ op: 'network.remove', id: 'net000000007' })
@@ -114,7 +114,7 @@ t.test('the number of networks is limited, and removing a network makes room', a
 })
 
 t.test('networks pass through a snapshot; specs written before there were any belong to the default one', async (t) => {
-  const { store, view } = await world(front, web(['front']))
+  const { store, view } = await setUp(front, web(['front']))
   const tables = await tablesFromChunks(
     (async function* () {
       yield* snapshotChunks(store.view() as never)
@@ -131,7 +131,7 @@ t.test('networks pass through a snapshot; specs written before there were any be
 })
 
 t.test('watchers see networks being created and removed', async (t) => {
-  const { submit, store } = await world()
+  const { submit, store } = await setUp()
   const told: unknown[] = []
   store.onChange((changes) => told.push(...changes.map(({ type, kind }) => `${type} ${kind}`)))
   await submit(front)

@@ -6,7 +6,7 @@ import { found, node, openHarness } from './harness.js'
 
 const id = 'node00000001'
 
-async function world() {
+async function setUp() {
   const { store, submit } = await openHarness()
   await submit(found, ...node(id))
   const say = async (by: string, availability: Availability): Promise<string | undefined> => {
@@ -19,7 +19,7 @@ async function world() {
 const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word.*manager/, detail: { role: 'worker' } }
 
 t.test('a node can undo its own drain or pause, but not an operator’s', async (t) => {
-  const { own, operator } = await world()
+  const { own, operator } = await setUp()
   for (const word of ['drain', 'pause', 'drain', 'active', 'active'] as const) t.equal(await own(word), word)
   await operator('drain')
   for (const word of ['active', 'pause'] as const) await t.rejects(own(word), refused, word)
@@ -37,7 +37,7 @@ t.test('a node that chose to join paused can activate itself', async (t) => {
 })
 
 t.test('an operator’s setting wins, whether it comes before or after the node’s own', async (t) => {
-  const { own, operator } = await world()
+  const { own, operator } = await setUp()
   await operator('pause')
   t.equal(await own('drain'), 'drain', 'the node may restrict itself further')
   await t.rejects(own('active'), refused)
@@ -48,7 +48,7 @@ t.test('an operator’s setting wins, whether it comes before or after the node�
 })
 
 t.test('isOwnAvailability survives other changes and encoding, and is absent in older records', async (t) => {
-  const { store, own } = await world()
+  const { store, own } = await setUp()
   await own('drain')
   await store.submit([{ op: 'node.update', id, labels: { zone: 'eu' } }], { by: 'client' })
   const record = store.view().node(id)

@@ -3,7 +3,7 @@ import { taskId } from '../../../lib/model/tasks/task.js'
 import { findNode, findService, findTask, managersOf, newestTask, taskName } from '../../../lib/protocol/store/queries.js'
 import { found, node, openHarness, service } from './harness.js'
 
-async function world() {
+async function setUp() {
   const harness = await openHarness()
   await harness.submit(
     found,
@@ -17,7 +17,7 @@ async function world() {
 }
 
 t.test('an object is found by id, by name and by a prefix that only it has', async (t) => {
-  const { view } = await world()
+  const { view } = await setUp()
   t.equal(findNode(view, 'aaa000000001').name, 'one')
   t.equal(findNode(view, 'one').id, 'aaa000000001')
   t.equal(findNode(view, 'bbb000').id, 'bbb000000003')
@@ -27,7 +27,7 @@ t.test('an object is found by id, by name and by a prefix that only it has', asy
 })
 
 t.test('an unknown or ambiguous reference is refused with advice', async (t) => {
-  const { view } = await world()
+  const { view } = await setUp()
   t.throws(() => findNode(view, 'zzz'), { code: 'ERR_SKEIN_NOT_FOUND', message: /node "zzz".*list the nodes/ })
   t.throws(() => findNode(view, ''), { code: 'ERR_SKEIN_NOT_FOUND' })
   t.throws(() => findNode(view, 'bbb00'), { code: 'ERR_SKEIN_NOT_FOUND' }, 'the prefix is too short')
@@ -40,7 +40,7 @@ t.test('an unknown or ambiguous reference is refused with advice', async (t) => 
 })
 
 t.test('service.slot resolves to the newest attempt in that slot', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   await submit({ op: 'tasks.create', service: 'service00001', specVersion: 1, slotFrom: 1, slotTo: 1, desired: 'ready' })
   t.equal(taskId(findTask(view, 'web.1')), 'service00001.1.2')
   t.equal(taskId(findTask(view, 'service00001.2')), 'service00001.2.1')
@@ -54,7 +54,7 @@ t.test('service.slot resolves to the newest attempt in that slot', async (t) => 
 })
 
 t.test('managers are listed by id', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   const manager = (id: string, raftId: number) =>
     ({
       op: 'node.create',

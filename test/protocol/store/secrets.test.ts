@@ -17,14 +17,14 @@ const web = (secrets: readonly (string | { secret: string; target?: string })[])
   spec: { name: 'web', task: { command: ['true'], secrets } },
 })
 
-async function world(...ops: Op[]) {
+async function setUp(...ops: Op[]) {
   const harness = await openHarness()
   await harness.submit(found, ...ops)
   return { ...harness, view: harness.store.view() }
 }
 
 t.test('a secret is found by id, name and prefix; its name is taken, its value never changes', async (t) => {
-  const { submit, view } = await world(password)
+  const { submit, view } = await setUp(password)
   for (const ref of [id, 'db-password', 'secret0']) t.match(findSecret(view, ref), { id, name: 'db-password', sealed })
   t.throws(() => findSecret(view, 'nothing'), { code: 'ERR_SKEIN_NOT_FOUND' })
   await t.rejects(submit({ ...password, id: 'secret000002' }), { code: 'ERR_SKEIN_ALREADY_EXISTS', message: /db-password/ })
@@ -40,7 +40,7 @@ t.test('a secret is found by id, name and prefix; its name is taken, its value n
 })
 
 t.test('invalid names, labels and sizes are refused, and nothing is stored', async (t) => {
-  const { submit, view } = await world()
+  const { submit, view } = await setUp()
   for (const name of ['', '-x', 'x-', 'a b', 'a/b', '../x', 'x'.repeat(65)])
     await t.rejects(submit({ ...password, name }), { code: 'ERR_SKEIN_INVALID_SPEC' }, JSON.stringify(name))
   await t.rejects(submit({ ...password, labels: { 'a b': 'c' } }), { code: 'ERR_SKEIN_INVALID_SPEC' })
@@ -56,7 +56,7 @@ t.test('invalid names, labels and sizes are refused, and nothing is stored', asy
 })
 
 t.test('a service’s secrets must exist and have distinct targets, and are stored by id', async (t) => {
-  const { submit, view } = await world(password)
+  const { submit, view } = await setUp(password)
   await t.rejects(submit(web(['db-password', 'nobody'])), {
     code: 'ERR_SKEIN_NOT_FOUND',
     detail: { kind: 'secret', ref: 'nobody' },
@@ -81,7 +81,7 @@ t.test('a service’s secrets must exist and have distinct targets, and are stor
 })
 
 t.test('a secret cannot be removed while in use, and the error names the services', async (t) => {
-  const { submit, view } = await world(password, web(['db-password']))
+  const { submit, view } = await setUp(password, web(['db-password']))
   await t.rejects(submit({ op: 'secret.remove', id }), { code: 'ERR_SKEIN_PRECONDITION', message: /db-password is used by web;/ })
   await submit({ op: 'service.update', id: 'service00001', spec: { name: 'web', task: { command: ['true'] } } })
   t.equal(view.service('service00001')?.specVersion, 2, 'changing secrets starts a new spec version')
@@ -90,7 +90,7 @@ t.test('a secret cannot be removed while in use, and the error names the service
 })
 
 t.test('secrets survive a snapshot, and older specs decode with no secrets or configs', async (t) => {
-  const { store, view } = await world(password, web(['db-password']))
+  const { store, view } = await setUp(password, web(['db-password']))
   const tables = await tablesFromChunks(
     (async function* () {
       yield* snapshotChunks(store.view() as never)

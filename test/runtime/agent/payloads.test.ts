@@ -69,8 +69,8 @@ t.test('a new stream that omits a task drops the secret of that task', async (t)
 })
 
 t.test('the agent keeps only the secrets of unfinished tasks without a session, and none after stop', async (t) => {
-  const world = bench(t)
-  const { agent, manager, driver } = world
+  const fixture = bench(t)
+  const { agent, manager, driver } = fixture
   const [kept, over] = [secretIn(), { id: 'secret000002', data: Buffer.from(text) }]
   const ending = needy('web.2.1')
   const second = { ...ending, spec: { ...ending.spec, secrets: [{ id: over.id, target: 'other' }] } }
@@ -80,8 +80,8 @@ t.test('the agent keeps only the secrets of unfinished tasks without a session, 
   driver.unit('web.2.1').exit({ code: 0 })
   await manager.until(() => manager.stateOf('web.2.1') === 'complete')
   t.notOk(isGone(over.data), 'until somebody says so, or nobody can')
-  world.connectError = new Error('nobody leads')
-  world.loseLeader()
+  fixture.connectError = new Error('nobody leads')
+  fixture.loseLeader()
   await settle()
   t.ok(isGone(over.data))
   t.notOk(isGone(kept.data))

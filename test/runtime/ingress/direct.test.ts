@@ -13,8 +13,8 @@ await t.test('a service that scales on requests or to zero is never direct', asy
   const catalog = new Catalog()
   const tasks = [{ id: 'one', service: 'db', node: 'n', address: '', state: 'ready' as const }]
   catalog.apply({ isComplete: true, services: [{ ...db, isAlwaysProxied: true }], tasks, removed: [] })
-  const world = { catalog, balancer: new Balancer(catalog, () => 0), local: { all: new Map([['one', local]]) } }
-  t.equal(directTaskOf({ ...world, dialer: { holds: { has: () => false } } }, 'db'), undefined)
+  const deps = { catalog, balancer: new Balancer(catalog, () => 0), local: { all: new Map([['one', local]]) } }
+  t.equal(directTaskOf({ ...deps, dialer: { holds: { has: () => false } } }, 'db'), undefined)
 })
 
 await t.test("only a service's only task is direct, and only while it is local and takes traffic", async (t) => {
@@ -22,8 +22,8 @@ await t.test("only a service's only task is direct, and only while it is local a
     const catalog = new Catalog()
     const tasks = entries.map((each) => ({ id: 'one', service: 'db', node: 'n', address: '', state: 'ready' as const, ...each }))
     catalog.apply({ isComplete: true, services: [db], tasks, removed: [] })
-    const world = { catalog, balancer: new Balancer(catalog, () => 0), local: { all: new Map([['one', { ...local, ...own }]]) } }
-    return directTaskOf({ ...world, dialer: { holds: { has: () => isHeld } } }, 'db')
+    const deps = { catalog, balancer: new Balancer(catalog, () => 0), local: { all: new Map([['one', { ...local, ...own }]]) } }
+    return directTaskOf({ ...deps, dialer: { holds: { has: () => isHeld } } }, 'db')
   }
   t.equal(decide([{}]), 'one')
   for (const [why, task] of Object.entries({

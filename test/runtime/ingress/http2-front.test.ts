@@ -5,20 +5,20 @@ import { type AddressInfo, connect as connectTcp } from 'node:net'
 import t, { type Test } from 'tap'
 import { bindTcp } from '../../../lib/runtime/ingress/bind.js'
 import { Counters } from '../../../lib/runtime/ingress/proxy/counters.js'
-import { Front, type FrontWorld } from '../../../lib/runtime/ingress/proxy/http/front.js'
+import { Front, type FrontDeps } from '../../../lib/runtime/ingress/proxy/http/front.js'
 import { httpLimits } from '../../../lib/runtime/ingress/proxy/http/limits.js'
 import { ignore } from '../../../lib/runtime/ingress/proxy/splice.js'
 
 async function start(t: Test, limits: Partial<typeof httpLimits> = {}) {
   const [counters, served] = [new Counters(), { count: 0 }]
-  const serve: FrontWorld['serve'] = (downstream) => {
+  const serve: FrontDeps['serve'] = (downstream) => {
     served.count++
     if (downstream.head.url === '/open') return
     downstream.writeHead(200, undefined, ['Date', 'a', 'Date', 'b', 'Connection', 'close'])
     if (downstream.head.url === '/large') downstream.write(Buffer.alloc(3_000_000))
     else downstream.end([])
   }
-  const world = {
+  const deps = {
     counters,
     serve,
     certificateFor: () => undefined,
@@ -26,7 +26,7 @@ async function start(t: Test, limits: Partial<typeof httpLimits> = {}) {
     offersHttp2: () => true,
     isTrusted: () => false,
   }
-  const front = new Front(world, { ...httpLimits, ...limits })
+  const front = new Front(deps, { ...httpLimits, ...limits })
   const server = await bindTcp({ port: 0, protocol: 'tcp', address: '127.0.0.1' })
   server.on('connection', (socket) => void front.accept(socket.on('error', ignore), 'http'))
   const { port } = server.address() as AddressInfo

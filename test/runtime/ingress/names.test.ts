@@ -14,7 +14,7 @@ import {
   readRules,
   removeScript,
 } from '../../../lib/runtime/ingress/proxy/names/rules.js'
-import { type NetworkWorld, VirtualNetwork } from '../../../lib/runtime/ingress/proxy/names/virtual-network.js'
+import { type NetworkDeps, VirtualNetwork } from '../../../lib/runtime/ingress/proxy/names/virtual-network.js'
 
 const tcp = { protocol: 'tcp', mode: 'ingress' } as const
 const refs = (...ids: string[]) => ids.map((id) => ({ id, name: id }))
@@ -157,8 +157,8 @@ await t.test('a new proxy serves an address that the earlier proxy handed out bu
   const held = new AddressBook({ first: bridge.subnet.first + 512, size: 512 }).addressOf('shop_db') ?? ''
   const redirects = [{ match: { protocol: 'udp', address: '10.0.2.1', port: 53 }, toPort: 61_000 }] as const
   let owners: Rules['owners'] = new Map()
-  const world = { context: { catalog: new Catalog() }, direct: { portsOf: async () => [] } } as unknown as NetworkWorld
-  const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), world)
+  const deps = { context: { catalog: new Catalog() }, direct: { portsOf: async () => [] } } as unknown as NetworkDeps
+  const network = new VirtualNetwork(bridge, installScript(bridge, { owners, redirects }, ''), deps)
   network.redirects.set = async (_matches, given) => {
     owners = given
   }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { connect, createPeer } from '../../../lib/index.js'
 import { dockerDriver, processDriver } from '../../../lib/runtime/drivers/index.js'
-import { fakeWorld, run } from '../../frontends/cli/fake-world.js'
+import { fakeDeps, run } from '../../frontends/cli/fake-deps.js'
 import { enterLab, eventually } from '../../support/engine.js'
 
 const lab = await enterLab()
@@ -20,9 +20,9 @@ t.teardown(() => peer.stop())
 const url = await peer.invite('manager')
 
 async function skein(cwd: string, line: string, ...words: readonly string[]): Promise<string> {
-  const world = fakeWorld({ cwd, env: { SKEIN_CONNECT: url }, connect })
-  if ((await run(world, line, ...words)) !== 0) throw new Error(world.err())
-  return world.err() + world.out()
+  const deps = fakeDeps({ cwd, env: { SKEIN_CONNECT: url }, connect })
+  if ((await run(deps, line, ...words)) !== 0) throw new Error(deps.err())
+  return deps.err() + deps.out()
 }
 
 async function open(output: string, path: string): Promise<string> {

@@ -128,16 +128,16 @@ t.test('a stop that hangs does not hide why the start failed', async (t) => {
 })
 
 t.test('a restore that forgets to await its reader is waited for', async (t) => {
-  const [world, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
+  const [fixture, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
   for (const machine of [counter(), counter()]) {
     const restore = async (chunks: unknown) => void Reflect.apply(machine.restore, machine, [chunks])
-    const raft = await startRaft(world, { files, stateMachine: { ...machine, restore } })
+    const raft = await startRaft(fixture, { files, stateMachine: { ...machine, restore } })
     results.push(await raft.apply({}))
     await raft.snapshot()
     await raft.apply({})
     await raft.stop()
   }
-  t.match([results, world.said()], [[1, 3], /add the missing await/])
+  t.match([results, fixture.said()], [[1, 3], /add the missing await/])
 })
 
 t.test("a failed job's stack has only the app's frames", async (t) => {
@@ -181,9 +181,9 @@ t.test('a loader that asks for its own key fails, and other callers still share 
 t.test('a restore that reads nothing is reported, and the snapshot survives it', async (t) => {
   const careless = () => ({ ...counter(), async restore() {} })
   await t.test('skein/raft', async (t) => {
-    const [world, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
+    const [fixture, files, results] = [setUp(t), new MemoryFiles(), [] as unknown[]]
     for (const stateMachine of [counter(), careless(), counter()]) {
-      const raft = await startRaft(world, { files, stateMachine })
+      const raft = await startRaft(fixture, { files, stateMachine })
       results.push(
         await raft.apply({}),
         await raft.snapshot().then(
@@ -194,7 +194,7 @@ t.test('a restore that reads nothing is reported, and the snapshot survives it',
       await raft.stop()
     }
     t.same(results, [1, 'taken', 1, 'refused', 3, 'taken'])
-    t.match(world.said(), /restore returned without reading/)
+    t.match(fixture.said(), /restore returned without reading/)
   })
   await t.test('replicate', async (t) => {
     const [{ said, logger }, dir, results] = [setUp(t), freshDir(t), [] as unknown[]]
@@ -211,22 +211,22 @@ t.test('a restore that reads nothing is reported, and the snapshot survives it',
 })
 
 t.test('a restore that hangs does not hold up the stop of its member', async (t) => {
-  const world = setUp(t)
-  const { follower } = await joinBySnapshot(world, { ofFollower: { stateMachine: { ...counter(), restore: never } } })
-  await eventually('it is reported', async () => world.said().includes('restore has not finished'))
+  const fixture = setUp(t)
+  const { follower } = await joinBySnapshot(fixture, { ofFollower: { stateMachine: { ...counter(), restore: never } } })
+  await eventually('it is reported', async () => fixture.said().includes('restore has not finished'))
   await follower.stop()
   t.equal(await follower.ended, undefined)
 })
 
 t.test('Raft shares neither frames nor its configuration with the app', async (t) => {
-  const world = setUp(t)
-  const { leader, follower, state } = await joinBySnapshot(world, {})
+  const fixture = setUp(t)
+  const { leader, follower, state } = await joinBySnapshot(fixture, {})
   await eventually('it has the snapshot', async () => state.count === 1)
   for (const { voters } of [leader.status().conf, await leader.addLearner(3)]) (voters as number[]).pop()
   await leader.apply({})
   t.same([await follower.read(() => state.count), leader.status().conf.voters], [2, [1]])
   follower.receive('1' as never, Buffer.of(0))
-  t.match(world.said(), /raft\.receive .* the sender's id as a number/)
+  t.match(fixture.said(), /raft\.receive .* the sender's id as a number/)
 })
 
 t.test('Raft accepts an ArrayBuffer from encode, and refuses bytes that do not decode', async (t) => {

@@ -45,7 +45,7 @@ export interface LinkChoice {
   onMove?(observer: (move: Move) => void): () => void
 }
 
-export interface LinkCallerWorld {
+export interface LinkCallerDeps {
   readonly clock: Clock
   readonly random: Random
   readonly choice: LinkChoice
@@ -65,22 +65,22 @@ const noQuorumMs = 3_000
  * another manager with the same request id.
  */
 export class LinkCaller implements ControlCaller {
-  readonly #world: LinkCallerWorld
+  readonly #deps: LinkCallerDeps
   readonly #cancellers = new Cancellers()
   readonly #order: WriteOrder
 
-  constructor(world: LinkCallerWorld) {
-    this.#world = world
-    this.#order = new WriteOrder(world.clock)
-    world.choice.onMove?.(({ reason }) => reason === 'speed' && this.#order.moved())
+  constructor(deps: LinkCallerDeps) {
+    this.#deps = deps
+    this.#order = new WriteOrder(deps.clock)
+    deps.choice.onMove?.(({ reason }) => reason === 'speed' && this.#order.moved())
   }
 
   get stopping(): AbortSignal {
-    return this.#world.stopping
+    return this.#deps.stopping
   }
 
   async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const { clock, random, stopping, choice } = this.#world
+    const { clock, random, stopping, choice } = this.#deps
     const beginMs = clock.now()
     const endMs = beginMs + head.deadlineMs
     const writes = traitsOf(verb).effect === 'write'
@@ -131,7 +131,7 @@ export class LinkCaller implements ControlCaller {
   }
 
   #isMisled(error: unknown): boolean {
-    return this.#world.isClient === true && isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'worker'
+    return this.#deps.isClient === true && isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.role === 'worker'
   }
 
   /**
@@ -139,7 +139,7 @@ export class LinkCaller implements ControlCaller {
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the errors of `Link.call`
    */
   async #ask(link: Link, verb: Verb, envelope: object, o: { deadlineMs: number; signal?: AbortSignal }): Promise<unknown> {
-    const { clock, choice } = this.#world
+    const { clock, choice } = this.#deps
     const elsewhere = this.#cancellers.lend(o.signal)
     const cancel = clock.every(lookEveryMs, () => {
       void choice.better(link).then((isFound) => isFound && elsewhere.abort())
@@ -163,14 +163,14 @@ export class LinkCaller implements ControlCaller {
   /** Whether to retry a call that was refused for lack of a leader. Nothing was written, so a retry is safe. */
   async #mayFindLeader(link: Link, refusal: unknown, beginMs: number, head: CallHead): Promise<boolean> {
     if (!isSkeinError(refusal, 'ERR_SKEIN_NO_QUORUM')) return false
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const isFound = await this.#hasBetter(link, beginMs + head.deadlineMs - clock.now(), head.signal)
     return isFound || clock.now() < beginMs + noQuorumMs
   }
 
   /** Searches for a better manager until `withinMs` has passed or the signal aborts. */
   async #hasBetter(link: Link, withinMs: number, signal: AbortSignal | undefined): Promise<boolean> {
-    const { clock, choice } = this.#world
+    const { clock, choice } = this.#deps
     const over = new AbortController()
     const end = signal === undefined ? over.signal : anySignal([signal, over.signal])
     const isFound = await Promise.race([choice.better(link), pause(clock, withinMs, end).then(() => false)])
@@ -190,7 +190,7 @@ export class LinkCaller implements ControlCaller {
       if (signal?.aborted) return
       let link: Link | undefined
       try {
-        link = await this.#world.choice.link(10_000, signal)
+        link = await this.#deps.choice.link(10_000, signal)
         refuseOldPeer(link, head)
         const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
         for await (const item of this.#read(link, verb, envelope, signal, cursor)) {
@@ -199,11 +199,11 @@ export class LinkCaller implements ControlCaller {
         }
         return
       } catch (error) {
-        if (signal?.aborted || (goesOn && this.#world.stopping.aborted)) return
+        if (signal?.aborted || (goesOn && this.#deps.stopping.aborted)) return
         if (!goesOn || !(isDisconnect(error) || isTooEarly(error) || isSkeinError(error, 'ERR_SKEIN_NOT_LEADER'))) throw error
         // If the stream ended but the link is up, the manager has lost the leader and its data may be stale.
         if (link?.isUp) await this.#hasBetter(link, 10_000, signal)
-        await pause(this.#world.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#world.random), signal)
+        await pause(this.#deps.clock, backoffMs(attempt, { firstMs: 50, maxMs: 2_000 }, this.#deps.random), signal)
       }
     }
   }
@@ -227,7 +227,7 @@ export class LinkCaller implements ControlCaller {
       // Speed is not worth a gap. The stream stays until it has an exact position.
       if (reason === 'failure' || (reason === 'speed' && (cursor === undefined || cursor.isExact?.()))) elsewhere.abort()
     }
-    const unobserve = this.#world.choice.onMove?.((move) => {
+    const unobserve = this.#deps.choice.onMove?.((move) => {
       if (move.from !== link) return
       reason = move.reason
       moveIfDue()

@@ -15,7 +15,7 @@ const readMs = 2_000
 /** The pause doubles with each search for the same leader, so a path that keeps breaking is rarely tried. */
 const pauseMs = { first: 10_000, most: 600_000 }
 
-export interface ShortcutWorld {
+export interface ShortcutDeps {
   readonly clock: Clock
   /** The addresses that may be dialled for speed alone. */
   candidates(than: Link): Promise<readonly string[]>
@@ -23,18 +23,18 @@ export interface ShortcutWorld {
 }
 
 export class Shortcut {
-  readonly #world: ShortcutWorld
+  readonly #deps: ShortcutDeps
   #slowCalls = 0
   #nextMs = Number.NEGATIVE_INFINITY
   #searched: { readonly leader: string; readonly pauseMs: number } | undefined
 
-  constructor(world: ShortcutWorld) {
-    this.#world = world
+  constructor(deps: ShortcutDeps) {
+    this.#deps = deps
   }
 
   /** Counts an answered call. True if it is time to `find`. An idle client, or one close to the leader, never searches. */
   isDueAfter(tookMs: number): boolean {
-    return tookMs >= leastGain.ms && this.#world.clock.now() >= this.#nextMs && ++this.#slowCalls >= slowCallsMin
+    return tookMs >= leastGain.ms && this.#deps.clock.now() >= this.#nextMs && ++this.#slowCalls >= slowCallsMin
   }
 
   /**
@@ -45,7 +45,7 @@ export class Shortcut {
     this.#nextMs = Number.POSITIVE_INFINITY
     let waitMs = pauseMs.first
     try {
-      const addresses = await this.#world.candidates(current)
+      const addresses = await this.#deps.candidates(current)
       const leader = addresses.length === 0 ? undefined : (await statusOf(current))?.leader
       if (typeof leader !== 'string' || leader === current.identity.node) return undefined
       if (this.#searched?.leader === leader) waitMs = Math.min(2 * this.#searched.pauseMs, pauseMs.most)
@@ -61,7 +61,7 @@ export class Shortcut {
       return undefined // no address leads to the leader, or the client has stopped
     } finally {
       this.#slowCalls = 0
-      this.#nextMs = this.#world.clock.now() + waitMs
+      this.#nextMs = this.#deps.clock.now() + waitMs
     }
   }
 
@@ -70,7 +70,7 @@ export class Shortcut {
     let isFound = false
     return Promise.any(
       addresses.map(async (address) => {
-        const link = await this.#world.dial(address)
+        const link = await this.#deps.dial(address)
         if (isFound || link.identity.node !== leader) {
           link.close('not in use')
           throw new Error(`${address} is not needed`)
@@ -83,7 +83,7 @@ export class Shortcut {
 
   /** Times a small read that only the leader answers, and that every key may make. Undefined if it fails. */
   async #timeOf(link: Link): Promise<number | undefined> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const envelope = callEnvelope({ queue: 'distance' }, { requestId: 'distance', deadlineMs: readMs }, 'direct')
     let bestMs = Number.POSITIVE_INFINITY
     for (let sample = 0; sample < samples; sample++) {

@@ -4,7 +4,7 @@ import { type ErrorCode, isOneOf } from '../../../base/errors.js'
 import { invalidOption, listenerOf, signalOf } from '../../../protocol/contract/call-options.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from '../../../protocol/contract/waiting.js'
 import type { Goal, Progress } from '../../../protocol/contract/watch.js'
-import type { ClientWorld } from '../calls.js'
+import type { ClientDeps } from '../calls.js'
 import { isPromotionError } from '../follow/canary-wait.js'
 import { Workflow } from '../workflow.js'
 
@@ -23,11 +23,11 @@ const precedence: readonly (readonly ErrorCode[] | 'any other')[] = [
 
 /** The public `waitFor`. */
 export async function waitForGoals(
-  world: ClientWorld,
+  deps: ClientDeps,
   goals: readonly NamedGoal[],
   o: LongCall<WaitEvent> | undefined,
 ): Promise<readonly GoalOutcome[]> {
-  const flow = new Workflow(world, 'waitFor', o)
+  const flow = new Workflow(deps, 'waitFor', o)
   if (!Array.isArray(goals) || goals.some((each) => typeof each?.name !== 'string' || typeof each.goal?.type !== 'string'))
     throw invalidOption('goals', 'waitFor: expected a list of { name, goal }', undefined)
   return await reachAll(flow, goals)

@@ -3,7 +3,7 @@
 import { invalidOption } from '../../../protocol/contract/call-options.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { ServiceOutcome, ServiceWaitEvent, ServiceWaitOptions } from '../../../protocol/contract/waiting.js'
-import type { ClientWorld } from '../calls.js'
+import type { ClientDeps } from '../calls.js'
 import { goalUnlessStopped, kindOfWrite, type ServiceGoal } from '../follow/goals.js'
 import { Workflow } from '../workflow.js'
 import { warnOfImageVolumes } from './image-volumes.js'
@@ -15,11 +15,11 @@ import { awaitStops } from './stops.js'
 import { noteUnreachableNames } from './unreachable-names.js'
 
 export async function waitForServices(
-  world: ClientWorld,
+  deps: ClientDeps,
   given: string | Service | readonly (string | Service)[],
   o: ServiceWaitOptions | undefined,
 ): Promise<readonly ServiceOutcome[]> {
-  const flow = new Workflow<ServiceWaitEvent>(world, 'services.wait', o, ['after'])
+  const flow = new Workflow<ServiceWaitEvent>(deps, 'services.wait', o, ['after'])
   const after = o?.after
   if (after !== undefined && !['deploy', 'scale', 'restart', 'stop', 'nothing'].includes(after))
     throw invalidOption('after', 'services.wait: after: expected deploy, scale, restart, stop or nothing', after)

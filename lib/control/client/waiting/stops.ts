@@ -4,14 +4,14 @@ import { preDeployLabels } from '../../../model/spec/one-off.js'
 import type { WaitingCall } from '../../../protocol/contract/call.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { NamedGoal, ServiceOutcome } from '../../../protocol/contract/waiting.js'
-import { type ClientWorld, waiting } from '../calls.js'
+import { type ClientDeps, waiting } from '../calls.js'
 import { Workflow } from '../workflow.js'
 import { reachAll } from './goals.js'
 
-export async function stopService(world: ClientWorld, ref: string, o: WaitingCall | undefined): Promise<Service> {
-  const flow = new Workflow(world, 'services.stop', o, waiting.own)
-  const service = await world.call('services.stop', { ref }, o, waiting)
-  if (service.cancelled) world.warnings.ofResult(cancellationText(service), 'rollout', o)
+export async function stopService(deps: ClientDeps, ref: string, o: WaitingCall | undefined): Promise<Service> {
+  const flow = new Workflow(deps, 'services.stop', o, waiting.own)
+  const service = await deps.call('services.stop', { ref }, o, waiting)
+  if (service.cancelled) deps.warnings.ofResult(cancellationText(service), 'rollout', o)
   const [outcome] = o?.wait === true ? await awaitStops(flow, [service]) : []
   return outcome?.service ?? service
 }

@@ -8,13 +8,13 @@ import { homeOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
 import { keysCreatedBy } from '../../../protocol/store/nouns/access-key/queries.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
-import type { ControlWorld } from './world.js'
 import { callerName, type Writer } from './writer.js'
 
-export function accessHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<keyof typeof accessVerbs> {
-  const view = () => world.store.view()
+export function accessHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof accessVerbs> {
+  const view = () => deps.store.view()
   /** Keys that are created at the same time share the new anchor. */
   let newest: { readonly root: string; readonly anchor: Promise<KeyAnchor> } | undefined
   const presentAnchor = async (): Promise<KeyAnchor> => {
@@ -26,7 +26,7 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       })
     const root = digestOf(issuingRoot(cluster.access).certificate)
     for (const anchor of view().keyAnchors()) if (anchor.root === root) return anchor
-    if (newest?.root !== root) newest = { root, anchor: makeAnchor(root, world.sealSecret) }
+    if (newest?.root !== root) newest = { root, anchor: makeAnchor(root, deps.sealSecret) }
     return await newest.anchor
   }
   return {
@@ -41,13 +41,13 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
         createdBy: callerName(view(), context),
         ...inNamespace(context.namespace),
         reachesAll: role === 'admin' && context.isClusterWide === true,
-        ...(expiresInMs !== undefined && { expiresAtMs: Math.ceil(world.clock.wallMs() + expiresInMs) }),
+        ...(expiresInMs !== undefined && { expiresAtMs: Math.ceil(deps.clock.wallMs() + expiresInMs) }),
       }
       const first = view().keyAnchor(anchor.id) === undefined ? [{ op: 'access.anchor', ...anchor } as const] : []
       await submit([{ op: 'access.create', ...key }, ...first], context)
       const record = view().accessKey(idOfKey(fingerprint))
       if (record === undefined || namespaceOf(record) !== context.namespace) throw madeBefore(name)
-      return { created: present(record), anchor: record.anchor, addresses: world.managerAddresses() }
+      return { created: present(record), anchor: record.anchor, addresses: deps.managerAddresses() }
     },
     'access.list': async (_, context) => {
       const keys = keysFor(view(), context).sort(
@@ -64,7 +64,7 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       await once(context, () => {
         const key = findKey(keysFor(view(), context), ref)
         const { id, name, namespace } = key
-        survivors = keysCreatedBy(view(), key, world.clock.wallMs()).map((each) =>
+        survivors = keysCreatedBy(view(), key, deps.clock.wallMs()).map((each) =>
           each.namespace === undefined ? each.name : `${each.name} (--namespace ${each.namespace})`,
         )
         // The cluster's admin need not name the namespace, and may give an id.
@@ -74,7 +74,7 @@ export function accessHandlers(world: ControlWorld, { submit, once }: Writer): H
       return survivors.length === 0 ? null : { survivors }
     },
     'access.used': async ({ ids }, context) => {
-      await submit([{ op: 'access.used', ids: [...ids], hourMs: hourOf(world.clock.wallMs()) }], context)
+      await submit([{ op: 'access.used', ids: [...ids], hourMs: hourOf(deps.clock.wallMs()) }], context)
       return null
     },
   }

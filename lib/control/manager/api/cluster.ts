@@ -4,30 +4,30 @@ import { namespaceOf } from '../../../model/tenants/namespace.js'
 import type { authorityVerbs } from '../../../protocol/contract/authority.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import type { statusVerbs } from '../../../protocol/contract/status.js'
+import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 export function clusterHandlers(
-  world: ControlWorld,
+  deps: ControlDeps,
   { once }: Writer,
 ): Handlers<keyof typeof statusVerbs | keyof typeof authorityVerbs> {
   return {
-    status: async () => world.status(),
-    invite: async ({ role }) => world.invite(role),
+    status: async () => deps.status(),
+    invite: async ({ role }) => deps.invite(role),
     'tokens.rotate': async ({ role }, context) => {
-      await once(context, () => world.rotateToken(role, context))
-      return world.invite(role)
+      await once(context, () => deps.rotateToken(role, context))
+      return deps.invite(role)
     },
     'ca.show': async (params, { principal }) => {
       const home = homeOf(principal)
-      const { offers } = world.features()
+      const { offers } = deps.features()
       const routes = offers.routeCertificates().filter((each) => home === undefined || namespaceOf(each) === home)
-      return { ...world.authority(params), ...(routes.length > 0 && { routes }) }
+      return { ...deps.authority(params), ...(routes.length > 0 && { routes }) }
     },
     'ca.rotate': async (_, context) => {
-      await once(context, () => world.rotateRoot(context))
-      return world.authority()
+      await once(context, () => deps.rotateRoot(context))
+      return deps.authority()
     },
   }
 }

@@ -24,12 +24,12 @@ import { refusalOfKey } from '../../../protocol/store/nouns/access-key/queries.j
 import { findNamespace } from '../../../protocol/store/nouns/namespace/queries.js'
 import { Auditor } from '../audit/auditor.js'
 import { LeaderAbsence } from '../replica/leader-absence.js'
+import type { ControlDeps } from './deps.js'
 import { coreHandlers, type FeatureHandlers } from './handler-table.js'
 import type { CallContext, Handlers, StreamContext } from './handlers.js'
 import { redactionOf } from './redact.js'
 import { requestIdIn, visibilityOf } from './visibility.js'
 import { whileLed } from './while-led.js'
-import type { ControlWorld } from './world.js'
 
 /** The longest wait between two attempts of a call after the leader was lost. */
 const retryMs = 100
@@ -44,29 +44,29 @@ const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { 
  */
 export class ControlServer implements ControlCaller {
   readonly audit: Auditor
-  readonly #world: ControlWorld
+  readonly #deps: ControlDeps
   readonly #handlers: Handlers<AnyVerb>
   readonly #cancellers = new Cancellers()
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
 
-  constructor(world: ControlWorld, ofFeatures: FeatureHandlers) {
-    this.#world = world
+  constructor(deps: ControlDeps, ofFeatures: FeatureHandlers) {
+    this.#deps = deps
     // A follower with a stalled disk applies nothing, so its watches would be silent.
-    const isLed = (): boolean => world.leaderNode() !== undefined && (world.leading() || !isStalled(world.load(world.node)))
-    this.#absence = new LeaderAbsence(world.clock, world.leaderWaitMs, isLed)
-    this.#handlers = { ...coreHandlers(world), ...ofFeatures }
-    this.audit = new Auditor({ clock: world.clock, logger: world.logger, control: this, view: () => world.store.view() })
+    const isLed = (): boolean => deps.leaderNode() !== undefined && (deps.leading() || !isStalled(deps.load(deps.node)))
+    this.#absence = new LeaderAbsence(deps.clock, deps.leaderWaitMs, isLed)
+    this.#handlers = { ...coreHandlers(deps), ...ofFeatures }
+    this.audit = new Auditor({ clock: deps.clock, logger: deps.logger, control: this, view: () => deps.store.view() })
   }
 
   async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     const { stale } = traitsOf(verb)
-    const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#world.isStopped()
+    const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#deps.isStopped()
     if (stale === 'always' || wantsOwn) return await this.#handle(verb, params, head)
     try {
       return await this.#callLeader(verb, params, head)
     } catch (error) {
-      if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#world.clock, busyPauseMs)
+      if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#deps.clock, busyPauseMs)
       if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || stale !== 'marked') throw error
       return await this.#stale(verb, params, head).catch((absent: unknown) => {
         // An error carries no mark, and the object may exist in entries that this manager lacks.
@@ -77,13 +77,13 @@ export class ControlServer implements ControlCaller {
 
   /** Retries across leader changes, until the deadline or until there has been no leader for `leaderWaitMs`. */
   #callLeader<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const { clock, leaderWaitMs } = this.#world
+    const { clock, leaderWaitMs } = this.#deps
     const endMs = clock.now() + head.deadlineMs
     let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
     let lastError: unknown
     const checkActive = (): void => {
       if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
-      if (this.#world.isStopped()) throw this.#stopped(verb, lastError)
+      if (this.#deps.isStopped()) throw this.#stopped(verb, lastError)
     }
     let askedAtMs = 0
     const attempt = () => {
@@ -104,26 +104,26 @@ export class ControlServer implements ControlCaller {
       if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - askedAtMs)
       if (clock.now() >= giveUpMs) {
         if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
-        throw withoutLeader(verb, this.#world.status().quorum, lastError)
+        throw withoutLeader(verb, this.#deps.status().quorum, lastError)
       }
-      await this.#world.leaderChange(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
+      await this.#deps.leaderChange(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
       // A slow leader may use the caller's whole deadline. The call ends early only if there is no leader.
-      if (this.#world.leading()) giveUpMs = endMs
+      if (this.#deps.leading()) giveUpMs = endMs
       checkActive()
     })
   }
 
   #route<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    if (this.#world.leading()) return this.carryOut(verb, params, head)
-    const leader = this.#world.leaderNode()
-    if (leader === undefined || leader === this.#world.node) throw noLeader
+    if (this.#deps.leading()) return this.carryOut(verb, params, head)
+    const leader = this.#deps.leaderNode()
+    if (leader === undefined || leader === this.#deps.node) throw noLeader
     return this.#ask(leader, verb, params, head)
   }
 
   /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
   #stopped(verb: Verb, lastError: unknown): SkeinError {
     if (!isOpen(verb, lastError)) return new SkeinError('ERR_SKEIN_STOPPED', `${verb}: this peer has stopped`, { what: 'peer' })
-    const { node } = this.#world.status()
+    const { node } = this.#deps.status()
     const words = `${verb}: this peer stopped being a manager before the response arrived; it may have happened`
     return new SkeinError('ERR_SKEIN_LINK_LOST', words, { node }, { cause: lastError })
   }
@@ -134,7 +134,7 @@ export class ControlServer implements ControlCaller {
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
   async #ask<V extends Verb>(leader: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const { clock, forward, leaderNode } = this.#world
+    const { clock, forward, leaderNode } = this.#deps
     const deposed = this.#cancellers.lend(head.signal)
     const cancel = clock.every(retryMs, () => {
       if (leaderNode() !== leader) deposed.abort()
@@ -154,13 +154,13 @@ export class ControlServer implements ControlCaller {
   /** Executes a verb on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   async carryOut<V extends Verb>(verb: V, params: Params<V>, head: CallHead & Pick<CallContext, 'amend'>): Promise<Result<V>> {
     if (traitsOf(verb).stale === 'always') return await this.#handle(verb, params, head)
-    if (!this.#world.leading()) {
-      const leader = this.#world.leaderNode()
+    if (!this.#deps.leading()) {
+      const leader = this.#deps.leaderNode()
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `this manager is not the leader; ask ${leader ?? 'again later'}`, { leader })
     }
     const traits = traitsOf(verb)
     if (traits.effect === 'read') {
-      await this.#world.linearizable(Math.min(head.deadlineMs, this.#world.leaderWaitMs))
+      await this.#deps.linearizable(Math.min(head.deadlineMs, this.#deps.leaderWaitMs))
       if (traits.isList) await this.#listTurn()
     } else this.#refuseWithoutQuorum(verb)
     return await this.#handle(verb, params, head)
@@ -181,7 +181,7 @@ export class ControlServer implements ControlCaller {
       this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
     if (visibility.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
     if ('outlivesNamespace' in traitsOf(verb) && homeOf(principal) === undefined) {
-      const [entry] = this.#world.store.view().audit.after(0, visibility.namespace)
+      const [entry] = this.#deps.store.view().audit.after(0, visibility.namespace)
       if (entry !== undefined) return handle(context)
     }
     return this.#handleInNamespace(verb, head, visibility, (requestId) => handle({ ...context, requestId }))
@@ -193,7 +193,7 @@ export class ControlServer implements ControlCaller {
    */
   #admit<V extends AnyVerb>(verb: V, principal: Principal): ((answer: Result<V>) => Result<V>) | undefined {
     if (principal.key === undefined) return undefined
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     const refusal = refusalOfKey(store.view(), principal.key.id, clock.wallMs())
     // A new leader may not have applied the key yet, for which the follower vouches.
     if (refusal !== undefined && refusal.detail.reason !== 'unknown') throw refusal
@@ -206,9 +206,9 @@ export class ControlServer implements ControlCaller {
     { namespace }: Visibility,
     handle: (requestId: string) => Promise<T>,
   ): Promise<T> {
-    if (this.#world.store.view().namespace(namespace) === undefined) await this.#awaitNamespace(namespace)
+    if (this.#deps.store.view().namespace(namespace) === undefined) await this.#awaitNamespace(namespace)
     try {
-      return await handle(requestIdIn(this.#world.store.view(), namespace, head.requestId))
+      return await handle(requestIdIn(this.#deps.store.view(), namespace, head.requestId))
     } catch (error) {
       // The handler knows the request under another id than its caller.
       throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(verb, head.requestId, error) : error
@@ -217,8 +217,8 @@ export class ControlServer implements ControlCaller {
 
   /** This manager's tables may lack a namespace that was just created. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
   async #awaitNamespace(namespace: string): Promise<void> {
-    await this.#world.linearizable(this.#world.leaderWaitMs)
-    findNamespace(this.#world.store.view(), namespace)
+    await this.#deps.linearizable(this.#deps.leaderWaitMs)
+    findNamespace(this.#deps.store.view(), namespace)
   }
 
   /** Serves one list per event loop turn. One Raft round can release hundreds of reads, which would delay heartbeats. */
@@ -233,10 +233,10 @@ export class ControlServer implements ControlCaller {
     signal: AbortSignal | undefined,
     head: StreamHead = {},
   ): AsyncIterable<Result<V>> {
-    const { leading, leaderNode, node } = this.#world
+    const { leading, leaderNode, node } = this.#deps
     const leader = traitsOf(verb).servedBy === 'leader' && !leading() ? leaderNode() : undefined
     if (leader === undefined || leader === node) return this.carryOutStream(verb, params, signal, head)
-    return this.#world.forwardStream(leader, verb, params, signal, head)
+    return this.#deps.forwardStream(leader, verb, params, signal, head)
   }
 
   /** Like `stream`, for remote callers. A stream that another manager could continue ends after a few elections without a leader. */
@@ -261,7 +261,7 @@ export class ControlServer implements ControlCaller {
     const { principal = { role: 'manager' } } = head
     const visibility = visibilityOf(principal, head.namespace, verb)
     const { namespace } = visibility
-    if (namespace !== defaultNamespace && this.#world.store.view().namespace(namespace) === undefined)
+    if (namespace !== defaultNamespace && this.#deps.store.view().namespace(namespace) === undefined)
       await this.#awaitNamespace(namespace)
     const context = { ...visibility, signal, principal }
     const redact = this.#admit(verb, principal)
@@ -272,7 +272,7 @@ export class ControlServer implements ControlCaller {
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
   #refuseWithoutQuorum(verb: Verb): void {
-    const { voters, reachable } = this.#world.quorum()
+    const { voters, reachable } = this.#deps.quorum()
     if (reachable > voters / 2) return
     throw new SkeinError(
       'ERR_SKEIN_NO_QUORUM',
@@ -287,7 +287,7 @@ export class ControlServer implements ControlCaller {
   /** Answers from this manager's own tables and marks the answer as stale. */
   async #stale<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
     // The wait for a leader may have used up the caller's deadline.
-    const answer = await this.#handle(verb, params, { ...head, deadlineMs: this.#world.leaderWaitMs })
+    const answer = await this.#handle(verb, params, { ...head, deadlineMs: this.#deps.leaderWaitMs })
     return { ...(answer as object), stale: true } as Result<V>
   }
 }

@@ -11,9 +11,9 @@ import type { Params } from '../../../protocol/contract/control.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { View } from '../../../protocol/store/view.js'
+import type { ControlDeps } from './deps.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { presentService, withWarnings } from './present/present.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 type ServiceWrites = (submit: Writer['submit']) => Handlers<'services.create' | 'services.replace'>
@@ -22,13 +22,13 @@ type ServiceWrites = (submit: Writer['submit']) => Handlers<'services.create' | 
 const retriesMax = 10
 
 export function ensureHandler(
-  world: Pick<ControlWorld, 'store' | 'linearizable'>,
+  deps: Pick<ControlDeps, 'store' | 'linearizable'>,
   submit: Writer['submit'],
   writesOver: ServiceWrites,
 ): Handlers<'services.ensure'> {
   const attempt = async ({ spec, restrictedTo }: Params<'services.ensure'>, context: CallContext): Promise<Service> => {
-    await world.linearizable(context.deadlineMs)
-    const view = world.store.view()
+    await deps.linearizable(context.deadlineMs)
+    const view = deps.store.view()
     const service = view.serviceByName(spec.name, context.namespace)
     const plan = planEnsure(spec, service, service === undefined ? [] : earlierSpecs(view, service))
     const noted: Op[] =

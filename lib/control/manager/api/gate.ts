@@ -19,7 +19,7 @@ import type { Admission } from './admission.js'
 import type { ControlServer } from './control-server.js'
 import { visibilityOf } from './visibility.js'
 
-export interface GateWorld {
+export interface ApiGateDeps {
   /** Undefined on a worker, and while a manager starts. */
   server(): ControlServer | undefined
   readonly admission: Admission
@@ -33,10 +33,10 @@ export interface GateWorld {
 export type Origin = 'process' | 'link' | 'forwarded'
 
 export class Gate {
-  readonly #world: GateWorld
+  readonly #deps: ApiGateDeps
 
-  constructor(world: GateWorld) {
-    this.#world = world
+  constructor(deps: ApiGateDeps) {
+    this.#deps = deps
   }
 
   /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, and the verb's own errors */
@@ -49,7 +49,7 @@ export class Gate {
     try {
       let params = admit(verb, given, asked.principal)
       let head = placed(verb, asked)
-      const { server, relay, own, admission } = this.#world
+      const { server, relay, own, admission } = this.#deps
       // Renewals, locks and status probes never wait behind an app's reads and writes.
       const turn = server() && laneOf(methodOf(verb)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
       if (turn !== undefined) {
@@ -77,7 +77,7 @@ export class Gate {
   ): AsyncGenerator<Result<V>> {
     try {
       const request = [verb, admit(verb, given, head.principal), signal, placed(verb, head)] as const
-      const { server, relay, own } = this.#world
+      const { server, relay, own } = this.#deps
       if (origin === 'process') return yield* own.stream(...request)
       const here = server()
       if (here === undefined) return yield* relay.stream(...request)
@@ -90,7 +90,7 @@ export class Gate {
 
   /** The first manager that a call reaches records its refusal, also one that comes from the leader. */
   #auditorOf(origin: Origin): ControlServer['audit'] | undefined {
-    return origin === 'forwarded' ? undefined : this.#world.server()?.audit
+    return origin === 'forwarded' ? undefined : this.#deps.server()?.audit
   }
 
   /** The caller for this process. A manager has an operator's rights, unless a call asks to count as its node's. */
@@ -99,7 +99,7 @@ export class Gate {
       const { role, node } = self()
       return { role, node: role === 'worker' ? node : by, name: node }
     }
-    const { stopping } = this.#world.own
+    const { stopping } = this.#deps.own
     return {
       ...(stopping && { stopping }),
       call: (verb, params, head) => this.call('process', verb, params, { ...head, principal: principalOf(head.by) }),

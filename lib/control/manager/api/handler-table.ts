@@ -4,6 +4,7 @@ import type { AnyVerb } from '../../../protocol/contract/control.js'
 import { accessHandlers } from './access.js'
 import { auditHandlers } from './audit.js'
 import { clusterHandlers } from './cluster.js'
+import type { ControlDeps } from './deps.js'
 import { ensureHandler } from './ensure.js'
 import { eventHandlers } from './events.js'
 import type { Handlers } from './handlers.js'
@@ -18,43 +19,42 @@ import { taskAddresses } from './task-addresses.js'
 import { taskContainers } from './task-containers.js'
 import { taskHandlers } from './tasks.js'
 import { watch } from './watch.js'
-import type { ControlWorld } from './world.js'
 import { type Writer, writerOf } from './writer.js'
 
 /** The handlers of all verbs that the core leaves to the features. */
 export type FeatureHandlers = Handlers<Exclude<AnyVerb, keyof ReturnType<typeof coreHandlers>>>
 
-export function coreHandlers(world: ControlWorld) {
-  const { store } = world
+export function coreHandlers(deps: ControlDeps) {
+  const { store } = deps
   const view = () => store.view()
   const writer = writerOf(store)
-  const silence = () => world.features().offers.unrecordedSilence()
-  const servicesOver = (submit: Writer['submit']) => serviceHandlers(world, { ...writer, submit })
+  const silence = () => deps.features().offers.unrecordedSilence()
+  const servicesOver = (submit: Writer['submit']) => serviceHandlers(deps, { ...writer, submit })
   return {
-    ...accessHandlers(world, writer),
-    ...clusterHandlers(world, writer),
-    ...nodeHandlers(world, writer),
+    ...accessHandlers(deps, writer),
+    ...clusterHandlers(deps, writer),
+    ...nodeHandlers(deps, writer),
     ...servicesOver(writer.submit),
-    ...ensureHandler(world, writer.submit, servicesOver),
+    ...ensureHandler(deps, writer.submit, servicesOver),
     ...auditHandlers(view, writer),
     ...eventHandlers(view),
-    ...rolloutHandlers(world, writer),
-    ...taskHandlers(world, silence),
-    ...payloadHandlers(world, writer),
-    ...networkHandlers(world, writer),
-    ...singleHandlers(world),
+    ...rolloutHandlers(deps, writer),
+    ...taskHandlers(deps, silence),
+    ...payloadHandlers(deps, writer),
+    ...networkHandlers(deps, writer),
+    ...singleHandlers(deps),
   }
 }
 
 function singleHandlers(
-  world: ControlWorld,
+  deps: ControlDeps,
 ): Handlers<'watch' | 'logs' | 'tasks.addresses' | 'tasks.containers' | 'tasks.exec' | 'tasks.stats'> {
   return {
-    watch: (params, context) => watch(world, params, context),
-    logs: (params, context) => logs(world, params, context),
-    'tasks.addresses': (params, context) => taskAddresses(world, params, context),
-    'tasks.containers': (params, context) => taskContainers(world, params, context),
-    'tasks.exec': (params, context) => accessTask(world, params, context),
-    'tasks.stats': (params, context) => accessTask(world, params, context),
+    watch: (params, context) => watch(deps, params, context),
+    logs: (params, context) => logs(deps, params, context),
+    'tasks.addresses': (params, context) => taskAddresses(deps, params, context),
+    'tasks.containers': (params, context) => taskContainers(deps, params, context),
+    'tasks.exec': (params, context) => accessTask(deps, params, context),
+    'tasks.stats': (params, context) => accessTask(deps, params, context),
   }
 }

@@ -13,18 +13,18 @@ import { findNetwork } from '../../../protocol/store/index.js'
 import { refuseTakenName } from '../../../protocol/store/nouns/network/ops.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
+import type { ControlDeps } from './deps.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { presentNetwork } from './present/present.js'
 import { awaitNodeReports, chooseSubnets, presentRouting, surveyFor } from './routed-networks.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 type NetworkVerb = keyof typeof networkVerbs
 
-export function networkHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<NetworkVerb> {
-  const view = (): View => world.store.view()
+export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NetworkVerb> {
+  const view = (): View => deps.store.view()
   const shown = (ref: string, visibility: Visibility): Network => {
     const network = findNetwork(within(view(), visibility), ref)
     const routed = view().routedNetwork(network.id)
@@ -34,9 +34,9 @@ export function networkHandlers(world: ControlWorld, { submit, once }: Writer): 
   const oneAtATime = limited(1)
   const createRouted = async (op: Extract<Op, { op: 'network.create' }>, context: CallContext): Promise<void> => {
     refuseTakenName(view(), op.name, op.namespace)
-    const ofHosts = await surveyFor(world, [op], context)
+    const ofHosts = await surveyFor(deps, [op], context)
     await oneAtATime(() => submit([{ ...op, routedSubnet: chooseSubnets(view(), [op], ofHosts)[0] as string }], context))
-    await awaitNodeReports(world, context)
+    await awaitNodeReports(deps, context)
   }
   return {
     'networks.create': async ({ labels, note, routed, ...given }, context) => {
@@ -55,7 +55,7 @@ export function networkHandlers(world: ControlWorld, { submit, once }: Writer): 
     },
     'networks.plan': async (params, context) => {
       const networks = params.networks.map(checked)
-      const ofHosts = await surveyFor(world, networks, context)
+      const ofHosts = await surveyFor(deps, networks, context)
       return { subnets: chooseSubnets(view(), networks, ofHosts) }
     },
     'networks.setPool': async ({ range }, context) => {

@@ -10,10 +10,10 @@ import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
 import { checkHosts } from '../engines/check-hosts.js'
 import { checkPromotable } from '../members/quorum-guard.js'
 import { retire } from '../members/retire.js'
+import type { ControlDeps } from './deps.js'
 import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { type LiveFacts, presentNode, withOwnTasks } from './present/present.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
@@ -21,10 +21,10 @@ const wholeLoadsMax = 5_000
 
 type NodeVerb = keyof typeof nodeVerbs
 
-export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<NodeVerb> {
-  const { clock, store, survey } = world
+export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NodeVerb> {
+  const { clock, store, survey } = deps
   /** Asked once for each answer. */
-  const facts = (): LiveFacts => ({ ...world, isSilent: world.features().offers.unrecordedSilence() })
+  const facts = (): LiveFacts => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>
     withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
@@ -32,15 +32,15 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
     await once(context, async () => {
       const record = findNode(view(), ref)
       // Check first what `force` cannot override.
-      world.checkRemovable(record)
+      deps.checkRemovable(record)
       if (record.state !== 'down' && !force) {
         const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
         throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down', reason: 'node-active' })
       }
-      await checkOthersLinked(world, view(), record)
+      await checkOthersLinked(deps, view(), record)
       const endMs = clock.now() + context.deadlineMs
       // Use less than the caller's deadline, so that the caller receives the outcome.
-      await retire(world, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
+      await retire(deps, record, { ...context, deadlineMs: Math.ceil(context.deadlineMs * 0.9) })
       await submit([{ op: 'node.remove', id: record.id }], { ...context, deadlineMs: Math.max(1, endMs - clock.now()) })
     })
   return {
@@ -77,15 +77,15 @@ export function nodeHandlers(world: ControlWorld, { submit, once }: Writer): Han
     'nodes.role': async ({ ref, role }, context) => {
       const record = findNode(view(), ref)
       if ((record.becoming ?? record.role) === role) return shown(record.id, context)
-      if (role === 'manager' && world.load(record.id)?.isReplaced) throw replacedError(`the peer of ${record.name}`)
-      if (role === 'worker') world.checkDemotable(record)
+      if (role === 'manager' && deps.load(record.id)?.isReplaced) throw replacedError(`the peer of ${record.name}`)
+      if (role === 'worker') deps.checkDemotable(record)
       else checkPromotable(record, levelOf(view().cluster))
-      await (role === 'worker' ? checkOthersLinked(world, view(), record) : checkDiallable(world, record))
+      await (role === 'worker' ? checkOthersLinked(deps, view(), record) : checkDiallable(deps, record))
       await submit([{ op: 'node.desire', id: record.id, role }], context)
       return shown(record.id, context)
     },
     'nodes.dials': (_, context) => survey.report(context),
-    'hosts.check': ({ ref }, context) => checkHosts(world, ref, context),
+    'hosts.check': ({ ref }, context) => checkHosts(deps, ref, context),
     'nodes.remove': remove,
     'nodes.leave': ({ ref }, context) => remove({ ref, force: true }, context),
   }

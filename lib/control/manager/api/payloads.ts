@@ -15,17 +15,17 @@ import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../../prot
 import type { Filter } from '../../../protocol/contract/objects.js'
 import { findConfig, findSecret } from '../../../protocol/store/index.js'
 import { within } from '../../../protocol/store/within.js'
+import type { ControlDeps } from './deps.js'
 import { byName, fits } from './filter.js'
 import type { Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { ownCopy } from './present/present.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 type PayloadVerb = keyof typeof payloadVerbs
 
-export function payloadHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<PayloadVerb> {
-  const { store, sealSecret: seal, openSecret: open } = world
+export function payloadHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<PayloadVerb> {
+  const { store, sealSecret: seal, openSecret: open } = deps
   const view = () => store.view()
   const secretOf = (ref: string, visibility: Visibility): SecretRecord => findSecret(within(view(), visibility), ref)
   const configOf = (ref: string, visibility: Visibility): ConfigRecord => findConfig(within(view(), visibility), ref)

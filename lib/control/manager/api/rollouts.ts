@@ -23,19 +23,19 @@ import {
   requestedRollback,
 } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import type { ControlDeps } from './deps.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { containerWarnings } from './present/container-warnings.js'
 import { refuseEndState } from './present/end-state.js'
 import { presentService, withWarnings } from './present/present.js'
 import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
-import type { ControlWorld } from './world.js'
 import type { Writer } from './writer.js'
 
 type RolloutVerb = keyof typeof rolloutVerbs
 
-export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<RolloutVerb> {
-  const { store, clock } = world
+export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<RolloutVerb> {
+  const { store, clock } = deps
   const view = () => store.view()
   const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)
   const findStarted = (ref: string, visibility: Visibility) => {
@@ -75,7 +75,7 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       const options = { version: view().version, nowMs: store.time.peek(), missing: 'refuse' } as const
       const plans = await inSlices(dryRunDrain(store.rows(), node, options), clock, context)
       const services = plans.flatMap(({ name, namespace }) => view().serviceByName(name, namespace) ?? [])
-      const fates = await world.features().offers.dataFates(services, node.id)
+      const fates = await deps.features().offers.dataFates(services, node.id)
       const items = plans.map((plan) => {
         const data = fates.filter(({ service, namespace }) => service === plan.name && namespace === plan.namespace)
         return data.length === 0 ? plan : { ...plan, data }
@@ -97,11 +97,11 @@ export function rolloutHandlers(world: ControlWorld, { submit, once }: Writer): 
       for (const spec of given) {
         const was = view().serviceByName(spec.name, context.namespace)
         const write = { service: was?.id ?? '', spec: newServiceSpec(spec, was?.spec), context }
-        specs.push((await prepareSpec(world, write)).spec)
+        specs.push((await prepareSpec(deps, write)).spec)
       }
       const tenant = view().namespace(context.namespace)
       if (tenant) refuseEndState(view(), tenant, { services: specs, removed })
-      const bindings = await world.features().offers.bindingsFor(specs, context.namespace)
+      const bindings = await deps.features().offers.bindingsFor(specs, context.namespace)
       const options = {
         bindings,
         version: view().version,

@@ -27,8 +27,8 @@ import { rangesOfNetworks, rangesOfRemovedNetworks, refuseOverlap } from '../../
 import { brokenTunnelsOf } from '../../../protocol/store/nouns/routed/tunnels.js'
 import type { View } from '../../../protocol/store/view.js'
 import { lookUpMs } from '../engines/engines.js'
+import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'
-import type { ControlWorld } from './world.js'
 
 interface NewNetwork {
   readonly name: string
@@ -41,12 +41,12 @@ const pollMs = 50
 
 /** Checks that the caller may create these routed networks, and asks the hosts which ranges they use. */
 export async function surveyFor(
-  world: ControlWorld,
+  deps: ControlDeps,
   networks: readonly NewNetwork[],
   context: CallContext,
 ): Promise<readonly UsedRange[]> {
-  const { store, engines } = world
-  await levelReached(store, [{ what: 'a routed network', level: routedLevel }], world.clock, context)
+  const { store, engines } = deps
+  await levelReached(store, [{ what: 'a routed network', level: routedLevel }], deps.clock, context)
   for (const [at, { name, engine }] of networks.entries()) {
     checkRoutedEngine(engine)
     refuseOverQuota(store.view(), inNamespace(context.namespace)?.namespace, 'routedNetworks', {
@@ -58,7 +58,7 @@ export async function surveyFor(
     // A stack that is removed and deployed again asks for the subnet that its nodes are just releasing.
     const wanted = subnetOf(engine.subnet)
     await waitBriefly(
-      world,
+      deps,
       context,
       (view) => !rangesOfRemovedNetworks(view).some(({ subnet }) => overlaps(subnetOf(subnet), wanted)),
     )
@@ -86,9 +86,9 @@ export function chooseSubnets(view: View, networks: readonly NewNetwork[], ofHos
 }
 
 /** Without this wait, the first node to set up WireGuard would get all replicas of the network's first service. */
-export function awaitNodeReports(world: ControlWorld, context: CallContext): Promise<void> {
-  return waitBriefly(world, context, (view) =>
-    world.engines.nodes().every((node) => !takesRoutedPlan(node) || view.routedNode(node.id) !== undefined),
+export function awaitNodeReports(deps: ControlDeps, context: CallContext): Promise<void> {
+  return waitBriefly(deps, context, (view) =>
+    deps.engines.nodes().every((node) => !takesRoutedPlan(node) || view.routedNode(node.id) !== undefined),
   )
 }
 
@@ -136,7 +136,7 @@ function refuseUnlessAdmin(name: string, { principal }: CallContext): void {
   throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: 'control.networks.create' })
 }
 
-async function waitBriefly({ clock, store }: ControlWorld, context: CallContext, isDone: (view: View) => boolean): Promise<void> {
+async function waitBriefly({ clock, store }: ControlDeps, context: CallContext, isDone: (view: View) => boolean): Promise<void> {
   const untilMs = clock.now() + Math.min(reportWaitMs, context.deadlineMs / 3)
   while (!isDone(store.view()) && clock.now() < untilMs && !context.signal?.aborted) await pause(clock, pollMs, context.signal)
 }

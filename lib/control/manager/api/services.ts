@@ -28,20 +28,20 @@ import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
 import { dependenciesIn, newDeploy, newTry, refuseUpdateOverBudget, startOps, wakeOps } from '../../orchestrator/index.js'
 import { prepareSpec } from '../engines/prepare-spec.js'
+import type { ControlDeps } from './deps.js'
 import { byName, fits } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { idFrom } from './object-id.js'
 import { containerWarnings } from './present/container-warnings.js'
 import { presentService, withWarnings } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
-import type { ControlWorld } from './world.js'
 import { callerName, stackOps, submissionOf, type Writer } from './writer.js'
 
 type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
 
-export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): Handlers<ServiceVerb> {
-  const { store, endpoints } = world
-  const hooks = () => world.features().offers
+export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<ServiceVerb> {
+  const { store, endpoints } = deps
+  const hooks = () => deps.features().offers
   const view = () => store.view()
   const list = <T>(items: readonly T[]): List<T> => ({ items, version: view().version, stale: false })
   const find = (ref: string, visibility: Visibility): ServiceRecord => findService(within(view(), visibility), ref)
@@ -50,7 +50,7 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
     'services.create': async ({ spec: given }, context) => {
       const id = idFrom(context.requestId)
       await pauseIfLarge(given)
-      const { spec, ops } = await prepareSpec(world, { service: id, spec: newServiceSpec(given), context })
+      const { spec, ops } = await prepareSpec(deps, { service: id, spec: newServiceSpec(given), context })
       await pauseIfLarge(spec)
       await submit(
         [
@@ -78,7 +78,7 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
       // The leader has checked the writes of a release when it was submitted.
       if (context.amend === undefined && !isOnlyScaled(record.spec, given)) refuseStopped(record)
       const write = { service: record.id, spec: newServiceSpec(given, record.spec), context: { ...context, acceptMissingImage } }
-      const { spec, ops } = await prepareSpec(world, write)
+      const { spec, ops } = await prepareSpec(deps, write)
       await pauseIfLarge(spec)
       refuseAccidentalProcess(record.spec, spec)
       refuseUpdateOverBudget(view(), record, spec)
@@ -113,7 +113,7 @@ export function serviceHandlers(world: ControlWorld, { submit, once }: Writer): 
       refuseOneOff(spec)
       await submit([{ op: 'service.stop', id, by: callerName(view(), context) }], context)
       const stopped = shown(id, context)
-      await world.features().offers.holdVolumes(id)
+      await deps.features().offers.holdVolumes(id)
       return stopped
     },
     'services.start': async ({ ref }, context) => {

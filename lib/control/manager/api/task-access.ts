@@ -8,11 +8,11 @@ import type { TaskAnswer, TaskRequest } from '../../../protocol/contract/peers/t
 import { findTask } from '../../../protocol/store/index.js'
 import type { View } from '../../../protocol/store/view.js'
 import { within } from '../../../protocol/store/within.js'
+import type { ControlDeps } from './deps.js'
 import type { StreamContext } from './handlers.js'
-import type { ControlWorld } from './world.js'
 
 export async function* accessTask(
-  { store, askTask }: ControlWorld,
+  { store, askTask }: ControlDeps,
   { ref, request = { type: 'stats' } }: { readonly ref: string; readonly request?: TaskRequest },
   { signal = new AbortController().signal, ...visibility }: StreamContext,
 ): AsyncGenerator<TaskAnswer> {

@@ -5,11 +5,11 @@ import type { Params, Result } from '../../../protocol/contract/control.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { within } from '../../../protocol/store/within.js'
 import { isInCatalog } from '../../dispatcher/index.js'
+import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'
-import type { ControlWorld } from './world.js'
 
 export async function taskAddresses(
-  { store, proxies }: Pick<ControlWorld, 'store' | 'proxies'>,
+  { store, proxies }: Pick<ControlDeps, 'store' | 'proxies'>,
   params: Params<'tasks.addresses'>,
   context: CallContext,
 ): Promise<Result<'tasks.addresses'>> {

@@ -10,11 +10,11 @@ import type { TaskContainer } from '../../../protocol/contract/tasks.js'
 import { findService } from '../../../protocol/store/index.js'
 import { within } from '../../../protocol/store/within.js'
 import { lookUpMs } from '../engines/engines.js'
+import type { ControlDeps } from './deps.js'
 import type { CallContext } from './handlers.js'
-import type { ControlWorld } from './world.js'
 
 export async function taskContainers(
-  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   { ref }: Params<'tasks.containers'>,
   context: CallContext,
 ): Promise<Result<'tasks.containers'>> {

@@ -15,19 +15,19 @@ import { newestTask } from '../../../protocol/store/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { type NamespaceView, within } from '../../../protocol/store/within.js'
 import { describeTurn } from '../../../scheduler/index.js'
+import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
 import { bySlotNewestFirst, type LiveFacts, presentTask, serviceNameOf } from './present/present.js'
-import type { ControlWorld } from './world.js'
 
 /** Tasks in one page: some hundred KiB, and a few milliseconds of the manager's time. */
 export const pageTasks = 500
 
 export function taskHandlers(
-  world: ControlWorld,
+  deps: ControlDeps,
   silence: () => LiveFacts['isSilent'] = () => undefined,
 ): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses' | 'tasks.containers'>> {
-  const view = () => world.store.view()
-  const facts = (): ControlWorld => ({ ...world, isSilent: silence() })
+  const view = () => deps.store.view()
+  const facts = (): ControlDeps => ({ ...deps, isSilent: silence() })
   return {
     'tasks.list': async ({ after, ...filter }, context) => {
       const [{ version }, now] = [view(), facts()]
@@ -41,8 +41,8 @@ export function taskHandlers(
         items: tasks.map(shown),
         version,
         stale: false,
-        atMs: world.store.time.peek(),
-        ...reportsOn(world, tasks),
+        atMs: deps.store.time.peek(),
+        ...reportsOn(deps, tasks),
         ...(next !== undefined && { next }),
       }
     },
@@ -66,8 +66,8 @@ function taskToExplain(view: NamespaceView, ref: string): TaskRecord {
   })
 }
 
-function reportsOn(world: ControlWorld, tasks: readonly TaskRecord[]): Pick<TaskPage, 'reportedUntilMs' | 'gaps'> {
-  const [view, given] = [world.store.view(), world.reports()]
+function reportsOn(deps: ControlDeps, tasks: readonly TaskRecord[]): Pick<TaskPage, 'reportedUntilMs' | 'gaps'> {
+  const [view, given] = [deps.store.view(), deps.reports()]
   if (!given?.assumedUntilMs) return { reportedUntilMs: [] }
   const services = [...new Set(tasks.map(({ service }) => service))].flatMap((id) => view.service(id) ?? [])
   const reports = services.some(wasUnobserved) ? withoutAssumptions(given) : given
@@ -232,18 +232,18 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : 1
 }
 
-function why(view: View, record: TaskRecord, world: ControlWorld, principal: Principal): Why {
-  const task = presentTask(view, record, world)
+function why(view: View, record: TaskRecord, deps: ControlDeps, principal: Principal): Why {
+  const task = presentTask(view, record, deps)
   const history = [...view.tasksOfSlot(record.service, record.slot)]
     .filter((other) => other.generation < record.generation)
-    .map((other) => presentTask(view, other, world))
+    .map((other) => presentTask(view, other, deps))
     .sort(bySlotNewestFirst)
-  const placement = record.observed === 'pending' ? world.placement(record) : undefined
+  const placement = record.observed === 'pending' ? deps.placement(record) : undefined
   const where = task.nodeName === undefined ? '' : ` on ${task.nodeName}`
   const desired = task.desired === 'running' ? '' : ` (desired: ${task.desired})`
-  const reason = world.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
-  const volumes = world.features().offers.dataNote(record, reason)
-  const turn = record.observed === 'pending' ? world.turn(record) : undefined
+  const reason = deps.waitsFor(record) ?? (taskText(task) || 'no reason recorded')
+  const volumes = deps.features().offers.dataNote(record, reason)
+  const turn = record.observed === 'pending' ? deps.turn(record) : undefined
   const line = turn === undefined ? '' : `; ${describeTurn(turn, homeOf(principal) === undefined)}`
   const stop = view.service(record.service)?.stopped
     ? `; the service is stopped: skein service start ${task.serviceName} starts it`

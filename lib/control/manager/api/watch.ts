@@ -12,14 +12,14 @@ import { authorizeKey } from '../../../protocol/contract/authorize.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import type { Change, Kind, WatchedObjects } from '../../../protocol/contract/watch.js'
 import type { StoreChange } from '../../../protocol/store/watch/changes.js'
+import type { ControlDeps } from './deps.js'
 import type { StreamContext } from './handlers.js'
 import { presentKeyChange, presentNetwork, presentNode, presentService, presentTask, withOwnTasks } from './present/present.js'
-import type { ControlWorld } from './world.js'
 
 const allKinds: readonly Kind[] = ['service', 'task', 'node', 'network', 'kv']
 
 export async function* watch(
-  world: ControlWorld,
+  deps: ControlDeps,
   { kinds, prefix, since }: Params<'watch'>,
   { signal, ...visibility }: StreamContext,
 ): AsyncGenerator<Change> {
@@ -27,22 +27,22 @@ export async function* watch(
     authorizeKey(visibility.principal, 'watch', kind === 'kv' ? 'coordinator' : 'viewer', `watch the kind ${kind}`)
   const wanted = kinds ?? allKinds.filter((kind) => refusalFor(kind) === undefined)
   for (const refusal of wanted.map(refusalFor)) if (refusal !== undefined) throw refusal
-  const changes = world.store.watch({
+  const changes = deps.store.watch({
     kinds: wanted,
     prefix,
     visibility,
     ...(since !== undefined && { since }),
     ...(signal && { signal }),
   })
-  const checkNamespace = guardOf(world, visibility.namespace, since)
+  const checkNamespace = guardOf(deps, visibility.namespace, since)
   let isBegun = false
   for await (const change of changes) {
     // A snapshot brings no changes, so the store cannot end the watch if it lacks the namespace.
     if (change.type === 'mark' || change.type === 'resync') checkNamespace()
     // Without a leader, this manager cannot confirm that nothing changed. The first mark only gives the starting version.
-    if (isBegun && change.type === 'mark' && world.leaderNode() === undefined) continue
+    if (isBegun && change.type === 'mark' && deps.leaderNode() === undefined) continue
     isBegun = true
-    const shown = presentChange(world, visibility, change)
+    const shown = presentChange(deps, visibility, change)
     if (shown !== undefined) yield shown
   }
   // If the stream ended normally, the reader would assume that no more changes can come.
@@ -52,7 +52,7 @@ export async function* watch(
 }
 
 /** Returns a function that throws once the namespace is removed or replaced. Tables behind `since` may still hold its predecessor. */
-function guardOf({ store }: ControlWorld, namespace: string, since = 0): () => void {
+function guardOf({ store }: ControlDeps, namespace: string, since = 0): () => void {
   let first: string | undefined
   const check = (): void => {
     if (namespace === defaultNamespace || store.view().version < since) return
@@ -64,15 +64,11 @@ function guardOf({ store }: ControlWorld, namespace: string, since = 0): () => v
   return check
 }
 
-function presentChange(
-  world: ControlWorld,
-  visibility: Pick<StreamContext, 'principal'>,
-  change: StoreChange,
-): Change | undefined {
+function presentChange(deps: ControlDeps, visibility: Pick<StreamContext, 'principal'>, change: StoreChange): Change | undefined {
   if (change.type === 'mark' || change.type === 'resync') return change
   if (change.kind === 'cluster') return undefined
   const { kind, version } = change
-  const shown = (record: unknown) => presentRecord(world, visibility, kind, record, change.atMs ?? world.clock.wallMs())
+  const shown = (record: unknown) => presentRecord(deps, visibility, kind, record, change.atMs ?? deps.clock.wallMs())
   const was = change.was === undefined ? undefined : shown(change.was)
   if (change.type === 'set') return { type: 'set', kind, version, object: shown(change.object), was }
   assert(was !== undefined, 'a removed record was there')
@@ -80,20 +76,20 @@ function presentChange(
 }
 
 function presentRecord(
-  world: ControlWorld,
+  deps: ControlDeps,
   visibility: Pick<StreamContext, 'principal'>,
   kind: Kind,
   record: unknown,
   atMs: number,
 ) {
-  const view = world.store.view()
+  const view = deps.store.view()
   switch (kind) {
     case 'service':
       return presentService(view, record as ServiceRecord) satisfies WatchedObjects['service']
     case 'task':
-      return presentTask(view, record as TaskRecord, world) satisfies WatchedObjects['task']
+      return presentTask(view, record as TaskRecord, deps) satisfies WatchedObjects['task']
     case 'node':
-      return withOwnTasks(presentNode(view, record as NodeRecord, world), visibility.principal) satisfies WatchedObjects['node']
+      return withOwnTasks(presentNode(view, record as NodeRecord, deps), visibility.principal) satisfies WatchedObjects['node']
     case 'network':
       return presentNetwork(view, record as NetworkRecord) satisfies WatchedObjects['network']
     case 'kv':

@@ -7,9 +7,9 @@ import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import { auditingOf, describeCall, describeRefusal } from './describe.js'
-import { Refusals, type RefusalWorld } from './refusals.js'
+import { Refusals, type RejectionDeps } from './refusals.js'
 
-export interface AuditorWorld extends RefusalWorld {
+export interface AuditorDeps extends RejectionDeps {
   view(): View
 }
 
@@ -21,12 +21,12 @@ interface Caller {
 }
 
 export class Auditor {
-  readonly #world: AuditorWorld
+  readonly #deps: AuditorDeps
   readonly #refusals: Refusals
 
-  constructor(world: AuditorWorld) {
-    this.#world = world
-    this.#refusals = new Refusals(world)
+  constructor(deps: AuditorDeps) {
+    this.#deps = deps
+    this.#refusals = new Refusals(deps)
   }
 
   /** The entry that the call's commands carry. A node that drains itself leaves an event, and no entry. */
@@ -34,7 +34,7 @@ export class Auditor {
     if (auditingOf(verb, params) !== 'changes' || principal.node !== undefined) return undefined
     const { auditedIn } = traitsOf(verb)
     const where = auditedIn === undefined ? namespace : String((params as Record<string, unknown>)[auditedIn])
-    return describeCall(this.#world.view(), verb, params, principal, where)
+    return describeCall(this.#deps.view(), verb, params, principal, where)
   }
 
   /** Stores the entry of a verb that is `always` recorded. If that fails, the call must not begin. Undefined for other verbs. */
@@ -44,8 +44,8 @@ export class Auditor {
     { principal, namespace, signal, deadlineMs = 10_000 }: Caller,
   ): Promise<unknown> | undefined {
     if (auditingOf(verb, params) !== 'always' || !this.#isKept) return undefined
-    const entries = [describeCall(this.#world.view(), verb, params, principal, namespace)]
-    return this.#world.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
+    const entries = [describeCall(this.#deps.view(), verb, params, principal, namespace)]
+    return this.#deps.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
   }
 
   /** Records a call's error, if it is a refusal. Never rejects. */
@@ -55,7 +55,7 @@ export class Auditor {
     head: StreamHead & { readonly principal: Principal },
     error: unknown,
   ): Promise<void> {
-    const facts = describeRefusal(this.#world.view(), verb, params, head, error)
+    const facts = describeRefusal(this.#deps.view(), verb, params, head, error)
     if (facts !== undefined) await this.refused(facts)
   }
 
@@ -69,6 +69,6 @@ export class Auditor {
   }
 
   get #isKept(): boolean {
-    return levelOf(this.#world.view().cluster) >= auditLevel
+    return levelOf(this.#deps.view().cluster) >= auditLevel
   }
 }

@@ -9,7 +9,7 @@ import type { AuditFacts } from '../../../model/tenants/audit.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { ControlCaller } from '../../../protocol/contract/control.js'
 
-export interface RefusalWorld {
+export interface RejectionDeps {
   readonly clock: Clock
   readonly logger: Logger
   readonly control: Pick<ControlCaller, 'call'>
@@ -31,13 +31,13 @@ interface Round {
 }
 
 export class Refusals {
-  readonly #world: RefusalWorld
+  readonly #deps: RejectionDeps
   readonly #stopping = new AbortController()
   #next: Round | undefined
   #isReporting = false
 
-  constructor(world: RefusalWorld) {
-    this.#world = world
+  constructor(deps: RejectionDeps) {
+    this.#deps = deps
   }
 
   /** Resolves when the entry is in the trail, or a moment later if that takes long. Never rejects. */
@@ -47,7 +47,7 @@ export class Refusals {
     const { callers, recorded } = this.#next
     gather(callers, facts)
     if (!this.#isReporting) void this.#report()
-    await settlesWithin(recorded.promise, this.#world.clock, waitMs)
+    await settlesWithin(recorded.promise, this.#deps.clock, waitMs)
   }
 
   stop(): void {
@@ -55,7 +55,7 @@ export class Refusals {
   }
 
   async #report(): Promise<void> {
-    const { clock, control, logger } = this.#world
+    const { clock, control, logger } = this.#deps
     const { signal } = this.#stopping
     this.#isReporting = true
     for (let round = this.#next; round !== undefined; round = this.#next) {

@@ -6,37 +6,37 @@ import { type Load, overloadRemedy } from '../../../model/nodes/overload.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Survey } from './survey.js'
 
-interface GuardWorld {
+interface GuardDeps {
   readonly survey: Survey
   load(node: string): Load | undefined
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function checkDiallable(world: GuardWorld, node: Node): Promise<void> {
-  const { survey } = world
+export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void> {
+  const { survey } = deps
   const last = survey.book.dialOf(node.id)
   if (node.role === 'manager' || (last !== undefined && last.fault === undefined)) return
   await survey.turn(node.id)
   const fault = survey.book.dialOf(node.id)?.fault
   if (fault === undefined) return
-  const words = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${remedyFor(world, [node])}`
+  const words = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${remedyFor(deps, [node])}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node cannot be dialled', reason: 'node-unavailable' })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function checkOthersLinked(world: GuardWorld, view: View, { id, name }: Node): Promise<void> {
-  const { survey } = world
+export async function checkOthersLinked(deps: GuardDeps, view: View, { id, name }: Node): Promise<void> {
+  const { survey } = deps
   await Promise.all([...new Set(survey.fatalCuts(id).flat())].map((each) => survey.turn(each)))
   const cut = survey.fatalCuts(id)
   if (cut.length === 0) return
   const remedy = remedyFor(
-    world,
+    deps,
     [...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []),
   )
   const words = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
-function remedyFor(world: GuardWorld, nodes: readonly Node[]): string {
-  return overloadRemedy(nodes.map(({ id, name }) => ({ name, load: world.load(id) }))) ?? dialRemedy(nodes)
+function remedyFor(deps: GuardDeps, nodes: readonly Node[]): string {
+  return overloadRemedy(nodes.map(({ id, name }) => ({ name, load: deps.load(id) }))) ?? dialRemedy(nodes)
 }

@@ -32,7 +32,7 @@ import type { Store } from '../../../protocol/store/index.js'
 import { joined } from '../problem-facts.js'
 import { DialBook } from './book.js'
 
-export interface SurveyWorld {
+export interface SurveyDeps {
   readonly node: string
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'link' | 'call' | 'observe'>
@@ -56,7 +56,7 @@ const freshMax = 32
 const shareOfDeadline = 0.6
 
 export class Survey {
-  readonly #world: SurveyWorld
+  readonly #deps: SurveyDeps
   readonly #book = new DialBook()
   #hubs: readonly Node[] = []
   /** The voters that the book knows. Undefined once a node has changed. */
@@ -64,12 +64,12 @@ export class Survey {
   #shared: readonly Dial[] | undefined
   #undo: (() => void)[] = []
 
-  constructor(world: SurveyWorld) {
-    this.#world = world
+  constructor(deps: SurveyDeps) {
+    this.#deps = deps
   }
 
   start(): void {
-    const { clock, store, pool } = this.#world
+    const { clock, store, pool } = this.#deps
     this.#undo = [
       everyShared(clock, lookMs, () => this.#look()),
       store.onChange((changes) => {
@@ -88,10 +88,10 @@ export class Survey {
   }
 
   get book(): DialBook {
-    const voters = this.#world.voters()
+    const voters = this.#deps.voters()
     if (this.#followed === voters.join()) return this.#book
     this.#followed = voters.join()
-    const nodes = [...this.#world.store.view().nodes()]
+    const nodes = [...this.#deps.store.view().nodes()]
     const spares = nodes.filter(({ id, role, state }) => role === 'manager' && state !== 'down' && !voters.includes(id))
     this.#hubs = [...nodes.filter(({ id }) => voters.includes(id)), ...spares].slice(0, Math.max(hubsMax, voters.length))
     this.#book.follow(nodes, this.#hubs)
@@ -104,12 +104,12 @@ export class Survey {
   }
 
   quorum(): Status['quorum'] {
-    const [voters, answering] = [this.#world.voters(), this.#world.answering()]
+    const [voters, answering] = [this.#deps.voters(), this.#deps.answering()]
     // Every status asks, so this does not wait for the book to follow the records.
     const { cut, unknown } = judgePairs(voters, this.#book.notable)
     const working = this.#working()
     const mayLose = Math.max(0, spareVoters(voters.length, working, cut))
-    const nameOf = (id: string): string => this.#world.store.view().node(id)?.name ?? id
+    const nameOf = (id: string): string => this.#deps.store.view().node(id)?.name ?? id
     const stalled = answering.filter((id) => !working.includes(id)).map(nameOf)
     const why = joined(stalled.length > 0 && describeStall(stalled), cut.length > 0 && describeCut(cut, nameOf))
     return {
@@ -123,12 +123,12 @@ export class Survey {
 
   /** The voters that can commit. One with a stalled disk still answers heartbeats. */
   #working(): readonly string[] {
-    return this.#world.answering().filter((id) => !isStalled(this.#world.load(id)))
+    return this.#deps.answering().filter((id) => !isStalled(this.#deps.load(id)))
   }
 
   /** The cut pairs, if they would cost the quorum once this node has lost its vote. */
   fatalCuts(node: string): readonly Pair[] {
-    const { voters, answering } = this.#world
+    const { voters, answering } = this.#deps
     if (!answering().includes(node)) return []
     const staying = this.#working().filter((id) => id !== node)
     const { cut } = judgePairs(staying, this.book.notable)
@@ -137,12 +137,12 @@ export class Survey {
 
   /** Whether this manager's dial of the address failed while its node ran. A refusal there is then no sign of death. */
   isClosed(address: string): boolean {
-    return this.#book.notable.some((dial) => dial.address === address && dial.from === this.#world.node && isFailed(dial))
+    return this.#book.notable.some((dial) => dial.address === address && dial.from === this.#deps.node && isFailed(dial))
   }
 
   /** Dials now. Beside a leader of an older release this manager does so itself, because that is when upgrades ask. */
   async report(head: CallHead): Promise<DialReport> {
-    const { node: self, store, clock, leaderNode, forward, answering } = this.#world
+    const { node: self, store, clock, leaderNode, forward, answering } = this.#deps
     const leader = leaderNode()
     if (leader !== undefined && leader !== self && !this.#isOlder(leader)) return await forward(leader, 'nodes.dials', {}, head)
     const { book } = this
@@ -162,12 +162,12 @@ export class Survey {
 
   /** Has the node dial the hubs, and dials the node unless it is a hub. Never rejects. */
   async turn(id: string, { skipsHubs } = { skipsHubs: false }): Promise<void> {
-    const { node: self, store, clock } = this.#world
+    const { node: self, store, clock } = this.#deps
     const [node, { book }] = [store.view().node(id), this]
     if (node === undefined) return
     const end = book.beginTurn(id, { skipsHubs })
     const before = book.dialOf(id)?.fault
-    const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#world.pool.link(hub.id)))
+    const hubs = this.#hubs.filter((hub) => hub.id !== id && (hub.state !== 'down' || this.#deps.pool.link(hub.id)))
     const areWhole = await Promise.all([
       this.#isOlder(id) ? this.#inferLinks(id, hubs) : this.#try(id, skipsHubs ? [] : hubs),
       book.isHub(id) || node.address === '' || this.#try(self, [node]),
@@ -177,17 +177,17 @@ export class Survey {
   }
 
   get #leads(): boolean {
-    return this.#world.leaderNode() === this.#world.node
+    return this.#deps.leaderNode() === this.#deps.node
   }
 
   #look(): void {
-    const leader = this.#world.leaderNode()
+    const leader = this.#deps.leaderNode()
     const { book } = this
     if (!this.#leads && (leader === undefined || !this.#isOlder(leader))) {
       book.hurry()
       return
     }
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     for (const id of book.due(nowMs))
       if (this.#leads || book.isHub(id)) void this.turn(id, { skipsHubs: book.maySkipHubs(id, nowMs) })
     if (!this.#leads || this.#shared === book.notable) return
@@ -197,7 +197,7 @@ export class Survey {
 
   /** Resolves with whether every dial has a result. A failure counts only if the same process was there before and after it. */
   async #try(from: string, targets: readonly Node[]): Promise<boolean> {
-    const processOf = (id: string): string | undefined => this.#world.pool.link(id)?.instance
+    const processOf = (id: string): string | undefined => this.#deps.pool.link(id)?.instance
     const before = targets.map(({ id }) => processOf(id))
     const answer = await this.#ask(from, targets)
     const results = targets.map(async ({ id: to, address }, at) => {
@@ -214,7 +214,7 @@ export class Survey {
 
   /** A voter of an older release dials nobody on request, but its status counts the voters to which it has a link. */
   async #inferLinks(from: string, hubs: readonly Node[]): Promise<boolean> {
-    const { node: self, forward, voters, answering } = this.#world
+    const { node: self, forward, voters, answering } = this.#deps
     if (!voters().includes(from)) return true
     const head = { requestId: 'survey', deadlineMs: pingMs }
     const status = await forward(from, 'status', {}, head).catch(() => undefined)
@@ -227,7 +227,7 @@ export class Survey {
   }
 
   async #answers(node: string): Promise<boolean> {
-    const { pool } = this.#world
+    const { pool } = this.#deps
     if (pool.link(node) === undefined) return (await this.#ask(node, [])) !== undefined
     // Every release answers this method.
     return await pool.call(node, 'join.managers', {}, { deadlineMs: pingMs }).then(Boolean, () => false)
@@ -235,7 +235,7 @@ export class Survey {
 
   /** Undefined without an answer. A node that has no link to this manager is asked through the others. */
   async #ask(node: string, sites: readonly Node[]): Promise<DialAnswer | undefined> {
-    const { node: self, pool, askDial } = this.#world
+    const { node: self, pool, askDial } = this.#deps
     if (this.#isOlder(node) || this.#undo.length === 0) return undefined
     const request = { node, targets: sites.map(({ id, address }) => ({ id, address })), ...this.#resultsFor(node) }
     const relays = this.#hubs.filter(({ id }) => pool.link(id) !== undefined && !this.#isOlder(id))
@@ -252,12 +252,12 @@ export class Survey {
     const isDiallable = dial?.fault === undefined
     return {
       ...(dial && { own: { isDiallable, except: isDiallable ? [] : this.#book.undiallable() } }),
-      ...(this.#world.store.view().node(node)?.role === 'manager' && { dials: [...this.#book.notable] }),
+      ...(this.#deps.store.view().node(node)?.role === 'manager' && { dials: [...this.#book.notable] }),
     }
   }
 
   #isOlder(id: string): boolean {
-    const { node: self, pool, store } = this.#world
+    const { node: self, pool, store } = this.#deps
     const node = store.view().node(id)
     return id !== self && (pool.link(id)?.version ?? (node && softwareOf(node)?.level) ?? dialLevel) < dialLevel
   }

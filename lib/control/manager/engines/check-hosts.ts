@@ -10,14 +10,14 @@ import type { CallHead } from '../../../protocol/contract/call.js'
 import type { HostReport } from '../../../protocol/contract/nodes.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode } from '../../../protocol/store/queries.js'
-import type { ControlWorld } from '../api/world.js'
+import type { ControlDeps } from '../api/deps.js'
 
 /** The rest of a call's deadline is left for the answer. */
 const shareOfDeadline = 0.8
 const recordMs = 1_000
 
 export async function checkHosts(
-  { store, engines }: ControlWorld,
+  { store, engines }: ControlDeps,
   ref: string | undefined,
   head: CallHead,
 ): Promise<readonly HostReport[]> {

@@ -1,12 +1,12 @@
 /** Before a spec is stored: checks its namespace's wall and lets the features check and prepare it. */
 
 import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
+import type { ControlDeps } from '../api/deps.js'
 import { refuseClosedSpec } from '../api/namespace-policy.js'
-import type { ControlWorld } from '../api/world.js'
 import type { PreparedSpec, SpecWrite } from '../feature.js'
 import { refuseRemoteLacks } from './refuse-remote.js'
 
-export async function prepareSpec({ store, features }: ControlWorld, write: SpecWrite): Promise<PreparedSpec> {
+export async function prepareSpec({ store, features }: ControlDeps, write: SpecWrite): Promise<PreparedSpec> {
   const [view, { spec, context }] = [store.view(), write]
   const isRetry = view.outcomeOf(context.requestId) !== undefined
   refuseUnsent(spec.task)

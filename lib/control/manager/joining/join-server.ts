@@ -52,7 +52,7 @@ import { checkSupersededKey, supersededAdvice, tokenTimesLevel } from './superse
 /** Largest raft id: still an exact number in every encoding. */
 const raftIdBound = 2 ** 48 - 1
 
-export interface JoinWorld {
+export interface JoinDeps {
   readonly store: Store
   readonly random: Random
   /** Decrypts the secret parts of the cluster record. */
@@ -69,14 +69,14 @@ export interface JoinWorld {
 
 /** Admits nodes and issues certificates. Any manager can certify clients. Only the leader can change the replicated state. */
 export class JoinServer implements JoinApi {
-  readonly #world: JoinWorld
+  readonly #deps: JoinDeps
   /** Cached per version of the tables, because every subscribed member needs this list. */
   #called: { readonly at: number; readonly nodes: readonly string[] } | undefined
   /** Caches the decrypted datagram keys. */
   #opened: { readonly sealed: Keyring; readonly ring: Keyring } | undefined
 
-  constructor(world: JoinWorld) {
-    this.#world = world
+  constructor(deps: JoinDeps) {
+    this.#deps = deps
   }
 
   async join(request: JoinRequest, binding: Uint8Array): Promise<JoinAnswer> {
@@ -89,9 +89,9 @@ export class JoinServer implements JoinApi {
       const words = 'listen: a manager must accept connections; give it an address to listen on, or join as a worker'
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: 'none' })
     }
-    const known = this.#world.store.view().node(id)
+    const known = this.#deps.store.view().node(id)
     if (known !== undefined) this.#refuseOtherKey(known, request.publicKey)
-    else await this.#world.replaceLost?.(request)
+    else await this.#deps.replaceLost?.(request)
     const { publicKey, address } = request
     // Create the record and register its key in one command, so that no other caller can claim the node id in between.
     const create = known === undefined ? [this.#recordOf(request)] : renamed(known, request)
@@ -100,8 +100,8 @@ export class JoinServer implements JoinApi {
       certificate = await this.#certify(known ?? request, { publicKey, keyBefore: undefined }, address, create)
     } catch (error) {
       // An earlier attempt by the same node committed while this attempt was in progress.
-      if (known === undefined && this.#world.store.view().node(id) !== undefined) return await this.join(request, binding)
-      throw withWayToName(error, this.#world.store.view().nodeByName(request.name), id)
+      if (known === undefined && this.#deps.store.view().node(id) !== undefined) return await this.join(request, binding)
+      throw withWayToName(error, this.#deps.store.view().nodeByName(request.name), id)
     }
     return this.#admitted(id, certificate)
   }
@@ -110,16 +110,16 @@ export class JoinServer implements JoinApi {
   async #takeBack(request: JoinRequest): Promise<JoinAnswer> {
     const { id, publicKey } = request
     // A refusal stops the peer, so it must not rest on stale tables.
-    await this.#world.confirm()
+    await this.#deps.confirm()
     // The token may have been rotated meanwhile, and the old secret must not count as fresh.
     const cluster = await this.#refuseSecret(request.role, request.secret)
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const known = view.node(id)
     if (known === undefined || known.isEphemeral) {
       const words = `node ${id}: this cluster has no record of it; start it with an empty directory and a join string`
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: id })
     }
-    if (!isOnRecord(view, id, fingerprint(publicKey))) checkSupersededKey(cluster, known, request, this.#world.wallMs())
+    if (!isOnRecord(view, id, fingerprint(publicKey))) checkSupersededKey(cluster, known, request, this.#deps.wallMs())
     return this.#admitted(id, await this.#certify(known, { publicKey, keyBefore: undefined }, known.address))
   }
 
@@ -132,7 +132,7 @@ export class JoinServer implements JoinApi {
       role: record.role,
       raftId: record.raftId,
       dataKey: this.#dataKeyFor(record.role),
-      managers: this.#world.managers(),
+      managers: this.#deps.managers(),
     }
   }
 
@@ -160,9 +160,9 @@ export class JoinServer implements JoinApi {
    * old key could be renewed into a manager certificate. Never rejects.
    */
   async seen({ node, key }: Pick<Identity, 'node' | 'key'>): Promise<void> {
-    const { certificate } = this.#world.store.view().node(node) ?? {}
+    const { certificate } = this.#deps.store.view().node(node) ?? {}
     if (certificate?.before === undefined || certificate.key !== key) return
-    await this.#world.store.submit([{ op: 'node.seen', id: node, key }], { by: 'leader' }).catch(() => undefined) // retried on the next link
+    await this.#deps.store.submit([{ op: 'node.seen', id: node, key }], { by: 'leader' }).catch(() => undefined) // retried on the next link
   }
 
   /**
@@ -172,7 +172,7 @@ export class JoinServer implements JoinApi {
   async #refuseSecret(role: TokenRole, secret: string): Promise<Cluster> {
     const look = (cluster: Cluster): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> | undefined =>
       checkSecret(cluster.access, this.#authority(), role, secret)
-    if (look(this.#cluster())?.detail.part === 'secret') await this.#world.confirm()
+    if (look(this.#cluster())?.detail.part === 'secret') await this.#deps.confirm()
     const cluster = this.#cluster()
     const wrong = look(cluster)
     if (wrong !== undefined) throw wrong
@@ -198,9 +198,9 @@ export class JoinServer implements JoinApi {
    * before the cluster record exists.
    */
   stopgap(node: string, publicKey: Uint8Array, untilMs: number): Uint8Array | undefined {
-    const { cluster } = this.#world.store.view()
+    const { cluster } = this.#deps.store.view()
     if (cluster === undefined) return undefined
-    const lifeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#world.wallMs())
+    const lifeMs = Math.max(lifetimes.stopgapMs, untilMs - this.#deps.wallMs())
     return this.#issue(cluster.access, { cluster: cluster.id, role: 'manager', id: node }, publicKey, lifeMs)
   }
 
@@ -224,7 +224,7 @@ export class JoinServer implements JoinApi {
 
   /** Yields the full trust data at once and again after every change. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
   async *trustUpdates(to: 'member' | 'stranger', signal: AbortSignal): AsyncGenerator<TrustUpdate> {
-    const { store } = this.#world
+    const { store } = this.#deps
     const since = store.view().version
     let news = this.trust(to)
     yield news
@@ -239,7 +239,7 @@ export class JoinServer implements JoinApi {
   /** Milliseconds until the datagram keys must be rotated. Zero if rotation is due or no keys exist yet. */
   get rotationDueInMs(): number {
     const { access, removedNodes } = this.#cluster()
-    return access.keyring === undefined ? 0 : rotationDueInMs(access.keyring, this.#world.wallMs(), removedNodes.length)
+    return access.keyring === undefined ? 0 : rotationDueInMs(access.keyring, this.#deps.wallMs(), removedNodes.length)
   }
 
   /** Rotates the datagram keys, or creates the first keys. */
@@ -250,7 +250,7 @@ export class JoinServer implements JoinApi {
   /** Describes the root certificates for `ca.show`. */
   describe({ certificates = false } = {}): CertificateAuthority {
     const { access } = this.#cluster()
-    const step = rotationStep(access, this.#world.store.view().nodes())
+    const step = rotationStep(access, this.#deps.store.view().nodes())
     const roots = access.roots.map(({ certificate, state }) => ({
       digest: digestOf(certificate),
       state,
@@ -262,9 +262,9 @@ export class JoinServer implements JoinApi {
 
   /** Replaces the token's secret. The old secret is refused from now on. */
   async rotateToken(role: NodeRole, request?: RequestIdentity): Promise<void> {
-    const rotated: Op = { op: 'cluster.tokenRotated', role, wallMs: Math.floor(this.#world.wallMs()) }
+    const rotated: Op = { op: 'cluster.tokenRotated', role, wallMs: Math.floor(this.#deps.wallMs()) }
     const more = levelOf(this.#cluster()) >= tokenTimesLevel ? [rotated] : []
-    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#world.random), request, more)
+    await this.#changeAccess((access) => rotateToken(access, this.#authority(), role, this.#deps.random), request, more)
   }
 
   /**
@@ -273,13 +273,13 @@ export class JoinServer implements JoinApi {
    * @throws {SkeinError} ERR_SKEIN_PRECONDITION while a rotation is under way
    */
   async rotateRoot(request?: RequestIdentity): Promise<void> {
-    await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#world.random), request)
+    await this.#changeAccess((access) => addRoot(access, this.#authority(), this.#deps.random), request)
   }
 
   /** Retires the roots that no live node needs. */
   async stepRotation(): Promise<void> {
     const { access } = this.#cluster()
-    if (rotationStep(access, this.#world.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
+    if (rotationStep(access, this.#deps.store.view().nodes()).type === 'retire') await this.#changeAccess(retireRoots)
   }
 
   async #changeAccess(
@@ -289,7 +289,7 @@ export class JoinServer implements JoinApi {
   ): Promise<void> {
     const { access, version } = this.#cluster()
     const ops = [{ op: 'cluster.access', access: await change(access), ifVersion: version }, ...more] as const
-    await this.#world.store.submit(ops, {
+    await this.#deps.store.submit(ops, {
       by: 'leader',
       ...(request && { requestId: request.requestId, fingerprints: request.fingerprints }),
     })
@@ -297,7 +297,7 @@ export class JoinServer implements JoinApi {
 
   /** Lists nodes being promoted and current managers. A node that crashed before the answer may not know it is a manager. */
   #calledNodes(): readonly string[] {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     if (this.#called?.at !== view.version) {
       const nodes = [...view.nodes()].flatMap(({ id, role, becoming }) =>
         role === 'manager' || becoming === 'manager' ? [id] : [],
@@ -318,7 +318,7 @@ export class JoinServer implements JoinApi {
     const raftId = role === 'manager' ? this.#newRaftId() : undefined
     refuseManyLabels({}, request.labels)
     const isOwnAvailability = role === 'worker' && request.availability !== 'active'
-    const [known, oldNodes] = [this.#world.store.view().nodeByName(name), this.#cluster().rebuild?.nodes]
+    const [known, oldNodes] = [this.#deps.store.view().nodeByName(name), this.#cluster().rebuild?.nodes]
     const old = known !== undefined && isRestoredNode(known) ? known : oldNodes?.find((each) => each.name === name)
     const { labels, availability } = withRestored(request, old)
     const its = { ...(isEphemeral && { isEphemeral }), ...(isOwnAvailability && { isOwnAvailability }) }
@@ -346,7 +346,7 @@ export class JoinServer implements JoinApi {
     )
     const facts = certificateFacts(certificate, access)
     const moved = address === was ? [] : [{ op: 'node.update', id, address } as const]
-    await this.#world.store.submit([...before, ...moved, { op: 'node.certify', id, ...facts, before: keyBefore }], { by: id })
+    await this.#deps.store.submit([...before, ...moved, { op: 'node.certify', id, ...facts, before: keyBefore }], { by: id })
     return certificate
   }
 
@@ -355,11 +355,11 @@ export class JoinServer implements JoinApi {
   }
 
   #authority(): AuthorityWorld {
-    return { cluster: this.#cluster().id, dataKey: this.#world.dataKey, nowMs: this.#world.wallMs() }
+    return { cluster: this.#cluster().id, dataKey: this.#deps.dataKey, nowMs: this.#deps.wallMs() }
   }
 
   #cluster(): Cluster {
-    const { cluster } = this.#world.store.view()
+    const { cluster } = this.#deps.store.view()
     if (cluster !== undefined) return cluster
     throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the cluster is still bootstrapping; try again', {
       what: 'founding',
@@ -368,13 +368,13 @@ export class JoinServer implements JoinApi {
   }
 
   #node(id: string): Node {
-    const record = this.#world.store.view().node(id)
+    const record = this.#deps.store.view().node(id)
     if (record !== undefined) return record
     throw new SkeinError('ERR_SKEIN_REMOVED', `node ${id} is not of this cluster, or was removed from it`, { node: id })
   }
 
   #dataKeyFor(role: NodeRole): Uint8Array | undefined {
-    return role === 'manager' ? this.#world.dataKey : undefined
+    return role === 'manager' ? this.#deps.dataKey : undefined
   }
 
   #refuseRemoved(node: string): void {
@@ -393,8 +393,8 @@ export class JoinServer implements JoinApi {
 
   #newRaftId(): number {
     for (;;) {
-      const id = 1 + below(this.#world.random, raftIdBound)
-      if (!this.#world.raftIdTaken(id)) return id
+      const id = 1 + below(this.#deps.random, raftIdBound)
+      if (!this.#deps.raftIdTaken(id)) return id
     }
   }
 }

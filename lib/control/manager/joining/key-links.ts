@@ -11,7 +11,7 @@ import { refusalOfKey, unknownKey } from '../../../protocol/store/nouns/access-k
 import type { View } from '../../../protocol/store/view.js'
 import type { ControlServer } from '../api/control-server.js'
 
-export interface KeyLinksWorld {
+export interface KeyLinksDeps {
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'linksOfRole'>
   readonly control: Pick<ControlServer, 'call' | 'audit'>
@@ -34,7 +34,7 @@ const closeReasons = {
 }
 
 export class KeyLinks implements KeyDesk {
-  readonly #world: KeyLinksWorld
+  readonly #deps: KeyLinksDeps
   /** By anchor, for one version of the roots. */
   readonly #chains = new Map<string, { readonly version: number; readonly chain: readonly Uint8Array[] }>()
   readonly #used = new Set<string>()
@@ -45,18 +45,18 @@ export class KeyLinks implements KeyDesk {
   #cancelLooks: (() => void) | undefined
   #isStopped = false
 
-  constructor(world: KeyLinksWorld) {
-    this.#world = world
+  constructor(deps: KeyLinksDeps) {
+    this.#deps = deps
   }
 
   chainFor(serverName: string): readonly Uint8Array[] | undefined {
-    const view = this.#world.view()
+    const view = this.#deps.view()
     const anchor = [...view.keyAnchors()].find(({ id }) => serverNameOfPin(id) === serverName)
     if (anchor === undefined || view.cluster === undefined) return undefined
     const { id, access, version } = view.cluster
     const known = this.#chains.get(anchor.id)
     if (known?.version === version) return known.chain
-    const chain = chainToAnchor(anchor, this.#world.open(anchor), trustOf(id, access).roots)
+    const chain = chainToAnchor(anchor, this.#deps.open(anchor), trustOf(id, access).roots)
     this.#chains.set(anchor.id, { version, chain })
     return chain
   }
@@ -67,14 +67,14 @@ export class KeyLinks implements KeyDesk {
 
   /** The key with this fingerprint, even if it has expired or was revoked. */
   holder(fingerprint: string): KeyHolder | undefined {
-    const [view, id] = [this.#world.view(), idOfKey(fingerprint)]
+    const [view, id] = [this.#deps.view(), idOfKey(fingerprint)]
     const key = view.accessKey(id)
     if (key === undefined) return view.revokedKey(id)
     return key.fingerprint === fingerprint ? holderOf(key) : undefined
   }
 
   refusal(fingerprint: string): Refusal | undefined {
-    const { view, clock } = this.#world
+    const { view, clock } = this.#deps
     const key = this.holder(fingerprint)
     return key === undefined ? unknownKey() : refusalOfKey(view(), key.id, clock.wallMs())
   }
@@ -87,7 +87,7 @@ export class KeyLinks implements KeyDesk {
       this.#audit(fingerprint, remote, refusal)
       return refusal
     }
-    this.#cancelLooks ??= this.#world.clock.every(lookEveryMs, () => this.#look())
+    this.#cancelLooks ??= this.#deps.clock.every(lookEveryMs, () => this.#look())
     this.#noteUse(fingerprint)
     void this.#report()
     return undefined
@@ -97,7 +97,7 @@ export class KeyLinks implements KeyDesk {
   stop(): void {
     this.#isStopped = true
     this.#cancelLooks?.()
-    for (const link of this.#world.pool.linksOfRole('key')) link.close('the peer is no longer a manager')
+    for (const link of this.#deps.pool.linksOfRole('key')) link.close('the peer is no longer a manager')
   }
 
   /** An unknown key has no name and no namespace, and anybody can make any number of them. */
@@ -107,14 +107,14 @@ export class KeyLinks implements KeyDesk {
     const from = parseHostPort(remote)?.host ?? remote
     const facts = { by: labelOfKey(key), from, action: 'connect', name: '', detail: detail.reason, error: code }
     // A later namespace of the same name must not learn of its predecessor's keys.
-    const view = this.#world.view()
+    const view = this.#deps.view()
     const isFormer =
       (view.revokedKey(key.id)?.revokedAtMs ?? Number.POSITIVE_INFINITY) <= (view.namespace(namespaceOf(key))?.createdAtMs ?? 0)
-    void this.#world.control.audit.refused({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
+    void this.#deps.control.audit.refused({ ...facts, ...(!isFormer && inNamespace(key.namespace)) })
   }
 
   #look(): void {
-    for (const link of this.#world.pool.linksOfRole('key')) {
+    for (const link of this.#deps.pool.linksOfRole('key')) {
       const refusal = this.refusal(link.identity.key)
       if (refusal === undefined) this.#noteUse(link.identity.key)
       else link.close(closeReasons[refusal.detail.reason])
@@ -123,16 +123,16 @@ export class KeyLinks implements KeyDesk {
   }
 
   #noteUse(fingerprint: string): void {
-    const [id, hourMs] = [idOfKey(fingerprint), hourOf(this.#world.clock.wallMs())]
+    const [id, hourMs] = [idOfKey(fingerprint), hourOf(this.#deps.clock.wallMs())]
     if (this.#reported.hourMs !== hourMs) this.#reported = { hourMs, ids: new Set() }
-    if (this.#reported.ids.has(id) || this.#world.view().accessKey(id)?.usedAtMs === hourMs) return
+    if (this.#reported.ids.has(id) || this.#deps.view().accessKey(id)?.usedAtMs === hourMs) return
     this.#reported.ids.add(id)
     this.#used.add(id)
   }
 
   /** Never rejects. */
   async #report(): Promise<void> {
-    const { clock, control } = this.#world
+    const { clock, control } = this.#deps
     if (this.#isReporting || this.#used.size === 0 || clock.now() < this.#reportFromMs) return
     const ids = [...this.#used]
     this.#isReporting = true

@@ -2,11 +2,11 @@ import { isEphemeralWorker, type Node } from '../../../model/nodes/node.js'
 import { isRestoredNode } from '../../../model/nodes/restored-node.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { missedForMs } from '../../orchestrator/index.js'
-import { type KeeperWorld, keeper } from './keeper.js'
+import { type ControllerDeps, keeper } from './keeper.js'
 import type { Keeper } from './leadership.js'
 
-interface EphemeralKeeperWorld extends KeeperWorld {
-  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
+interface EphemeralControllerDeps extends ControllerDeps {
+  readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
   /** Milliseconds since this leader last had contact with the node, on its monotonic clock. */
   silence(node: string): number
 }
@@ -16,15 +16,15 @@ export const shownMs = 24 * 3_600_000
 const lookMs = 600_000
 
 /** Deletes long-dead workers that had no data directory. Each restart creates a new node, so their records would pile up. */
-export function ephemeralKeeper(world: EphemeralKeeperWorld): Keeper {
-  const { store, logger, silence } = world
+export function ephemeralKeeper(deps: EphemeralControllerDeps): Keeper {
+  const { store, logger, silence } = deps
   const isGone = (node: Node): boolean =>
     isEphemeralWorker(node) &&
     !isRestoredNode(node) &&
     node.state === 'down' &&
     node.stateAtMs + shownMs <= store.time.now() &&
     silence(node.id) >= missedForMs
-  return keeper(world, {
+  return keeper(deps, {
     name: 'ephemeral nodes',
     retryMs: lookMs,
     async round({ view }) {

@@ -9,11 +9,11 @@ import { taskText } from '../../../model/tasks/task-status.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
+import type { ControlDeps } from '../api/deps.js'
 import { serviceNameOf } from '../api/present/present.js'
-import type { ControlWorld } from '../api/world.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from './keeper.js'
 
-interface EventRecorderWorld extends KeeperWorld, Pick<ControlWorld, 'agentLogs'> {
+interface EventRecorderDeps extends ControllerDeps, Pick<ControlDeps, 'agentLogs'> {
   readonly node: string
   readonly term: number
 }
@@ -46,14 +46,14 @@ const linesWithinMs = 2_000
 /** Records the events that apply cannot derive: this leader's election, failed tasks with their last output, moves, and changes of readiness. */
 export class EventRecorder {
   readonly loop: KeeperLoop
-  readonly #world: EventRecorderWorld
+  readonly #deps: EventRecorderDeps
   /** By service id, the longest waiting first. */
   readonly #incidents = new Map<string, Incidents>()
   #isElectionRecorded = false
 
-  constructor(world: EventRecorderWorld) {
-    this.#world = world
-    this.loop = keeper(world, { name: 'events', wakeOn: (change) => this.#notice(change), round: (round) => this.#round(round) })
+  constructor(deps: EventRecorderDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, { name: 'events', wakeOn: (change) => this.#notice(change), round: (round) => this.#round(round) })
   }
 
   #notice(change: Change): boolean {
@@ -61,7 +61,7 @@ export class EventRecorder {
     const { object: task, was } = change
     const hasFailed = (task.observed === 'failed' || task.observed === 'rejected') && task.observed !== was?.observed
     const changesReadiness = task.observed === 'running' && was?.observed === 'running' && isUnready(task) !== isUnready(was)
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const movedFrom = task.observed === 'running' && was?.observed !== 'running' ? abandonedNodeOf(view, task) : undefined
     if (!(hasFailed || changesReadiness || movedFrom !== undefined) || wasDisplaced(task) || !this.#isSupported) return false
     const service = serviceNameOf(view, task)
@@ -81,15 +81,15 @@ export class EventRecorder {
   }
 
   #namespaceIdOf(task: Task): string | undefined {
-    return this.#world.store.view().namespace(namespaceOf(task))?.id
+    return this.#deps.store.view().namespace(namespaceOf(task))?.id
   }
 
   get #isSupported(): boolean {
-    return levelOf(this.#world.store.view().cluster) >= 3
+    return levelOf(this.#deps.store.view().cluster) >= 3
   }
 
   async #round({ view, signal }: Round): Promise<Next> {
-    const { node, term } = this.#world
+    const { node, term } = this.#deps
     if (this.#isSupported && !this.#isElectionRecorded) {
       this.#isElectionRecorded = true
       await this.#add([{ kind: 'leader', action: 'elected', name: view.node(node)?.name ?? node, detail: `term ${term}` }])
@@ -107,7 +107,7 @@ export class EventRecorder {
     const where = inNamespace(first[0]?.task.namespace)
     const describe = async (incident: Incident): Promise<EventFacts> => {
       const { task, movedFrom } = incident
-      const node = this.#world.store.view().node(task.node ?? '')
+      const node = this.#deps.store.view().node(task.node ?? '')
       const state = node === undefined ? taskText(task) : `on ${node.name}: ${taskText(task)}`
       const detail = clipped(movedFrom === undefined ? state : `from ${movedFrom} to ${node?.name ?? task.node}`)
       return {
@@ -128,7 +128,7 @@ export class EventRecorder {
 
   /** Never rejects: if the node fails to answer, the lines read so far are returned. */
   async #lastLines(task: Task): Promise<readonly string[]> {
-    const { clock, agentLogs } = this.#world
+    const { clock, agentLogs } = this.#deps
     const over = new AbortController()
     const signal = anySignal([over.signal, this.loop.signal])
     const lines: string[] = []
@@ -144,7 +144,7 @@ export class EventRecorder {
 
   /** Does not retry, because a command with an unknown outcome would record its events twice. */
   #add(events: readonly EventFacts[]): Promise<void> {
-    const failed = (error: unknown): void => this.#world.logger.debug({ error: messageOf(error) }, 'events could not be recorded')
+    const failed = (error: unknown): void => this.#deps.logger.debug({ error: messageOf(error) }, 'events could not be recorded')
     return this.loop.submit([{ op: 'events.add', events }]).catch(failed)
   }
 }

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../base/errors.js'
 import type { KeeperHealth } from './health.js'
-import { type KeeperLoop, type KeeperWorld, keeper } from './keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper } from './keeper.js'
 import type { Keeper } from './leadership.js'
 
 /** Runs keepers that do not depend on each other. A keeper that throws in its making or its start is made again later. */
@@ -10,9 +10,9 @@ export class KeeperGroup implements Keeper {
   readonly #startup: KeeperLoop
   readonly #running: Keeper[] = []
 
-  constructor(world: KeeperWorld, makers: readonly (() => Keeper)[]) {
+  constructor(deps: ControllerDeps, makers: readonly (() => Keeper)[]) {
     this.#unstarted = new Set(makers)
-    this.#startup = keeper(world, {
+    this.#startup = keeper(deps, {
       name: 'startup',
       round: () => settleAll([...this.#unstarted].map((make) => this.#start(make))),
     })

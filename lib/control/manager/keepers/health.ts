@@ -17,13 +17,13 @@ export class KeeperHealth {
   isWell = false
   /** The last fault's message, once faults have repeated for `lastingMs` without a success. */
   lastingError: string | undefined
-  readonly #world: { readonly clock: Clock; readonly logger: Logger }
+  readonly #deps: { readonly clock: Clock; readonly logger: Logger }
   #faults = 0
   #sinceMs = 0
 
-  constructor(name: string, world: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(name: string, deps: { readonly clock: Clock; readonly logger: Logger }) {
     this.name = name
-    this.#world = world
+    this.#deps = deps
   }
 
   get isRepeating(): boolean {
@@ -41,7 +41,7 @@ export class KeeperHealth {
   }
 
   failed(error: unknown): void {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const detail = { keeper: this.name, error: messageOf(error) }
     const isNewBug = this.#faults === 0 && !(error instanceof SkeinError)
     logger[isNewBug ? 'warn' : 'debug'](detail, 'a controller failed; trying again')

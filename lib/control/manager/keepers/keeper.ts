@@ -11,7 +11,7 @@ import type { Change } from '../../../protocol/store/watch/changes.js'
 import { KeeperHealth } from './health.js'
 import type { Keeper } from './leadership.js'
 
-export interface KeeperWorld {
+export interface ControllerDeps {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange'>
   readonly clock: Clock
   readonly logger: Logger
@@ -41,8 +41,8 @@ export interface Round extends Pick<KeeperLoop, 'signal' | 'submit' | 'spawn'> {
 export type Next = { readonly againMs?: number | undefined; readonly restMs?: number } | undefined | void
 
 /** Rounds never overlap, and any number of changes during a round cause one more. */
-export function keeper(world: KeeperWorld, spec: KeeperSpec): KeeperLoop {
-  return new KeeperLoop(world, spec)
+export function keeper(deps: ControllerDeps, spec: KeeperSpec): KeeperLoop {
+  return new KeeperLoop(deps, spec)
 }
 
 export class KeeperLoop implements Keeper {
@@ -51,7 +51,7 @@ export class KeeperLoop implements Keeper {
   readonly #stopping = new AbortController()
   /** Aborts when the keeper stops. */
   readonly signal: AbortSignal = this.#stopping.signal
-  readonly #world: KeeperWorld
+  readonly #deps: ControllerDeps
   readonly #spec: KeeperSpec
   readonly #undo: (() => void)[] = []
   readonly #jobs = new Map<unknown, Promise<void>>()
@@ -65,17 +65,17 @@ export class KeeperLoop implements Keeper {
   /** The jobs that have failed, and now run again. */
   #retried = new Set<unknown>()
 
-  constructor(world: KeeperWorld, spec: KeeperSpec) {
+  constructor(deps: ControllerDeps, spec: KeeperSpec) {
     this.name = spec.name
-    this.health = new KeeperHealth(spec.name, world)
-    this.#world = world
+    this.health = new KeeperHealth(spec.name, deps)
+    this.#deps = deps
     this.#spec = spec
     setMaxListeners(0, this.signal)
   }
 
   start(): void {
     const { wakeOn, subscribe, gatherMs } = this.#spec
-    if (wakeOn !== undefined) this.#undo.push(this.#world.store.onChange((changes) => this.#notice(changes, wakeOn)))
+    if (wakeOn !== undefined) this.#undo.push(this.#deps.store.onChange((changes) => this.#notice(changes, wakeOn)))
     this.#undo.push(...(subscribe?.(this.wake) ?? []))
     this.#waitMs = gatherMs ?? 0
     if (gatherMs === undefined) this.#runNow()
@@ -104,7 +104,7 @@ export class KeeperLoop implements Keeper {
 
   /** Writes the operations, if there are any, as one command of the leader. */
   readonly submit = async (ops: readonly Op[]): Promise<void> => {
-    if (ops.length > 0) await this.#world.store.submit(ops, { by: 'leader', signal: this.signal })
+    if (ops.length > 0) await this.#deps.store.submit(ops, { by: 'leader', signal: this.signal })
   }
 
   /** Runs a job beside the rounds, unless a job with this key runs. If the job throws, a round follows, which may spawn it again. */
@@ -135,7 +135,7 @@ export class KeeperLoop implements Keeper {
   }
 
   #setTimer(afterMs: number): void {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const atMs = clock.now() + afterMs
     if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
     this.#cancelTimer()
@@ -159,7 +159,7 @@ export class KeeperLoop implements Keeper {
     this.#retried = new Set([...this.#failed, ...[...this.#retried].filter((key) => this.#jobs.has(key))])
     this.#failed.clear()
     try {
-      const next = this.#spec.round({ view: this.#world.store.view(), signal, submit, spawn, waitedMs })
+      const next = this.#spec.round({ view: this.#deps.store.view(), signal, submit, spawn, waitedMs })
       if (next instanceof Promise) this.#round = next.then(this.#roundEnded, this.#roundFailed)
       else this.#roundEnded(next)
     } catch (error) {

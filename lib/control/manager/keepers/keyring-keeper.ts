@@ -1,12 +1,12 @@
 import type { JoinServer } from '../joining/join-server.js'
-import { type KeeperWorld, keeper, type Next } from './keeper.js'
+import { type ControllerDeps, keeper, type Next } from './keeper.js'
 import type { Keeper } from './leadership.js'
 
 /** The longest time between checks. Timers pause while a host is suspended, but the wall clock advances. */
 const lookMs = 60_000
 
 /** Creates the first datagram keys and rotates them on schedule, or sooner after a node is removed. */
-export function keyringKeeper(world: KeeperWorld, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Keeper {
+export function keyringKeeper(deps: ControllerDeps, join: Pick<JoinServer, 'rotationDueInMs' | 'rotateKeyring'>): Keeper {
   /** The deadline of the next rotation on the monotonic clock. Setting the wall clock back must not postpone a rotation. */
   let dueMs = Number.POSITIVE_INFINITY
   const rotate = async (): Promise<Next> => {
@@ -14,13 +14,13 @@ export function keyringKeeper(world: KeeperWorld, join: Pick<JoinServer, 'rotati
     dueMs = Number.POSITIVE_INFINITY
     return { againMs: 0 }
   }
-  return keeper(world, {
+  return keeper(deps, {
     name: 'keyring',
     wakeOn: ['cluster'],
     retryMs: 5_000,
     round({ view }) {
       if (view.cluster === undefined) return undefined
-      const nowMs = world.clock.now()
+      const nowMs = deps.clock.now()
       dueMs = Math.min(dueMs, nowMs + join.rotationDueInMs)
       return dueMs > nowMs ? { againMs: Math.min(dueMs - nowMs, lookMs) } : rotate()
     },

@@ -1,12 +1,12 @@
 import { findLevel, levelOf } from '../../../model/level.js'
-import { type KeeperWorld, keeper } from './keeper.js'
+import { type ControllerDeps, keeper } from './keeper.js'
 import type { Keeper } from './leadership.js'
 import { levelOp } from './level-op.js'
 
 /** Raises the cluster's feature level once all managers support the next level, unless an operator has put it on hold. */
-export function levelKeeper(world: KeeperWorld, expect?: number): Keeper {
-  const { store, clock, logger } = world
-  return keeper(world, {
+export function levelKeeper(deps: ControllerDeps, expect?: number): Keeper {
+  const { store, clock, logger } = deps
+  return keeper(deps, {
     name: 'level',
     wakeOn: ['node', 'cluster'],
     async round({ view }) {

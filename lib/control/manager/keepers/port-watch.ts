@@ -12,10 +12,10 @@ import { portWaitOf } from '../../../protocol/store/nouns/service/port-wait.js'
 import type { Change } from '../../../protocol/store/watch/changes.js'
 import { type Arrival, arrivalOps, arrivalsOf, opsAfterProbe, type PortProbe, portProbeOf } from '../../orchestrator/index.js'
 import type { Proxies } from '../proxies.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from './keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from './keeper.js'
 
-interface PortWatchWorld extends KeeperWorld {
-  readonly store: KeeperWorld['store'] & Pick<Store, 'time'>
+interface PortWatchDeps extends ControllerDeps {
+  readonly store: ControllerDeps['store'] & Pick<Store, 'time'>
   readonly proxies: Pick<Proxies, 'ask'>
 }
 
@@ -27,15 +27,15 @@ const arrivalMs = 200
 /** Connects to the routed ports of unproven versions and moved tasks until they accept. A silent node delays only its own services. */
 export class PortWatch {
   readonly loop: KeeperLoop
-  readonly #world: PortWatchWorld
+  readonly #deps: PortWatchDeps
   /** By the id of each followed service. Resolves when the service, one of its tasks or a node changes. */
   readonly #changed = new Map<string, Deferred<void>>()
   /** The ids of the services to follow from the next round on. */
   readonly #due = new Set<string>()
 
-  constructor(world: PortWatchWorld) {
-    this.#world = world
-    this.loop = keeper(world, { name: 'ports', wakeOn: (change) => this.#notice(change), round: (round) => this.#round(round) })
+  constructor(deps: PortWatchDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, { name: 'ports', wakeOn: (change) => this.#notice(change), round: (round) => this.#round(round) })
     this.#noticeAll()
   }
 
@@ -48,11 +48,11 @@ export class PortWatch {
   }
 
   #noticeAll(): void {
-    for (const { id } of this.#world.store.view().services()) this.#noticeService(id)
+    for (const { id } of this.#deps.store.view().services()) this.#noticeService(id)
   }
 
   #noticeService(id: string): void {
-    const spec = this.#world.store.view().service(id)?.spec
+    const spec = this.#deps.store.view().service(id)?.spec
     if (this.#changed.has(id)) this.#changed.get(id)?.resolve()
     else if (spec?.routes !== undefined || spec?.ports !== undefined) this.#due.add(id)
   }
@@ -71,7 +71,7 @@ export class PortWatch {
   }
 
   async #follow(id: string): Promise<void> {
-    const [{ store, clock }, { signal }] = [this.#world, this.loop]
+    const [{ store, clock }, { signal }] = [this.#deps, this.loop]
     for (let round = 0; !signal.aborted; round++) {
       const changed = deferred()
       this.#changed.set(id, changed)
@@ -89,25 +89,25 @@ export class PortWatch {
 
   async #probeVersion(probe: PortProbe): Promise<void> {
     const problems = await Promise.all(probe.tasks.map((task) => this.#problemOf(task, probe.ports)))
-    await this.#write(opsAfterProbe(this.#world.store.view(), probe, problems))
+    await this.#write(opsAfterProbe(this.#deps.store.view(), probe, problems))
   }
 
   async #probeArrivals(service: Service, arrivals: readonly Arrival[]): Promise<void> {
     const problems = await Promise.all(arrivals.map(({ task, ports }) => this.#problemOf(task, ports)))
     const accepting = arrivals.flatMap(({ task }, at) => (problems[at] === undefined ? task : []))
-    await this.#write(arrivalOps(this.#world.store.view(), service, accepting))
+    await this.#write(arrivalOps(this.#deps.store.view(), service, accepting))
   }
 
   async #write(ops: readonly Op[]): Promise<void> {
     try {
       if (!this.loop.signal.aborted) await this.loop.submit(ops)
     } catch (error) {
-      this.#world.logger.debug({ error: messageOf(error) }, 'the probe of a port could not be recorded; trying again')
+      this.#deps.logger.debug({ error: messageOf(error) }, 'the probe of a port could not be recorded; trying again')
     }
   }
 
   async #problemOf(task: Task, ports: readonly TaskPort[]): Promise<string | undefined> {
-    const { store, proxies } = this.#world
+    const { store, proxies } = this.#deps
     const node = store.view().node(task.node ?? '') as Node
     const answers = await Promise.all(ports.map((port) => proxies.ask(node, { type: 'probe', task: taskId(task), port })))
     return answers.find(({ problem }) => problem !== undefined)?.problem

@@ -2,12 +2,12 @@ import { levelOf } from '../../../model/level.js'
 import { isStalled, stalledLevel } from '../../../model/nodes/stalled-disk.js'
 import type { Op } from '../../../protocol/store/command.js'
 import type { ManagerOptions } from '../options.js'
-import { type KeeperWorld, keeper } from './keeper.js'
+import { type ControllerDeps, keeper } from './keeper.js'
 import type { Keeper } from './leadership.js'
 
 /** Records which nodes report a stalled disk, because the planners read only the replicated tables. */
-export function stallKeeper(world: KeeperWorld, { load, onLoad }: ManagerOptions): Keeper {
-  return keeper(world, {
+export function stallKeeper(deps: ControllerDeps, { load, onLoad }: ManagerOptions): Keeper {
+  return keeper(deps, {
     name: 'stalled disks',
     subscribe: (wake) => [onLoad((node) => isOutdated(node) && wake())],
     round: ({ view, submit }) => {
@@ -17,7 +17,7 @@ export function stallKeeper(world: KeeperWorld, { load, onLoad }: ManagerOptions
   })
 
   function isOutdated(id: string): boolean {
-    const [view, report] = [world.store.view(), load(id)]
+    const [view, report] = [deps.store.view(), load(id)]
     if (report === undefined || levelOf(view.cluster) < stalledLevel) return false
     return isStalled(report) !== (view.node(id)?.isStalled === true)
   }

@@ -11,13 +11,13 @@ import type { Params } from '../../../protocol/contract/control.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 import type { Membership } from '../../dispatcher/index.js'
-import type { FeatureWorld } from '../feature-list.js'
+import type { FeatureDeps } from '../feature-list.js'
 import type { RaftLinks } from '../replica/raft-links.js'
 import { resignLevel } from './own-vote.js'
 import { isCaughtUp } from './roles.js'
 import { awaitsDemotion, planSuccession, type SuccessionView, successorOf } from './succession.js'
 
-export interface DepartureWorld extends Pick<FeatureWorld, 'clock' | 'features' | 'logger' | 'node' | 'random'> {
+export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 'logger' | 'node' | 'random'> {
   readonly raft: Pick<RaftRunner, 'status' | 'transferLeadership' | 'changeConf'>
   readonly links: Pick<RaftLinks, 'nodeOf'>
   readonly pool: Pick<LinkPool, 'link' | 'observe'>
@@ -33,23 +33,23 @@ const leaveWithinMs = 6_000
 const lookAgainMs = 50
 
 /** If this manager leads, transfers leadership so that a planned stop costs no election timeout. Never rejects. */
-export async function handOver(world: DepartureWorld): Promise<void> {
-  const { raft, logger } = world
+export async function handOver(deps: DepartureDeps): Promise<void> {
+  const { raft, logger } = deps
   const tried = new Set<number>()
   for (;;) {
-    const view = viewOf(world)
+    const view = viewOf(deps)
     const to = view && successorOf({ ...view, staying: view.staying.filter(({ raftId }) => !tried.has(raftId)) })
-    if (to === undefined) return await featuresHandedOver(world)
+    if (to === undefined) return await featuresHandedOver(deps)
     tried.add(to)
     try {
-      await unlessGone(world, to, raft.transferLeadership(to))
+      await unlessGone(deps, to, raft.transferLeadership(to))
     } catch (error) {
       logger.debug({ to, error: messageOf(error) }, 'leadership was not handed over')
     }
   }
 }
 
-async function featuresHandedOver({ features }: DepartureWorld): Promise<void> {
+async function featuresHandedOver({ features }: DepartureDeps): Promise<void> {
   for (const feature of features().all) await feature.handedOver?.()
 }
 
@@ -58,48 +58,48 @@ async function featuresHandedOver({ features }: DepartureWorld): Promise<void> {
  * voters, so managers that stop together must not leave before it. Never rejects.
  * @param floor See `voterFloor`.
  */
-export async function giveUpVote(world: DepartureWorld, floor: number | undefined): Promise<void> {
-  const { clock } = world
+export async function giveUpVote(deps: DepartureDeps, floor: number | undefined): Promise<void> {
+  const { clock } = deps
   const endMs = clock.now() + leaveWithinMs
   for (;;) {
     // Another stopping leader may hand over to this manager.
-    await handOver(world)
-    if (floor === undefined || clock.now() >= endMs || !mayLoseVote(world, floor)) return
-    await promoteSpare(world, endMs)
+    await handOver(deps)
+    if (floor === undefined || clock.now() >= endMs || !mayLoseVote(deps, floor)) return
+    await promoteSpare(deps, endMs)
     await pause(clock, lookAgainMs)
   }
 }
 
 /** If this manager leads and all other voters are stopping too, gives a vote to a manager that stays. Never rejects. */
-async function promoteSpare(world: DepartureWorld, endMs: number): Promise<void> {
-  const view = viewOf(world)
+async function promoteSpare(deps: DepartureDeps, endMs: number): Promise<void> {
+  const view = viewOf(deps)
   if (view === undefined || successorOf(view) !== undefined) return
   const spare = view.staying.find(({ raftId }) => view.conf.learners.includes(raftId) && isCaughtUp(view, raftId))
   if (spare === undefined) return
   try {
-    await world.raft.changeConf({ changes: [{ type: 'v', nodeId: spare.raftId }] }, { deadlineMs: endMs - world.clock.now() })
+    await deps.raft.changeConf({ changes: [{ type: 'v', nodeId: spare.raftId }] }, { deadlineMs: endMs - deps.clock.now() })
   } catch (error) {
-    world.logger.debug({ error: messageOf(error) }, 'no other manager votes yet')
+    deps.logger.debug({ error: messageOf(error) }, 'no other manager votes yet')
   }
 }
 
 /** Leaders of earlier releases take no votes. */
 const votesLevel = 5
 
-export function mayLoseVote(world: DepartureWorld, floor: number): boolean {
-  const { raft, links, pool, store } = world
+export function mayLoseVote(deps: DepartureDeps, floor: number): boolean {
+  const { raft, links, pool, store } = deps
   const { id: self, conf } = raft.status()
-  const staying = stayingManagers(world)
+  const staying = stayingManagers(deps)
   const linked = conf.voters.filter((id) => id === self || pool.link(links.nodeOf(id) ?? '') !== undefined)
-  const leader = store.view().node(world.leaderNode() ?? '')
+  const leader = store.view().node(deps.leaderNode() ?? '')
   const level = (leader && softwareOf(leader)?.level) ?? resignLevel
   const isSingle = level >= resignLevel && store.view().cluster?.expect === 1
   return level >= votesLevel && awaitsDemotion({ self, conf, staying, linked: linked.length, floor, isSingle })
 }
 
 /** Removes this manager from Raft and from the cluster's records. Does nothing on the last manager. Never rejects. */
-export async function leaveForGood(world: DepartureWorld): Promise<void> {
-  const { clock, logger, node, random, pool } = world
+export async function leaveForGood(deps: DepartureDeps): Promise<void> {
+  const { clock, logger, node, random, pool } = deps
   const endMs = clock.now() + leaveWithinMs
   const requestId = makeId(random)
   let refusal: unknown
@@ -108,14 +108,14 @@ export async function leaveForGood(world: DepartureWorld): Promise<void> {
   const undo = pool.observe((event) => {
     if (event.type === 'missed' && isSkeinError(event.error, 'ERR_SKEIN_REMOVED')) isRemoved = true
   })
-  while (!isRemoved && clock.now() < endMs && stayingManagers(world).length > 0) {
-    await installSuccessor(world, endMs)
-    await featuresHandedOver(world)
-    const leader = world.leaderNode()
+  while (!isRemoved && clock.now() < endMs && stayingManagers(deps).length > 0) {
+    await installSuccessor(deps, endMs)
+    await featuresHandedOver(deps)
+    const leader = deps.leaderNode()
     if (leader !== undefined && leader !== node) {
       try {
         const head = { requestId, deadlineMs: Math.max(1, endMs - clock.now()) }
-        await world.forward(leader, 'nodes.remove', { ref: node, force: true }, head)
+        await deps.forward(leader, 'nodes.remove', { ref: node, force: true }, head)
         isRemoved = true
       } catch (error) {
         isRemoved ||= isOneOf(error, ['ERR_SKEIN_REMOVED', 'ERR_SKEIN_NOT_FOUND'])
@@ -125,20 +125,20 @@ export async function leaveForGood(world: DepartureWorld): Promise<void> {
     if (!isRemoved) await pause(clock, lookAgainMs)
   }
   undo()
-  if (!isRemoved && refusal !== undefined && stayingManagers(world).length > 0)
+  if (!isRemoved && refusal !== undefined && stayingManagers(deps).length > 0)
     logger.warn({ error: messageOf(refusal) }, `this manager is stopping but could not leave the cluster: ${messageOf(refusal)}`)
 }
 
 /** If this manager leads, makes another manager a voter if necessary and transfers leadership. Gives up at `endMs`. */
-async function installSuccessor(world: DepartureWorld, endMs: number): Promise<void> {
-  const { clock, raft, logger } = world
+async function installSuccessor(deps: DepartureDeps, endMs: number): Promise<void> {
+  const { clock, raft, logger } = deps
   while (clock.now() < endMs) {
-    const view = viewOf(world)
+    const view = viewOf(deps)
     if (view === undefined || view.staying.length === 0) return
     const step = planSuccession(view)
     try {
-      await recordStopped(world, endMs)
-      if (step?.type === 'hand-over') return await handOver(world)
+      await recordStopped(deps, endMs)
+      if (step?.type === 'hand-over') return await handOver(deps)
       if (step !== undefined) await raft.changeConf({ changes: [step.change] }, { deadlineMs: endMs - clock.now() })
     } catch (error) {
       logger.debug({ step, error: messageOf(error) }, 'no other manager votes yet')
@@ -151,24 +151,24 @@ async function installSuccessor(world: DepartureWorld, endMs: number): Promise<v
  * Marks this node as down. Its `leave` call is lost if the previous leader stopped too. Without the mark, managers that stop
  * together would pass leadership back and forth.
  */
-async function recordStopped({ store, node: id, clock }: DepartureWorld, endMs: number): Promise<void> {
+async function recordStopped({ store, node: id, clock }: DepartureDeps, endMs: number): Promise<void> {
   if (store.view().node(id)?.state === 'down') return
   const ops = [{ op: 'node.status', id, state: 'down', message: legacyNodeText.stopped }] as const
   await store.submit(ops, { by: 'leader', deadlineMs: Math.max(1, endMs - clock.now()) })
 }
 
 /** Undefined when this manager does not lead. */
-function viewOf(world: DepartureWorld): SuccessionView | undefined {
-  const { id: self, role, conf, commitIndex, progress, quorum } = world.raft.status()
+function viewOf(deps: DepartureDeps): SuccessionView | undefined {
+  const { id: self, role, conf, commitIndex, progress, quorum } = deps.raft.status()
   if (role !== 'leader') return undefined
-  return { self, conf, commitIndex, progress, answering: new Set(quorum.answering), staying: stayingManagers(world) }
+  return { self, conf, commitIndex, progress, answering: new Set(quorum.answering), staying: stayingManagers(deps) }
 }
 
 /**
  * The other managers that still run. A peer that is about to exit is normally recorded as `down`. If the leader stops too, only the
  * membership protocol shows that the peer left.
  */
-function stayingManagers({ node, store, pool, membership }: DepartureWorld): SuccessionView['staying'] {
+function stayingManagers({ node, store, pool, membership }: DepartureDeps): SuccessionView['staying'] {
   return [...store.view().nodes()].flatMap(({ id, role, state, raftId, isStopping, isStalled }) => {
     const isHere = state !== 'down' && pool.link(id) !== undefined && membership?.member(id)?.state !== 'left'
     const stays = role === 'manager' && id !== node && isHere && !isStalled
@@ -177,7 +177,7 @@ function stayingManagers({ node, store, pool, membership }: DepartureWorld): Suc
 }
 
 /** Waits for `done`, but rejects if the member `to` leaves or loses its link first. */
-async function unlessGone({ links, pool, membership }: DepartureWorld, to: number, done: Promise<void>): Promise<void> {
+async function unlessGone({ links, pool, membership }: DepartureDeps, to: number, done: Promise<void>): Promise<void> {
   const undo: (() => void)[] = []
   const gone = new Promise<never>((_, reject) => {
     const end = (): void => reject(new Error('it stopped as well'))

@@ -5,10 +5,10 @@ import { pause } from '../../../base/pause.js'
 import { array, natural } from '../../../base/wire/decode.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
-import type { FeatureWorld } from '../feature-list.js'
+import type { FeatureDeps } from '../feature-list.js'
 import { isVoteSettled } from './votes.js'
 
-interface OwnVoteWorld extends Pick<FeatureWorld, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
+interface OwnVoteDeps extends Pick<FeatureDeps, 'clock' | 'logger' | 'node' | 'pool' | 'raft' | 'store' | 'leaderNode'> {
   /** See `voterFloor`. */
   floor(): number | undefined
   readonly hasSpares: boolean
@@ -27,26 +27,26 @@ export function announcesStop(own: Pick<Node, 'isEphemeral'>, floor: number | un
 }
 
 export class OwnVote {
-  readonly #world: OwnVoteWorld
+  readonly #deps: OwnVoteDeps
   readonly #closed = new AbortController()
   #hasResigned = false
   #isAnnounced = false
   #isPublishing = false
 
-  constructor(world: OwnVoteWorld) {
-    this.#world = world
+  constructor(deps: OwnVoteDeps) {
+    this.#deps = deps
   }
 
   /** What `Node.isStopping` should be for this manager. */
   get isStopping(): boolean {
-    const { store, node, floor } = this.#world
+    const { store, node, floor } = this.#deps
     const own = this.#hasResigned ? store.view().node(node) : undefined
     return own !== undefined && (this.#isAnnounced || announcesStop(own, floor(), levelOf(store.view().cluster)))
   }
 
   /** Keeps the record's flag current, which also clears that of the previous process. Returns a function that stops this. */
   start(): () => void {
-    const unsubscribe = this.#world.store.onChange(() => this.#publishIfStale())
+    const unsubscribe = this.#deps.store.onChange(() => this.#publishIfStale())
     this.#publishIfStale()
     return () => {
       unsubscribe()
@@ -68,8 +68,8 @@ export class OwnVote {
 
   /** Resolves once `isVoteSettled` holds, or after `settleWithinMs`. Never rejects. @param isNew False after a restart. */
   async settled(isNew: boolean, signal: AbortSignal): Promise<void> {
-    const { clock, raft, logger, hasSpares } = this.#world
-    const [floor, { id, conf }] = [this.#world.floor(), raft.status()]
+    const { clock, raft, logger, hasSpares } = this.#deps
+    const [floor, { id, conf }] = [this.#deps.floor(), raft.status()]
     if (floor === undefined || hasSpares || (!isNew && conf.voters.includes(id))) return
     const endMs = clock.now() + settleWithinMs
     const isSettled = (dependable: readonly number[]): boolean => isVoteSettled(id, raft.status().conf.voters, floor, dependable)
@@ -85,14 +85,14 @@ export class OwnVote {
 
   /** Handles `vote.stopping`. @throws {SkeinError} as `Store.submit` */
   async record(id: string, isStopping: boolean): Promise<void> {
-    const { store } = this.#world
+    const { store } = this.#deps
     if (levelOf(store.view().cluster) < resignLevel) return
     await store.submit([{ op: 'node.stopping', id, isStopping }], { by: 'leader', deadlineMs: callMs })
   }
 
   /** Handles `vote.acknowledged`: the members that have this entry and are not stopping. Empty unless this manager leads. */
   acknowledged(index: number): readonly number[] {
-    const { raft, store } = this.#world
+    const { raft, store } = this.#deps
     const { progress } = raft.status()
     return [...store.view().nodes()].flatMap(({ raftId = 0, isStopping }) =>
       !isStopping && (progress.get(raftId)?.match ?? -1) >= index ? [raftId] : [],
@@ -100,7 +100,7 @@ export class OwnVote {
   }
 
   async #askAcknowledged(index: number): Promise<readonly number[]> {
-    const { store, raft, pool, node, leaderNode } = this.#world
+    const { store, raft, pool, node, leaderNode } = this.#deps
     // An older leader cannot be asked, so a live link has to do.
     if (levelOf(store.view().cluster) < resignLevel)
       return [raft.status().id, ...pool.links.flatMap(({ identity }) => store.view().node(identity.node)?.raftId ?? [])]
@@ -110,7 +110,7 @@ export class OwnVote {
   }
 
   get #isStale(): boolean {
-    const own = this.#world.store.view().node(this.#world.node)
+    const own = this.#deps.store.view().node(this.#deps.node)
     return !this.#closed.signal.aborted && own !== undefined && (own.isStopping === true) !== this.isStopping
   }
 
@@ -119,7 +119,7 @@ export class OwnVote {
   }
 
   async #publish(): Promise<void> {
-    const [{ clock, logger, node, pool, leaderNode }, { signal }] = [this.#world, this.#closed]
+    const [{ clock, logger, node, pool, leaderNode }, { signal }] = [this.#deps, this.#closed]
     this.#isPublishing = true
     await Promise.resolve() // a listener of the store must not submit
     while (this.#isStale) {

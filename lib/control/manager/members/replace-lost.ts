@@ -4,10 +4,10 @@ import { messageOf, SkeinError } from '../../../base/errors.js'
 import { heldName, type Node } from '../../../model/nodes/node.js'
 import type { JoinRequest } from '../../../protocol/contract/peers/join.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { ControlWorld } from '../api/world.js'
-import { type RetireWorld, retire } from './retire.js'
+import type { ControlDeps } from '../api/deps.js'
+import { type RetireDeps, retire } from './retire.js'
 
-export interface ReplaceWorld extends RetireWorld, Pick<ControlWorld, 'checkRemovable' | 'logger'> {
+export interface ReplaceDeps extends RetireDeps, Pick<ControlDeps, 'checkRemovable' | 'logger'> {
   readonly store: Store
   isLinked(node: string): boolean
 }
@@ -35,8 +35,8 @@ export function lostBefore(
  * Removes the managers that the joining node replaces. If a removal would risk the quorum, both nodes become members.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if the manager with the same name is not yet known to be down; retry later
  */
-export async function replaceLost(world: ReplaceWorld, request: JoinRequest): Promise<void> {
-  const { store, logger, checkRemovable, isLinked } = world
+export async function replaceLost(deps: ReplaceDeps, request: JoinRequest): Promise<void> {
+  const { store, logger, checkRemovable, isLinked } = deps
   for (const lost of lostBefore(request, store.view().nodes(), isLinked)) {
     const { id, name, state, address } = lost
     if (address !== request.address && state !== 'down') {
@@ -48,7 +48,7 @@ export async function replaceLost(world: ReplaceWorld, request: JoinRequest): Pr
     }
     try {
       checkRemovable(lost)
-      await retire(world, lost, { deadlineMs: retireWithinMs })
+      await retire(deps, lost, { deadlineMs: retireWithinMs })
       await store.submit([{ op: 'node.remove', id }], { by: 'leader' })
       logger.info(
         { lost: name, next: request.name },

@@ -3,9 +3,9 @@ import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
 import type { Node } from '../../../model/nodes/node.js'
 import type { Store } from '../../../protocol/store/store.js'
-import type { ControlWorld } from '../api/world.js'
+import type { ControlDeps } from '../api/deps.js'
 
-export interface RetireWorld extends Pick<ControlWorld, 'clock' | 'term'> {
+export interface RetireDeps extends Pick<ControlDeps, 'clock' | 'term'> {
   readonly store: Pick<Store, 'view' | 'onChange' | 'submit'>
 }
 
@@ -16,7 +16,7 @@ export interface RetireWorld extends Pick<ControlWorld, 'clock' | 'term'> {
  * aborts, and the errors of `submit`
  */
 export async function retire(
-  { clock, store, term }: RetireWorld,
+  { clock, store, term }: RetireDeps,
   { id, name }: Pick<Node, 'id' | 'name'>,
   { deadlineMs, signal }: { readonly deadlineMs: number; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {

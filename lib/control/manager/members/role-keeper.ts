@@ -1,11 +1,11 @@
 import type { RaftRunner, WaitOptions } from '../../../raft/runner/index.js'
-import { type KeeperWorld, keeper } from '../keepers/keeper.js'
+import { type ControllerDeps, keeper } from '../keepers/keeper.js'
 import type { Keeper } from '../keepers/leadership.js'
 import { planRoles, type RolesView } from './roles.js'
 import type { ManagerRecord, VoterKeeper } from './voter-keeper.js'
 import type { VotesStep } from './votes.js'
 
-export interface RoleKeeperWorld extends KeeperWorld {
+export interface RoleControllerDeps extends ControllerDeps {
   readonly raft: Pick<RaftRunner, 'status' | 'changeConf' | 'transferLeadership'>
   /** As in `RolesView`. */
   readonly votes: RolesView['votes']
@@ -16,10 +16,10 @@ export interface RoleKeeperWorld extends KeeperWorld {
 const lookAgainMs = 50
 
 /** Reconciles the Raft configuration with the managers' records, one safe step at a time, and completes demotions. */
-export function roleKeeper(world: RoleKeeperWorld): Keeper {
+export function roleKeeper(deps: RoleControllerDeps): Keeper {
   /** Cached between changes of nodes, because a cluster may have thousands of workers. */
   let records: readonly ManagerRecord[] | undefined
-  return keeper(world, {
+  return keeper(deps, {
     name: 'roles',
     wakeOn({ kind }) {
       if (kind === 'node') records = undefined
@@ -28,8 +28,8 @@ export function roleKeeper(world: RoleKeeperWorld): Keeper {
     retryMs: 500,
     async round({ view, signal }) {
       records ??= [...view.nodes()].filter((node): node is ManagerRecord => node.role === 'manager' && node.raftId !== undefined)
-      const { step, againMs } = planMembers(world, records)
-      if (step !== undefined) await carryOut(world, step, signal)
+      const { step, againMs } = planMembers(deps, records)
+      if (step !== undefined) await carryOut(deps, step, signal)
       return { againMs }
     },
   })
@@ -37,10 +37,10 @@ export function roleKeeper(world: RoleKeeperWorld): Keeper {
 
 /** The leader's next step, and the delay until it plans again. Without a delay, only a change of the records calls for that. */
 export function planMembers(
-  world: Pick<RoleKeeperWorld, 'votes' | 'voters'> & { readonly raft: Pick<RaftRunner, 'status'> },
+  deps: Pick<RoleControllerDeps, 'votes' | 'voters'> & { readonly raft: Pick<RaftRunner, 'status'> },
   records: readonly ManagerRecord[],
 ): { readonly step?: VotesStep; readonly againMs: number | undefined } {
-  const { raft, votes, voters } = world
+  const { raft, votes, voters } = deps
   const { id: self, conf, commitIndex, progress, quorum } = raft.status()
   const managers = records.map(({ id, raftId, becoming }) => ({ node: id, raftId, becoming }))
   const wanted = managers.filter(({ becoming }) => becoming !== 'worker')
@@ -53,7 +53,7 @@ export function planMembers(
   return { againMs: leaving.length === 0 && equal(wanted, conf, votes, absent) ? finding?.againMs : lookAgainMs }
 }
 
-async function carryOut({ raft, store }: RoleKeeperWorld, step: VotesStep, signal: AbortSignal): Promise<unknown> {
+async function carryOut({ raft, store }: RoleControllerDeps, step: VotesStep, signal: AbortSignal): Promise<unknown> {
   switch (step.type) {
     case 'change':
       return await raft.changeConf({ changes: [step.change] }, untilDecided(signal))

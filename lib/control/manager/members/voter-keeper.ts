@@ -16,7 +16,7 @@ import { shownMs } from '../keepers/ephemeral-keeper.js'
 import { isCaughtUp, type RolesStep } from './roles.js'
 import { type Attendee, planVotes, type VotesStep } from './votes.js'
 
-export interface VoterKeeperWorld {
+export interface VoterControllerDeps {
   readonly clock: Clock
   readonly logger: Pick<Logger, 'warn'>
   readonly store: Pick<Store, 'view' | 'time'>
@@ -46,7 +46,7 @@ const deadElections = 30
 
 /** Follows the managers' presence during one term, and proposes to `roleKeeper` which of them vote. */
 export class VoterKeeper {
-  readonly #world: VoterKeeperWorld
+  readonly #deps: VoterControllerDeps
   readonly #options: ResolvedAutopilotOptions
   readonly #health: Health
   /** By Raft id: when this leader first looked at the manager. */
@@ -58,9 +58,9 @@ export class VoterKeeper {
   /** An index at or after the latest promotion, and when this leader noticed it. */
   #promotion: { readonly index: number; readonly atMs: number } | undefined
 
-  constructor(world: VoterKeeperWorld) {
-    this.#world = world
-    const { votersWanted: voters = 1, electionMs } = world
+  constructor(deps: VoterControllerDeps) {
+    this.#deps = deps
+    const { votersWanted: voters = 1, electionMs } = deps
     const times = { stableMs: stableElections * electionMs, deadMs: deadElections * electionMs }
     this.#options = resolveAutopilotOptions({ voters, ...times }, electionMs)
     this.#health = new Health({ lagEntriesMax: this.#options.lagEntriesMax, lateMs: electionMs })
@@ -68,8 +68,8 @@ export class VoterKeeper {
 
   /** Undefined if votes do not depend on presence, so that an idle leader needs no timer. */
   look(records: readonly ManagerRecord[]): VoterFinding | undefined {
-    const { clock, raft, store, votersWanted, electionMs } = this.#world
-    const floor = this.#world.floor()
+    const { clock, raft, store, votersWanted, electionMs } = this.#deps
+    const floor = this.#deps.floor()
     const isFixed = floor === undefined && votersWanted === undefined && !records.some(({ isEphemeral }) => isEphemeral)
     if (isFixed || records.length < 2) return undefined
     const status = raft.status()
@@ -92,14 +92,14 @@ export class VoterKeeper {
     const [last, other] = voters.filter(({ isEphemeral }) => !isEphemeral)
     if (this.#hasWarned || last?.raftId !== demoted || other !== undefined || voters.some(acceptsMemory)) return
     this.#hasWarned = true
-    this.#world.logger.warn(
+    this.#deps.logger.warn(
       { node: last.name },
       'the last voter with a directory hands over to managers without one, so a crash loses all later writes; start a manager with a dir',
     )
   }
 
   #notePromotion(records: readonly ManagerRecord[], { conf, commitIndex }: ReturnType<RaftRunner['status']>): void {
-    const { clock, store } = this.#world
+    const { clock, store } = this.#deps
     // The previous leader may have promoted a recent manager without finishing the demotions.
     const isOld = ({ createdAtMs }: ManagerRecord): boolean => store.time.now() - createdAtMs > this.#options.deadMs
     const known = this.#voters ?? records.filter(isOld).map(({ raftId }) => raftId)
@@ -109,9 +109,9 @@ export class VoterKeeper {
 
   /** Keeps the number of voters that `managers` asks for. A lost voter becomes a spare. */
   #planSpares(health: AutopilotView, absent: ReadonlySet<number>): RolesStep | undefined {
-    if (this.#world.votersWanted === undefined) return undefined
+    if (this.#deps.votersWanted === undefined) return undefined
     const learners = health.conf.learners.filter((id) => !absent.has(id))
-    const { step } = planAutopilot({ ...health, conf: { ...health.conf, learners } }, this.#world.clock.now(), this.#options)
+    const { step } = planAutopilot({ ...health, conf: { ...health.conf, learners } }, this.#deps.clock.now(), this.#options)
     return step && { type: 'change', change: { type: step.act === 'promote' ? 'v' : 'l', nodeId: step.id } }
   }
 
@@ -120,7 +120,7 @@ export class VoterKeeper {
     health: AutopilotView,
     status: ReturnType<RaftRunner['status']>,
   ): readonly Attendee[] {
-    const { clock, store, raft, electionMs } = this.#world
+    const { clock, store, raft, electionMs } = this.#deps
     const [nowMs, storeMs] = [clock.now(), store.time.now()]
     const dueIndex = this.#promotion !== undefined && nowMs - this.#promotion.atMs > electionMs ? this.#promotion.index : 0
     const seen = records.map((record) => {
@@ -141,7 +141,7 @@ export class VoterKeeper {
         isAnswering: isSelf || (!record.isStalled && (nowMs - heardMs <= electionMs || status.quorum.answering.includes(raftId))),
         isCaughtUp: isSelf || isCaughtUp(status, raftId),
         // A leader hands over only once its own flag is committed. Otherwise stopping managers would keep electing each other.
-        isStopping: isSelf ? record.isStopping === true && this.#world.isStopping() : hasStopped || record.isStopping === true,
+        isStopping: isSelf ? record.isStopping === true && this.#deps.isStopping() : hasStopped || record.isStopping === true,
         // A voter with a slow disk still responds. Demoting it would only lead to its next promotion.
         missedPromotion: silentMs > electionMs && (status.progress.get(raftId)?.match ?? 0) < dueIndex,
         hasStopped,

@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.js'
 import type { RaftRunner } from '../../../raft/runner/index.js'
 
-export interface FirstElectionWorld {
+export interface FirstElectionDeps {
   readonly clock: Clock
   readonly tickMs: number
   readonly raft: Pick<RaftRunner, 'status' | 'campaign'>
@@ -22,18 +22,18 @@ const staggerMs = 40
  * term increases (thesis §9.6). Runs at most once per start.
  */
 export class FirstElection {
-  readonly #world: FirstElectionWorld
+  readonly #deps: FirstElectionDeps
   #waiting: { readonly isWhole: boolean; readonly cancel: () => void } | undefined
   #isOver = false
 
-  constructor(world: FirstElectionWorld) {
-    this.#world = world
+  constructor(deps: FirstElectionDeps) {
+    this.#deps = deps
   }
 
   /** Call after any change of links or Raft state. */
   look(): void {
     if (this.#isOver) return
-    const { clock, tickMs, raft, reachable } = this.#world
+    const { clock, tickMs, raft, reachable } = this.#deps
     const { id, leader, term, conf } = raft.status()
     if (leader !== 0) {
       this.stop()

@@ -5,7 +5,7 @@ import type { ManagerAddress } from '../../../protocol/contract/peers/session.js
 import type { View } from '../../../protocol/store/view.js'
 import type { RaftLinks } from './raft-links.js'
 
-export interface MeshWorld {
+export interface MeshDeps {
   /** Own node id. */
   readonly node: string
   readonly clock: Clock
@@ -24,21 +24,21 @@ const user = 'mesh'
 
 /** Keeps a link to every other manager in the records, so that the managers form a full mesh. */
 export class Mesh {
-  readonly #world: MeshWorld
+  readonly #deps: MeshDeps
   readonly #kept = new Set<string>()
   readonly #goodbyes = new Map<string, () => void>()
   readonly #refusals = new Refusals()
 
-  constructor(world: MeshWorld) {
-    this.#world = world
+  constructor(deps: MeshDeps) {
+    this.#deps = deps
   }
 
   /** Updates the links to match the current records. */
   learn(): void {
-    const { node, pool, links, view, known } = this.#world
+    const { node, pool, links, view, known } = this.#deps
     const managers = [...view().nodes()].filter(({ role }) => role === 'manager')
     for (const { id, raftId } of managers) if (raftId !== undefined) links.learn(raftId, id)
-    const wanted = managers.length > 0 ? this.#world.managers().map(({ id, address }) => ({ node: id, address })) : known
+    const wanted = managers.length > 0 ? this.#deps.managers().map(({ id, address }) => ({ node: id, address })) : known
     for (const { node: id, address } of wanted) if (id !== node) this.#keep(id, address)
     for (const id of this.#kept) if (!wanted.some((each) => each.node === id)) this.#takeLeave(id)
     for (const gone of this.#refusals.since(view().cluster)) {
@@ -60,21 +60,21 @@ export class Mesh {
   #keep(id: string, address: string): void {
     this.#stay(id)
     this.#kept.add(id)
-    this.#world.pool.keep(id, address, user)
+    this.#deps.pool.keep(id, address, user)
   }
 
   #takeLeave(id: string): void {
     if (!this.#goodbyes.has(id))
       this.#goodbyes.set(
         id,
-        this.#world.clock.after(goodbyeMs, () => this.#release(id)),
+        this.#deps.clock.after(goodbyeMs, () => this.#release(id)),
       )
   }
 
   #release(id: string): void {
     this.#stay(id)
     this.#kept.delete(id)
-    this.#world.pool.release(id, user)
+    this.#deps.pool.release(id, user)
   }
 
   #stay(id: string): void {

@@ -1,7 +1,7 @@
 /** Finds the data of removed services that a user has deleted. A backup is complete without it. */
 
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { lastCopiesLevel } from '../../../model/data/known-backups.js'
 import { dataWords, isPath, shellName, sourceOf, unseenMark } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
@@ -13,17 +13,17 @@ import { dataOfTask, homeOf, namespaceOfData } from '../../../protocol/store/nou
 import type { View } from '../../../protocol/store/view.js'
 import { savedBindings } from './plan.js'
 
-type World = Pick<FeatureWorld, 'store' | 'engines'>
+type Deps = Pick<FeatureDeps, 'store' | 'engines'>
 
 /** The bindings that no service mounts, and that their node reports as missing. */
-export async function deletedBindings(world: World): Promise<readonly string[]> {
-  const view = world.store.view()
+export async function deletedBindings(deps: Deps): Promise<readonly string[]> {
+  const view = deps.store.view()
   if (levelOf(view.cluster) < lastCopiesLevel) return []
   const mounted = new Set(slotsWithData(view).flatMap((slot) => dataOfTask(view, slot).map(({ source }) => source)))
   const saved = savedBindings(view)
   const unused = saved.filter((name) => !mounted.has(sourceOf(name)) && view.volume(name)?.awaits !== 'restore')
   // Data on a node that does not respond may still exist, so the backup must fail for it.
-  const answers = await Promise.all(unused.map((name) => isMissing(world, name).catch(() => false)))
+  const answers = await Promise.all(unused.map((name) => isMissing(deps, name).catch(() => false)))
   const missing = unused.filter((_, at) => answers[at])
   // A directory inside another bound directory is saved as a part of that one.
   return missing.filter((name) =>
@@ -38,7 +38,7 @@ export function deletionWarning(view: View, name: string): string {
   return `the ${dataWords(name)} is missing on ${homeOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
 }
 
-async function isMissing({ store, engines }: World, name: string): Promise<boolean> {
+async function isMissing({ store, engines }: Deps, name: string): Promise<boolean> {
   const [node, source] = [engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node), sourceOf(name)]
   if (node === undefined) return false
   const [finding] = await engines.ask(node.id, 'inspectData', { sources: [source] }, 2 * lookUpMs)

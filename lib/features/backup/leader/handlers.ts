@@ -2,7 +2,7 @@
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { leftOverData } from '../../../control/orchestrator/volumes/left-over.js'
 import { pinsLevel } from '../../../model/data/volume-backup.js'
 import { levelOf } from '../../../model/level.js'
@@ -32,22 +32,19 @@ import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
 import { askInTime, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
 
-export function offSiteHandlers(
-  world: FeatureWorld & { readonly bulk: Bulk },
-  data: RunData,
-): Handlers<keyof typeof offSiteVerbs> {
-  const [{ store, clock }, { submit, once }] = [world, world.writer]
+export function offSiteHandlers(deps: FeatureDeps & { readonly bulk: Bulk }, data: RunData): Handlers<keyof typeof offSiteVerbs> {
+  const [{ store, clock }, { submit, once }] = [deps, deps.writer]
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
     levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })
   return {
-    'backups.plan': (_, context) => atLevel(context).then(() => planRun(world)),
+    'backups.plan': (_, context) => atLevel(context).then(() => planRun(deps)),
     async *'backups.data'({ name, mustCopy }, { signal }) {
       await atLevel({ ...(signal && { signal }) })
       yield* data.read(name, mustCopy, signal)
     },
     async *'backups.files'(files, { signal }) {
-      if (!world.leading()) throw world.notLeader()
-      yield* archiveFiles(world, files, anySignal([world.term(), signal ?? []].flat()))
+      if (!deps.leading()) throw deps.notLeader()
+      yield* archiveFiles(deps, files, anySignal([deps.term(), signal ?? []].flat()))
     },
     'backups.report': ({ name: run, sizeBytes, ...backup }, context) =>
       once(context, async () => {
@@ -57,16 +54,16 @@ export function offSiteHandlers(
           ops.push({ op: 'backups.record', history: { good: { run, target, atMs, sizeBytes }, saved } })
         if (ops.length > 0) await submit(ops, context)
       }),
-    ...scheduleHandlers(world, atLevel),
+    ...scheduleHandlers(deps, atLevel),
     'backups.list': async (_, context) => {
-      const target = guardedTarget(world, scheduled(world).stored)
-      return (await askInTime(world, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
+      const target = guardedTarget(deps, scheduled(deps).stored)
+      return (await askInTime(deps, target.url, context, (signal) => listRuns(target, signal))).map(shownRun)
     },
     'backups.pin': ({ name, isPinned }, context) =>
       once(context, async () => {
         await levelReached(store, [{ what: 'a pinned backup', level: pinsLevel }], clock, { signal: context.signal })
-        const target = guardedTarget(world, scheduled(world).stored)
-        await askInTime(world, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
+        const target = guardedTarget(deps, scheduled(deps).stored)
+        await askInTime(deps, target.url, context, (signal) => pinRun(target, name, { isPinned, signal }))
         // The pin lies on the target. This entry changes nothing, but puts the call into the audit trail.
         await submit([{ op: 'backups.record', history: {} }], context)
       }),
@@ -76,14 +73,14 @@ export function offSiteHandlers(
       if (!isOperator(principal) || !hasRole(principal, 'clusterAdmin')) return { ...status, ...(schedule && { schedule }) }
       const { ended, verified } = view.backupHistory()
       const failure = ended?.failure || verified?.failure
-      const shown = schedule && { url: scheduled(world).stored.url, ...schedule, ...(failure && { failure }) }
+      const shown = schedule && { url: scheduled(deps).stored.url, ...schedule, ...(failure && { failure }) }
       return { ...status, ...(shown && { schedule: shown }), unsaved: unsavedData(view) }
     },
-    'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(world, { url }), signal) : ''),
+    'backups.marker': async ({ url }, { signal }) => (isDirectory(url) ? await markerOf(targetOf(deps, { url }), signal) : ''),
   }
 }
 
-async function planRun({ store, engines, clock, cluster }: FeatureWorld): Promise<RunPlan> {
+async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise<RunPlan> {
   const hasSome = ({ imageVolumesVersion }: Service): boolean => imageVolumesVersion !== undefined
   const asked = [...store.view().services()].some(hasSome) ? engines.nodes() : []
   const answers = await engines.askAll(asked, 'listSlotVolumes', {}, listWithinMs)

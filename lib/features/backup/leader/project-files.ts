@@ -1,7 +1,7 @@
 /** The project files of stacks in backups: which are saved, and how the leader reads them. They never fail a backup. */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { checksumOfFiles, knownBackups } from '../../../model/data/known-backups.js'
 import { projectFilesOf } from '../../../model/data/project-files.js'
@@ -85,11 +85,11 @@ export function unsavedFiles(view: View): readonly LeftOut[] {
 
 /** One tar archive, and then the outcome. The stack's record keeps a failure, which makes it a listed problem. */
 export async function* archiveFiles(
-  world: FeatureWorld & { readonly bulk: Bulk },
+  deps: FeatureDeps & { readonly bulk: Bulk },
   { path, ...of }: StackRef & { readonly path: string },
   signal: AbortSignal,
 ): AsyncGenerator<FilesItem> {
-  const { store } = world
+  const { store } = deps
   const [stack, project] = [stackNodeOf(store.view(), of), projectPathsOf(store.view(), of).find((each) => each.path === path)]
   if (stack === undefined || project === undefined)
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${path} is no longer mounted`, { kind: 'volume', ref: path })
@@ -100,7 +100,7 @@ export async function* archiveFiles(
     if (node === undefined) throw new Refusal(`${stack.node} is gone`)
     // An empty directory in its place must not push out the backups that have the files.
     if (stack.awaited.includes(path)) throw new Refusal(`${node.name} lacks it`)
-    for await (const change of tarOf(readFiles(world, node, project, signal), new Uint8Array())) {
+    for await (const change of tarOf(readFiles(deps, node, project, signal), new Uint8Array())) {
       if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
       if (change.type === 'warning') omissions.push(`${path}: ${change.text}`)
     }

@@ -4,7 +4,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { copyPlan, copyTargetFor } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { isRunCopy, runCopyPrefix } from '../../../model/data/copy-volume.js'
@@ -35,16 +35,16 @@ const stuckMs = 600_000
 
 export class RunData {
   readonly waiting: WaitingBackups
-  readonly #world: FeatureWorld & { readonly bulk: Bulk }
+  readonly #deps: FeatureDeps & { readonly bulk: Bulk }
   /** The ids of the copies that have a reader. */
   readonly #held = new Set<string>()
   readonly #unpaused: UnpausedData
   #loop: KeeperLoop | undefined
 
-  constructor(world: FeatureWorld & { readonly bulk: Bulk }) {
-    this.#world = world
-    this.waiting = new WaitingBackups(world.clock)
-    this.#unpaused = new UnpausedData(world)
+  constructor(deps: FeatureDeps & { readonly bulk: Bulk }) {
+    this.#deps = deps
+    this.waiting = new WaitingBackups(deps.clock)
+    this.#unpaused = new UnpausedData(deps)
   }
 
   /** Discards the copies without a reader. The readers of an earlier leader's copies have all ended. */
@@ -54,9 +54,9 @@ export class RunData {
       isActive(each)
         ? { op: 'transfer.abandon', id: each.id, as: 'cancelled', reason: 'its backup has ended' }
         : { op: 'transfer.forget', id: each.id }
-    this.#loop = keeper(this.#world, {
+    this.#loop = keeper(this.#deps, {
       name: 'backup copies',
-      subscribe: (wake) => [this.#world.store.onWrite(['transfer', 'spare'], wake)],
+      subscribe: (wake) => [this.#deps.store.onWrite(['transfer', 'spare'], wake)],
       round({ view, submit }) {
         const spares = [...view.spares()].filter((each) => isLeft(each) && !each.isDropped)
         const drops = spares.map(({ id, kind }): Op => ({ op: 'spare.drop', id, kind }))
@@ -68,7 +68,7 @@ export class RunData {
 
   /** @throws {SkeinError} ERR_SKEIN_BUSY or ERR_SKEIN_NOT_LEADER if another attempt may succeed, ERR_SKEIN_NOT_FOUND (kind `binding`) */
   async *read(name: string, mustCopy: boolean, stop: AbortSignal | undefined): AsyncGenerator<GroupItem> {
-    const { store, leading, term, notLeader } = this.#world
+    const { store, leading, term, notLeader } = this.#deps
     if (!leading()) throw notLeader()
     const [signal, ids] = [anySignal([term(), stop ?? []].flat()), [] as string[]]
     try {
@@ -88,7 +88,7 @@ export class RunData {
       for (const { binding } of bindings.filter(({ heldBy }) => heldBy === undefined)) {
         const omissions = [...(copy?.omissions ?? [])]
         try {
-          for await (const change of changesIn(exportFrames(this.#world, { name: binding, spare: copy?.spare }, signal))) {
+          for await (const change of changesIn(exportFrames(this.#deps, { name: binding, spare: copy?.spare }, signal))) {
             if (change.type === 'data') yield { type: 'data', bytes: change.bytes }
             else if (change.type === 'warning') omissions.push(change.text)
           }
@@ -110,7 +110,7 @@ export class RunData {
 
   /** Waits for the group's other transfers, such as a scheduled copy that began at the same time. */
   async #settledGroup(name: string, signal: AbortSignal): Promise<readonly string[]> {
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     for (let last = { progress: '', atMs: 0 }; ; await pause(clock, 5 * pollMs, signal)) {
       throwIfAborted(signal)
       const view = store.view()
@@ -129,17 +129,17 @@ export class RunData {
 
   /** The ids of the tasks and transfers that may have written the data. */
   #changersOf(names: readonly string[]): readonly string[] {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const transfers = [...view.transfers()].filter((each) => each.kind !== 'copy' && sharesName(each, { names }))
     return [...writersOf(view, names).map(taskId), ...transfers.map(({ id }) => id)]
   }
 
   /** The copy lies on the data's own node, or on another node if that disk is too full. */
   async #copy(names: readonly string[], from: Node, ids: string[], signal: AbortSignal) {
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     let reason = ''
     for (const to of [from, copyTargetFor(store.view(), undefined, from) ?? []].flat()) {
-      const id = runCopyPrefix + makeId(this.#world.random)
+      const id = runCopyPrefix + makeId(this.#deps.random)
       const { keep: _, ...plan } = copyPlan(store.view(), id, names, from, to, undefined)
       ids.push(id)
       this.#held.add(id)

@@ -4,7 +4,7 @@ import { Semaphore } from '../../../base/async/semaphore.js'
 import { SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { cronFault, defaultTimezone, timezoneFault } from '../../../model/apps/cron.js'
 import { type ScheduleRecord, scheduleDefaults } from '../../../model/data/off-site.js'
 import { invalidOption } from '../../../model/options.js'
@@ -16,15 +16,15 @@ import { askInTime, guardedTarget, markTarget, scheduled, sealTarget, targetOf, 
 type Rule = 'cron' | 'timezone' | 'keep' | 'prune'
 
 export function scheduleHandlers(
-  world: FeatureWorld,
+  deps: FeatureDeps,
   atLevel: (context: CallContext) => Promise<unknown>,
 ): Handlers<'backups.schedule' | 'backups.resume' | 'backups.unschedule'> {
-  const [{ store, clock }, { submit, once }] = [world, world.writer]
+  const [{ store, clock }, { submit, once }] = [deps, deps.writer]
   // Each change builds on the one before it. None waits for a target during its turn, because a target may hang.
   const changes = new Semaphore(1)
-  const markInTurn = markingInTurn(world)
+  const markInTurn = markingInTurn(deps)
   const mark = (place: BackupTarget, context: CallContext) =>
-    askInTime(world, place.url, context, (signal) => markInTurn(place, signal))
+    askInTime(deps, place.url, context, (signal) => markInTurn(place, signal))
   return {
     'backups.schedule': ({ url, s3, salt, key, ...named }, context) =>
       once(context, async () => {
@@ -32,7 +32,7 @@ export function scheduleHandlers(
         await atLevel(context)
         const place = resolveTarget({ url, s3 }, {})
         const targetBefore = store.view().backupSchedule()?.target
-        const sealed = sealTarget(world, { ...place, salt, key, marker: await mark(place, context) })
+        const sealed = sealTarget(deps, { ...place, salt, key, marker: await mark(place, context) })
         await changes.pass(() => {
           const [was, target, updatedAtMs] = [store.view().backupSchedule(), idOfTarget(place), clock.wallMs()]
           if (was?.target !== targetBefore && was?.target !== target) throw scheduleOvertaken()
@@ -45,7 +45,7 @@ export function scheduleHandlers(
       }),
     'backups.resume': (_, context) =>
       once(context, async () => {
-        const { schedule, stored } = scheduled(world)
+        const { schedule, stored } = scheduled(deps)
         if (!schedule.isPaused) return
         const words =
           'backups cannot be scheduled during a test restore, because its data is old; stop the old cluster, and run `skein rehearsal end` first'
@@ -53,7 +53,7 @@ export function scheduleHandlers(
           throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal', reason: 'not-applicable' })
         await mark(stored, context)
         await changes.pass(async () => {
-          const { id: _, isPaused, ...settings } = scheduled(world).schedule
+          const { id: _, isPaused, ...settings } = scheduled(deps).schedule
           const [sinceMs, updatedAtMs] = [clock.wallMs(), clock.wallMs()]
           if (isPaused) await submit([{ op: 'backups.schedule', schedule: { ...settings, sinceMs, updatedAtMs } }], context)
         })
@@ -76,13 +76,13 @@ function refuseBadTimes({ cron, timezone }: Pick<ScheduleRecord, Rule>): void {
 }
 
 /** Calls for one directory take turns, or each would give a new directory a marker of its own. */
-function markingInTurn(world: FeatureWorld): (place: BackupTarget, signal: AbortSignal) => Promise<string> {
+function markingInTurn(deps: FeatureDeps): (place: BackupTarget, signal: AbortSignal) => Promise<string> {
   const turns = new Map<string, Semaphore>()
   return async (place, signal) => {
-    const [was, id] = [world.store.view().backupSchedule(), idOfTarget(place)]
+    const [was, id] = [deps.store.view().backupSchedule(), idOfTarget(place)]
     // The scheduled directory must get no new marker while its mount is missing.
-    const target = was?.target === id ? guardedTarget(world, { ...unsealTarget(world, was), ...place }) : targetOf(world, place)
-    const mark = () => markTarget(world, target, { isInUse: was?.target === id && !was.isPaused, signal })
+    const target = was?.target === id ? guardedTarget(deps, { ...unsealTarget(deps, was), ...place }) : targetOf(deps, place)
+    const mark = () => markTarget(deps, target, { isInUse: was?.target === id && !was.isPaused, signal })
     if (!isDirectory(place.url)) return await mark()
     const turn = turns.get(id) ?? new Semaphore(1)
     turns.set(id, turn)

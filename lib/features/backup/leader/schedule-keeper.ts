@@ -2,7 +2,7 @@
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { checksumOf, knownBackups, newestHolders } from '../../../model/data/known-backups.js'
 import { type BackupHistory, nextRunMs, type ScheduleRecord } from '../../../model/data/off-site.js'
@@ -27,10 +27,10 @@ const sleepMaxMs = 60_000
 /** A failure is stored in the log, and may name many volumes. */
 const failureCharsMax = 2_000
 
-export function scheduleKeeper(world: FeatureWorld): KeeperLoop {
-  const { store, clock } = world
+export function scheduleKeeper(deps: FeatureDeps): KeeperLoop {
+  const { store, clock } = deps
   let lookAtMs = clock.now() + sleepMaxMs
-  return keeper(world, {
+  return keeper(deps, {
     name: 'backups',
     subscribe: (wake) => [store.onWrite(['backupSchedule'], wake)],
     async round({ view, signal }) {
@@ -44,7 +44,7 @@ export function scheduleKeeper(world: FeatureWorld): KeeperLoop {
         if (store.view().backupSchedule()?.target !== schedule.target) replaced.abort()
       })
       try {
-        const turn = new Turn(world, schedule, anySignal([signal, replaced.signal]))
+        const turn = new Turn(deps, schedule, anySignal([signal, replaced.signal]))
         await turn.look({ mayPrune: untilRunMs <= 0 && (await turn.run()) })
         lookAtMs = clock.now() + lookEveryMs
       } catch (error) {
@@ -59,23 +59,23 @@ export function scheduleKeeper(world: FeatureWorld): KeeperLoop {
 
 /** One run or look. Faults of the target are recorded, so only a failure to record is thrown. */
 class Turn {
-  readonly #world: FeatureWorld
+  readonly #deps: FeatureDeps
   readonly #schedule: ScheduleRecord
   readonly #signal: AbortSignal
   readonly #stored: StoredTarget
   readonly #target: Target
 
-  constructor(world: FeatureWorld, schedule: ScheduleRecord, signal: AbortSignal) {
-    this.#world = world
+  constructor(deps: FeatureDeps, schedule: ScheduleRecord, signal: AbortSignal) {
+    this.#deps = deps
     this.#schedule = schedule
     this.#signal = signal
-    this.#stored = unsealTarget(world, schedule)
-    this.#target = guardedTarget(world, this.#stored)
+    this.#stored = unsealTarget(deps, schedule)
+    this.#target = guardedTarget(deps, this.#stored)
   }
 
   /** Resolves with true if the run is complete. */
   async run(): Promise<boolean> {
-    const [{ clock, logger, control }, { salt, key }, target, signal] = [this.#world, this.#stored, this.#target, this.#signal]
+    const [{ clock, logger, control }, { salt, key }, target, signal] = [this.#deps, this.#stored, this.#target, this.#signal]
     const { running: cut, ended } = this.#history
     const begin = async (running: string): Promise<void> => {
       // An earlier leader's run may take the room that this run needs.
@@ -95,7 +95,7 @@ class Turn {
         onRetry,
       })
       const backup = { run: manifest.run, target: this.#schedule.target, atMs: manifest.startedAtMs, ...contentsOf(manifest) }
-      await this.#submit(rememberOps(this.#world.store.view(), backup))
+      await this.#submit(rememberOps(this.#deps.store.view(), backup))
       const [{ name: run, leftOut, warnings }, atMs] = [completeRun(manifest, sizeBytes), clock.wallMs()]
       logger.info({ run, sizeBytes }, 'a scheduled backup is complete')
       if (leftOut.length + warnings.length > 0) logger.warn({ run, leftOut, warnings }, 'the backup leaves data out')
@@ -117,7 +117,7 @@ class Turn {
 
   /** Complete runs go only after a new complete run, and only after the verification that is due. */
   async look({ mayPrune }: { readonly mayPrune: boolean }): Promise<void> {
-    const { store, clock, cluster } = this.#world
+    const { store, clock, cluster } = this.#deps
     await this.#verify()
     const known = knownBackups(this.#history)
     const listed = await listRuns(this.#target, this.#signal).catch(() => undefined) // the next run reports a fault
@@ -153,7 +153,7 @@ class Turn {
 
   /** After a failure, each new run is verified until one is intact. */
   async #verify(): Promise<void> {
-    const [{ succeeded, verified }, { clock }] = [this.#history, this.#world]
+    const [{ succeeded, verified }, { clock }] = [this.#history, this.#deps]
     if (succeeded === undefined) return
     const isRetried = verified?.failure && (verified.atMs < succeeded.atMs || this.#history.good?.run === succeeded.run)
     const lastMs = verified?.atMs ?? 0
@@ -182,12 +182,12 @@ class Turn {
     const failure = verified?.failure || `the backup ${good?.run} ${how}`
     await this.#record({
       good: { run, target, atMs, sizeBytes: newest?.sizeBytes ?? 0 },
-      ...(isLost && { verified: { ...verified, atMs: this.#world.clock.wallMs(), failure } }),
+      ...(isLost && { verified: { ...verified, atMs: this.#deps.clock.wallMs(), failure } }),
     })
   }
 
   get #history(): BackupHistory {
-    return this.#world.store.view().backupHistory()
+    return this.#deps.store.view().backupHistory()
   }
 
   async #record(history: BackupHistory): Promise<void> {
@@ -196,7 +196,7 @@ class Turn {
 
   async #submit(ops: readonly Op[]): Promise<void> {
     throwIfAborted(this.#signal)
-    if (ops.length > 0) await this.#world.store.submit(ops, { by: 'leader', signal: this.#signal })
+    if (ops.length > 0) await this.#deps.store.submit(ops, { by: 'leader', signal: this.#signal })
   }
 
   /** Viewers and the webhook read these words, so they do not name the target. */

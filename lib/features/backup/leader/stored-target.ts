@@ -6,7 +6,7 @@ import { toBytes } from '../../../base/bytes.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
 import type { CallContext } from '../../../control/manager/api/handlers.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type ScheduleRecord, scheduleId } from '../../../model/data/off-site.js'
 import { headOf } from '../../../protocol/contract/call-options.js'
 import type { BackupTarget } from '../../../protocol/contract/data/off-site.js'
@@ -20,33 +20,33 @@ export interface StoredTarget extends BackupTarget, PassphraseKey {
   readonly marker: string
 }
 
-export function sealTarget({ sealSecret }: FeatureWorld, stored: StoredTarget): Uint8Array {
+export function sealTarget({ sealSecret }: FeatureDeps, stored: StoredTarget): Uint8Array {
   return sealSecret(scheduleId, encode(stored))
 }
 
-export function unsealTarget({ openSecret }: FeatureWorld, schedule: ScheduleRecord): StoredTarget {
+export function unsealTarget({ openSecret }: FeatureDeps, schedule: ScheduleRecord): StoredTarget {
   return decode(openSecret(schedule), 1024 * 1024) as StoredTarget
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-export function scheduled(world: FeatureWorld): { readonly schedule: ScheduleRecord; readonly stored: StoredTarget } {
-  const schedule = world.store.view().backupSchedule()
+export function scheduled(deps: FeatureDeps): { readonly schedule: ScheduleRecord; readonly stored: StoredTarget } {
+  const schedule = deps.store.view().backupSchedule()
   if (schedule === undefined) throw noSchedule()
-  return { schedule, stored: unsealTarget(world, schedule) }
+  return { schedule, stored: unsealTarget(deps, schedule) }
 }
 
 /** A manager's own environment adds nothing, so that every leader reaches the same target. */
-export function targetOf({ clock }: FeatureWorld, given: BackupTarget): Target {
+export function targetOf({ clock }: FeatureDeps, given: BackupTarget): Target {
   return openTarget(given, clock, {})
 }
 
 /** A directory's marker is checked before each write and each listing, so nothing lands on the disk below a missing mount. */
-export function guardedTarget(world: FeatureWorld, stored: StoredTarget): Target {
-  const target = targetOf(world, stored)
+export function guardedTarget(deps: FeatureDeps, stored: StoredTarget): Target {
+  const target = targetOf(deps, stored)
   if (!isDirectory(stored.url)) return target
   const check = async (signal: AbortSignal | undefined): Promise<void> => {
     if ((await markerOf(target, signal)) === stored.marker) return
-    const why = `${world.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager, or unschedule first for a new disk`
+    const why = `${deps.status().name} does not see the schedule's ${markerKey} there; mount the directory on every manager, or unschedule first for a new disk`
     throw targetFault(target.url, why)
   }
   return {
@@ -61,7 +61,7 @@ export function guardedTarget(world: FeatureWorld, stored: StoredTarget): Target
  * @throws {SkeinError} ERR_SKEIN_STORAGE
  */
 export async function askInTime<T>(
-  { clock }: FeatureWorld,
+  { clock }: FeatureDeps,
   url: string,
   context: CallContext,
   ask: (signal: AbortSignal) => Promise<T>,
@@ -88,7 +88,7 @@ export async function markerOf(target: Target, signal: AbortSignal | undefined):
  * @throws {SkeinError} ERR_SKEIN_STORAGE, ERR_SKEIN_PRECONDITION
  */
 export async function markTarget(
-  world: FeatureWorld,
+  deps: FeatureDeps,
   target: Target,
   { isInUse, signal }: { readonly isInUse: boolean; readonly signal: AbortSignal },
 ): Promise<string> {
@@ -97,8 +97,8 @@ export async function markTarget(
   await target.list(runsFolder, signal)
   const { url } = target
   if (!isDirectory(url)) await proveListing(target, signal)
-  for (const id of isDirectory(url) ? world.managers().filter((each) => each !== world.node) : []) {
-    const why = await world.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
+  for (const id of isDirectory(url) ? deps.managers().filter((each) => each !== deps.node) : []) {
+    const why = await deps.forward(id, 'backups.marker', { url }, headOf('backups.schedule', { signal })).then(
       (seen) => (seen === marker ? undefined : 'does not see the same directory; mount it there, or use an s3: URL'),
       (error: unknown) =>
         isInUse && !isSkeinError(error, 'ERR_SKEIN_STORAGE')
@@ -106,7 +106,7 @@ export async function markTarget(
           : `cannot confirm that it sees the directory: ${messageOf(error)}`,
     )
     if (why === undefined) continue
-    const words = `${url}: any manager can become the leader, and ${world.store.view().node(id)?.name ?? id} ${why}`
+    const words = `${url}: any manager can become the leader, and ${deps.store.view().node(id)?.name ?? id} ${why}`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'marker', reason: 'misconfigured' })
   }
   return marker

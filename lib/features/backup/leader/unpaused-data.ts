@@ -5,7 +5,7 @@ import { posix } from 'node:path'
 import { anySignal } from '../../../base/async/any-signal.js'
 import { isSkeinError, messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { commandTasksOf, type ModeChoice } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
@@ -44,17 +44,17 @@ interface Remarks {
 }
 
 export class UnpausedData {
-  readonly #world: FeatureWorld & { readonly bulk: Bulk }
+  readonly #deps: FeatureDeps & { readonly bulk: Bulk }
   /** The bindings whose command runs. Two at once would share their temporary files. */
   readonly #running = new Set<string>()
 
-  constructor(world: FeatureWorld & { readonly bulk: Bulk }) {
-    this.#world = world
+  constructor(deps: FeatureDeps & { readonly bulk: Bulk }) {
+    this.#deps = deps
   }
 
   /** One archive, closed by its `archived`. @throws {SkeinError} ERR_SKEIN_BUSY if another attempt may succeed */
   async *read(binding: string, choice: ModeChoice, signal: AbortSignal): AsyncGenerator<GroupItem> {
-    const [node, { mode }] = [senderOf(this.#world.store.view(), binding), choice.setting]
+    const [node, { mode }] = [senderOf(this.#deps.store.view(), binding), choice.setting]
     const remarks: Remarks = { omissions: [] }
     const { omissions } = remarks
     if (nodeLevelOf(node) < modesLevel)
@@ -69,9 +69,9 @@ export class UnpausedData {
 
   async *#live(name: string, node: Node, omissions: string[], signal: AbortSignal): AsyncGenerator<Uint8Array> {
     try {
-      for (const task of tasksToPrepare(this.#world.store.view(), { names: [name] }, 'any'))
-        await runBefore(this.#world, { task, from: refOf(node) }, 'backup', signal)
-      for await (const change of changesIn(exportFrames(this.#world, { name, spare: undefined, live: true }, signal))) {
+      for (const task of tasksToPrepare(this.#deps.store.view(), { names: [name] }, 'any'))
+        await runBefore(this.#deps, { task, from: refOf(node) }, 'backup', signal)
+      for await (const change of changesIn(exportFrames(this.#deps, { name, spare: undefined, live: true }, signal))) {
         if (change.type === 'data') yield change.bytes
         if (change.type !== 'warning') continue
         if (change.isOfDatabase) throw new PermanentError(`${change.text}; use the backup mode command or pause`)
@@ -83,7 +83,7 @@ export class UnpausedData {
   }
 
   async *#inTurn(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const [{ clock }, { binding, setting }] = [this.#world, choice]
+    const [{ clock }, { binding, setting }] = [this.#deps, choice]
     const untilMs = clock.now() + (setting.timeoutMs ?? defaultCommandTimeoutMs)
     while (this.#running.has(binding)) {
       if (clock.now() > untilMs) throw refusal('its backup command is still running for another backup')
@@ -99,7 +99,7 @@ export class UnpausedData {
   }
 
   async *#command(choice: ModeChoice, node: Node, remarks: Remarks, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const [{ store, clock, askTask }, { binding, service, setting }] = [this.#world, choice]
+    const [{ store, clock, askTask }, { binding, service, setting }] = [this.#deps, choice]
     const { command = [], file, timeoutMs = defaultCommandTimeoutMs } = setting
     const running = (): readonly string[] =>
       commandTasksOf(store.view(), choice)
@@ -151,7 +151,7 @@ export class UnpausedData {
 
   /** Nobody reads the warnings of a scheduled backup, so the finding is also recorded for the list of problems. */
   async #checkPipefail(choice: ModeChoice, node: Node, task: string, remarks: Remarks, signal: AbortSignal): Promise<void> {
-    const [{ store }, { binding, service, setting }] = [this.#world, choice]
+    const [{ store }, { binding, service, setting }] = [this.#deps, choice]
     const check = pipefailCheck(setting.command ?? [])
     const isLacking = check !== undefined && (await this.#exitCodeOf(check, node, task, signal)) === 3
     if (isLacking)
@@ -179,7 +179,7 @@ export class UnpausedData {
   }
 
   async #exitCodeOf(command: readonly string[], node: Node, task: string, signal: AbortSignal): Promise<number | undefined> {
-    const { engines, askTask } = this.#world
+    const { engines, askTask } = this.#deps
     const request = { type: 'exec', id: randomUUID(), command, hasInput: false } as const
     return await engines.within(lookWithinMs, async (overdue) => {
       for await (const answer of askTask?.(node.id, task, request, anySignal([signal, overdue])) ?? [])
@@ -195,8 +195,8 @@ export class UnpausedData {
       folder: isCopyPath(binding) ? posix.join(rootName, path) : path,
     }))
     const [fault, looks] = await Promise.all([
-      faultOfData(this.#world, [binding], node.id, false),
-      this.#world.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal),
+      faultOfData(this.#deps, [binding], node.id, false),
+      this.#deps.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal),
     ]).catch((error: unknown) => Promise.reject(again(withoutScopes(messageOf(error)))))
     if (fault !== undefined) throw refusal(fault)
     const directories = paths.map((path, at): Directory => {

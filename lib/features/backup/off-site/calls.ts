@@ -4,7 +4,7 @@ import { anySignal } from '../../../base/async/any-signal.js'
 import { timerMaxMs } from '../../../base/clock.js'
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { withoutUndefined } from '../../../base/filled.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { scheduleDefaults } from '../../../model/data/off-site.js'
 import { refuseUnknownIn } from '../../../model/options.js'
@@ -35,13 +35,13 @@ export { openTarget }
 /** The caller of `schedule` may have no way to the target. */
 const lookWithinMs = 5_000
 
-export async function run(world: ClientWorld, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
+export async function run(deps: ClientDeps, given: SealedTarget, options?: BackupRunOptions): Promise<BackupRun> {
   const { onRetry, pin, ...o } = options ?? {}
   refuseNonFlags('backups.run', { pin })
-  const flow = new Workflow<BackupEvent>(world, 'backups.run', o as LongCall<unknown>)
+  const flow = new Workflow<BackupEvent>(deps, 'backups.run', o as LongCall<unknown>)
   refuseUnknown(flow.name, given, ['url', 's3', 'passphrase'])
-  const [{ caller, clock, call }, place, late] = [world, resolveTarget(given), new AbortController()]
-  const { key, warnings } = await keyFor(world, { ...place, passphrase: given.passphrase }, o)
+  const [{ caller, clock, call }, place, late] = [deps, resolveTarget(given), new AbortController()]
+  const { key, warnings } = await keyFor(deps, { ...place, passphrase: given.passphrase }, o)
   const signal = anySignal([late.signal, o.signal ?? [], caller.stopping ?? []].flat())
   const cancel = flow.remainingMs && clock.after(Math.min(flow.remainingMs, timerMaxMs), () => late.abort())
   try {
@@ -72,7 +72,7 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
     const done = completeRun({ ...manifest, warnings: all }, sizeBytes)
     if (pin) return { ...done, isPinned: true }
     // The backup is complete, so a failure here must not fail the call.
-    const retention = await forecast(world, place, done, signal).catch(() => undefined)
+    const retention = await forecast(deps, place, done, signal).catch(() => undefined)
     return { ...done, ...(retention && { retention }) }
   } catch (cause) {
     if (!late.signal.aborted) throw cause
@@ -84,27 +84,27 @@ export async function run(world: ClientWorld, given: SealedTarget, options?: Bac
 }
 
 /** Undefined unless the schedule deletes old backups at this place. */
-async function forecast({ call, clock }: ClientWorld, place: BackupTarget, done: BackupRun, signal: AbortSignal) {
+async function forecast({ call, clock }: ClientDeps, place: BackupTarget, done: BackupRun, signal: AbortSignal) {
   const { schedule } = await call('backups.status', {}, { signal })
   if (schedule?.url !== place.url || schedule.prune === false) return undefined
   return retentionOf(await listRuns(openTarget(place, clock), signal), done, schedule)
 }
 
 /** Resolves with warnings. */
-export async function schedule(world: ClientWorld, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
+export async function schedule(deps: ClientDeps, spec: BackupScheduleSpec, o: Call): Promise<readonly string[]> {
   refuseUnknown('backups.schedule', spec, ['url', 's3', 'passphrase', 'cron', 'timezone', 'keep', 'prune'])
   const { url, s3 } = resolveTarget(spec)
   refuseUnknownIn('keep', spec.keep, Object.keys(scheduleDefaults.keep))
   const { cron, timezone, prune, passphrase } = spec
   const rules = withoutUndefined({ cron, timezone, prune, keep: withoutUndefined({ ...spec.keep }) })
-  const { key, warnings } = await keyFor(world, { url, s3, passphrase }, o)
-  await world.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, ...rules }, o)
+  const { key, warnings } = await keyFor(deps, { url, s3, passphrase }, o)
+  await deps.call('backups.schedule', { url, s3: withoutUndefined({ ...s3 }), ...key, ...rules }, o)
   const expiring = 'a session token expires, and backups fail from then on; give the schedule a long-term access key'
   return s3.sessionToken === undefined ? warnings : [...warnings, expiring]
 }
 
 /** A passphrase is typed only once, so it is tried on the cluster's last run. If it fits, that run's key serves again. */
-async function keyFor({ call, clock }: ClientWorld, { passphrase, ...place }: SealedTarget, o: Call | undefined) {
+async function keyFor({ call, clock }: ClientDeps, { passphrase, ...place }: SealedTarget, o: Call | undefined) {
   const [{ cluster }, late] = [await call('status', {}, signalOf(o)), new AbortController()]
   const cancel = clock.after(lookWithinMs, () => late.abort())
   const signal = anySignal([late.signal, o?.signal ?? []].flat())

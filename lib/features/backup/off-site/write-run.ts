@@ -35,7 +35,7 @@ import { objectsIn } from './read-run.js'
 import { heartbeatMs, removeRun } from './retention.js'
 import { requireListed, type Target, targetFault, throwIfAborted } from './target.js'
 
-export interface RunWorld {
+export interface BackupRunDeps {
   readonly caller: ControlCaller
   readonly clock: Clock
   readonly target: Target
@@ -55,35 +55,35 @@ const retriesMs = [500, 2_000, 5_000, 10_000, 20_000]
 const cleanUpMs = 30_000
 
 /** Resolves once the manifest is written, also if a volume is missing. After any other failure the run's objects are deleted. */
-export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Manifest; readonly sizeBytes: number }> {
-  const { clock, key } = world
-  const target = outlastingOutages(world.target, clock, world.onRetry)
-  const plan = await planOf(world)
-  if (world.pin && plan.level < pinsLevel) {
+export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest: Manifest; readonly sizeBytes: number }> {
+  const { clock, key } = deps
+  const target = outlastingOutages(deps.target, clock, deps.onRetry)
+  const plan = await planOf(deps)
+  if (deps.pin && plan.level < pinsLevel) {
     const words = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
     throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
   }
-  world.emit?.({ type: 'plan', ...shownPlan(plan) })
+  deps.emit?.({ type: 'plan', ...shownPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))
   const [salt = '', check = ''] = [key.salt, seal(key.key, run, new Uint8Array())].map((bytes) =>
     Buffer.from(bytes).toString('base64'),
   )
   const head = headLine({ run, release: releaseVersion, level: plan.level, origin: plan.origin, salt, check })
   const over = new AbortController()
-  const signal = anySignal([world.signal, over.signal])
+  const signal = anySignal([deps.signal, over.signal])
   const putHead = (to: Target) => to.put(keyOf(run, headName), [toBytes(head)], signal)
-  await world.begin?.(run)
+  await deps.begin?.(run)
   await putHead(target)
   const writer = new ObjectWriter({ target, run, head, key: key.key, signal })
-  const stopHeartbeat = clock.every(heartbeatMs, () => void putHead(world.target).catch(() => undefined)) // the uploads report a fault
+  const stopHeartbeat = clock.every(heartbeatMs, () => void putHead(deps.target).catch(() => undefined)) // the uploads report a fault
   try {
     await requireListed(target, keyOf(run, headName), signal)
     // A job that ends between the state and its volume then runs again. In the other order, its work would be lost.
-    const state = await repeated(world, writer, () => saveState(world, writer))
-    world.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
+    const state = await repeated(deps, writer, () => saveState(deps, writer))
+    deps.emit?.({ type: 'saved', sizeBytes: state.sizeBytes })
     // The state arrives encrypted, so only the volumes can shrink.
     if (plan.level >= compressionLevel) writer.startCompressing()
-    const data = await saveVolumes(world, writer, plan)
+    const data = await saveVolumes(deps, writer, plan)
     const { cluster, level, wallMs: startedAtMs } = plan
     const manifest = {
       run,
@@ -97,13 +97,13 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
     }
     await writer.settle()
     if (writer.failure !== undefined) throw writer.failure
-    return { manifest, sizeBytes: await finish({ ...world, target }, head, manifest) }
+    return { manifest, sizeBytes: await finish({ ...deps, target }, head, manifest) }
   } catch (error) {
     over.abort()
     await writer.settle()
     const late = new AbortController()
-    const cancel = clock.after(world.signal.aborted ? 500 : cleanUpMs, () => late.abort())
-    await removeRun(world.target, run, late.signal).then(cancel, cancel)
+    const cancel = clock.after(deps.signal.aborted ? 500 : cleanUpMs, () => late.abort())
+    await removeRun(deps.target, run, late.signal).then(cancel, cancel)
     throw error
   } finally {
     stopHeartbeat()
@@ -111,7 +111,7 @@ export async function writeRun(world: RunWorld): Promise<{ readonly manifest: Ma
   }
 }
 
-export function planOf({ caller, signal }: Pick<RunWorld, 'caller' | 'signal'>): Promise<RunPlan> {
+export function planOf({ caller, signal }: Pick<BackupRunDeps, 'caller' | 'signal'>): Promise<RunPlan> {
   return caller.call('backups.plan', {}, headOf('backups.run', { signal, deadlineMs: 60_000 }))
 }
 
@@ -129,7 +129,7 @@ function leftOutBy({ leftOut, files = [] }: RunPlan): readonly LeftOut[] {
   return leftOut.filter((each) => !isSaved(each))
 }
 
-function repeated<T>({ clock, signal }: RunWorld, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
+function repeated<T>({ clock, signal }: BackupRunDeps, writer: ObjectWriter, read: (attempt: number) => Promise<T>): Promise<T> {
   let attempts = 0
   const attempt = () => {
     writer.begin()
@@ -143,14 +143,14 @@ function repeated<T>({ clock, signal }: RunWorld, writer: ObjectWriter, read: (a
   })
 }
 
-async function saveState({ caller, key, signal }: RunWorld, writer: ObjectWriter): Promise<Stream> {
+async function saveState({ caller, key, signal }: BackupRunDeps, writer: ObjectWriter): Promise<Stream> {
   let last: Uint8Array | undefined
   for await (last of caller.stream('backup', { ...key, images: true }, signal)) await writer.write(last)
   if (last === undefined || !isLastPiece(last)) throw cutOff()
   return await writer.end()
 }
 
-async function saveVolumes(outer: RunWorld, writer: ObjectWriter, first: RunPlan) {
+async function saveVolumes(outer: BackupRunDeps, writer: ObjectWriter, first: RunPlan) {
   // The state was read between the two plans, so together they name its bindings.
   const second = await repeated(outer, writer, () => planOf(outer))
   const { skipped } = second
@@ -159,17 +159,17 @@ async function saveVolumes(outer: RunWorld, writer: ObjectWriter, first: RunPlan
   const [withoutData, warnings] = [new Set([...first.withoutData, ...second.withoutData]), [...second.warnings]]
   const all = [...new Map([...first.bindings, ...second.bindings].map((each) => [each.binding, each])).values()]
   const failed = new AbortController()
-  const world = { ...outer, signal: anySignal([outer.signal, failed.signal]) }
+  const deps = { ...outer, signal: anySignal([outer.signal, failed.signal]) }
 
   async function save(data: RunBinding, writer: ObjectWriter): Promise<void> {
     const [{ binding, namespace, name }, group] = [data, all.indexOf(data)]
     if (saved.has(binding) || missing.has(binding)) return
     const found: Found = { members: [data], misplaced: [] }
     try {
-      const read = (attempt: number) => saveGroup(world, writer, { name: binding, mustCopy: attempt > 0 }, found)
-      for (const volume of await repeated(world, writer, read)) saved.set(volume.binding, { ...volume, group })
+      const read = (attempt: number) => saveGroup(deps, writer, { name: binding, mustCopy: attempt > 0 }, found)
+      for (const volume of await repeated(deps, writer, read)) saved.set(volume.binding, { ...volume, group })
     } catch (error) {
-      throwIfAborted(world.signal)
+      throwIfAborted(deps.signal)
       if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
       misplaced.push(...found.misplaced.map((each) => ({ ...each, group })))
       if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'binding') {
@@ -215,18 +215,18 @@ interface Found {
 }
 
 /** A path that cannot be read is left out, and does not make the run incomplete. */
-async function saveProjectFiles(world: RunWorld, writer: ObjectWriter, planned: readonly RunFiles[]) {
+async function saveProjectFiles(deps: BackupRunDeps, writer: ObjectWriter, planned: readonly RunFiles[]) {
   const [files, unsaved, omissions] = [[] as SavedFiles[], [] as LeftOut[], [] as string[]]
   for (const { mounts, services, ...path } of planned) {
     const read = async () => {
-      for await (const item of world.caller.stream('backups.files', path, world.signal)) {
+      for await (const item of deps.caller.stream('backups.files', path, deps.signal)) {
         if (item.type !== 'data') return item
         await writer.write(item.bytes)
       }
       throw cutOff()
     }
-    const outcome = await repeated(world, writer, read).catch((error: unknown) => {
-      throwIfAborted(world.signal)
+    const outcome = await repeated(deps, writer, read).catch((error: unknown) => {
+      throwIfAborted(deps.signal)
       if (writer.failure !== undefined || isOneOf(error, ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN'])) throw error
       return { type: 'unsaved', why: messageOf(error), cure: 'back up again' } as const
     })
@@ -237,13 +237,13 @@ async function saveProjectFiles(world: RunWorld, writer: ObjectWriter, planned: 
     const archive = await writer.end()
     files.push({ ...path, services, archive })
     omissions.push(...outcome.omissions)
-    world.emit?.({ type: 'saved', volume: labelOf({ ...path, name: path.path }), sizeBytes: archive.sizeBytes })
+    deps.emit?.({ type: 'saved', volume: labelOf({ ...path, name: path.path }), sizeBytes: archive.sizeBytes })
   }
   return { files, unsaved, omissions }
 }
 
 async function saveGroup(
-  { caller, signal, emit }: RunWorld,
+  { caller, signal, emit }: BackupRunDeps,
   writer: ObjectWriter,
   params: { readonly name: string; readonly mustCopy: boolean },
   found: Found,
@@ -279,7 +279,7 @@ async function saveGroup(
 }
 
 /** Deletes the objects of streams that were given up, and writes the manifest if all others are whole. Resolves with the run's size. */
-async function finish({ target, key, signal, pin }: RunWorld, head: string, manifest: Manifest): Promise<number> {
+async function finish({ target, key, signal, pin }: BackupRunDeps, head: string, manifest: Manifest): Promise<number> {
   const { run, missing } = manifest
   const needed = new Map([[headName, toBytes(head).length], ...streamsOf(manifest).flatMap(objectSizesOf)])
   const objects = await checkedObjects(target, run, needed, signal)

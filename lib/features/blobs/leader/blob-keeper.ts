@@ -9,9 +9,9 @@ import type { Node } from '../../../model/nodes/node.js'
 import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { sealedSizeOf } from '../index.js'
+import { type BlobDeps, ofNode } from './deps.js'
 import { type BlobPlan, blobStoresOf, compareStore, holdOp, liveHolders, planBlobs } from './placement.js'
 import { Uploads } from './uploads.js'
-import { type BlobWorld, ofNode } from './world.js'
 
 /** The pause after a change of services or nodes, which gathers changes. A new blob is copied at once. */
 const gatherMs = 500
@@ -27,7 +27,7 @@ const opsPerCommandMax = 1_000
 export class BlobKeeper {
   readonly loop: KeeperLoop
   readonly uploads: Uploads
-  readonly #world: BlobWorld
+  readonly #deps: BlobDeps
   /** The files that are being copied, and those that are being verified. */
   readonly #copying = new Set<string>()
   readonly #verifying = new Set<string>()
@@ -44,23 +44,23 @@ export class BlobKeeper {
   #blobs: readonly StoredBlob[] = []
   readonly #collected = new Set<string>()
 
-  constructor(world: BlobWorld) {
-    this.#world = world
-    this.#isActive = world.store.view().blobCount() > 0
-    this.loop = keeper(world, {
+  constructor(deps: BlobDeps) {
+    this.#deps = deps
+    this.#isActive = deps.store.view().blobCount() > 0
+    this.loop = keeper(deps, {
       name: 'blobs',
       subscribe: (wake) => [
-        world.store.onWrite(['blob'], () => {
+        deps.store.onWrite(['blob'], () => {
           this.#isActive = true
           wake()
         }),
-        world.store.onWrite(['node', 'service', 'spec', 'imageTag'], () => this.#isActive && wake(gatherMs)),
+        deps.store.onWrite(['node', 'service', 'spec', 'imageTag'], () => this.#isActive && wake(gatherMs)),
       ],
       gatherMs: 0,
       retryMs: retryMs.other,
       round: (round) => (this.#isActive ? this.#round(round) : undefined),
     })
-    this.uploads = new Uploads(world, this.loop.signal)
+    this.uploads = new Uploads(deps, this.loop.signal)
     whenAborted(this.loop.signal, () => this.#changed.resolve())
   }
 
@@ -84,7 +84,7 @@ export class BlobKeeper {
 
   /** Has the holders verify their copies. A damaged copy is removed, and replaced from the other. */
   doubt(blob: StoredBlob): void {
-    const { askBlobStore, store } = this.#world
+    const { askBlobStore, store } = this.#deps
     const { file } = blob
     if (file === undefined || this.#verifying.has(file)) return
     this.#verifying.add(file)
@@ -98,7 +98,7 @@ export class BlobKeeper {
   }
 
   #round({ view }: Round): void {
-    const nowMs = this.#world.store.time.now()
+    const nowMs = this.#deps.store.time.now()
     this.#noteGone()
     const { ops, wanting, dueAtMs } = planBlobs(view, nowMs)
     if (ops.length > 0) this.#run(() => this.#submitPlan(ops), 'plan')
@@ -112,7 +112,7 @@ export class BlobKeeper {
 
   /** Records were collected, gave way to others, or went with their namespace. */
   #noteGone(): void {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const gone = this.#blobs.filter(({ id, digest, namespace }) => view.blob(digest, namespace)?.id !== id)
     this.#blobs = [...view.blobs()]
     if (gone.length > 0) this.#swept.clear()
@@ -137,7 +137,7 @@ export class BlobKeeper {
   }
 
   #startCopies(wanting: BlobPlan['wanting']): void {
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     const files = new Set(wanting.map(({ blob }) => blob.file))
     for (const file of this.#failures.keys()) if (!files.has(file)) this.#failures.delete(file)
     for (const { blob, takers } of wanting) {
@@ -153,7 +153,7 @@ export class BlobKeeper {
   }
 
   async #copy(blob: StoredBlob, file: string, { id }: Node): Promise<void> {
-    const { store, askBlobStore, clock, logger } = this.#world
+    const { store, askBlobStore, clock, logger } = this.#deps
     const { signal } = this.loop
     this.#copying.add(file)
     try {
@@ -175,7 +175,7 @@ export class BlobKeeper {
   }
 
   #startSweep({ id, stateAtMs, description }: Node): void {
-    const start = `${stateAtMs} ${description?.pid} ${Math.floor(this.#world.clock.now() / sweepEveryMs)}`
+    const start = `${stateAtMs} ${description?.pid} ${Math.floor(this.#deps.clock.now() / sweepEveryMs)}`
     if (this.#sweeping.has(id) || this.#swept.get(id) === start) return
     this.#sweeping.add(id)
     this.#swept.set(id, start)
@@ -184,7 +184,7 @@ export class BlobKeeper {
         await this.#inTurn(() => this.#sweep(id))
       } catch {
         // The node is asked again after a pause, so that other rounds do not ask it in a tight loop.
-        await pause(this.#world.clock, retryMs.other, this.loop.signal)
+        await pause(this.#deps.clock, retryMs.other, this.loop.signal)
         this.#swept.delete(id)
       }
       this.#sweeping.delete(id)
@@ -193,7 +193,7 @@ export class BlobKeeper {
   }
 
   async #sweep(node: string): Promise<void> {
-    const { store, askBlobStore, confirm } = this.#world
+    const { store, askBlobStore, confirm } = this.#deps
     const { signal } = this.loop
     const held = [...store.view().blobs()].filter(({ holders }) => holders.includes(node))
     const before = new Set(held.flatMap(({ file }) => file ?? []))

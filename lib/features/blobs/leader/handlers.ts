@@ -5,8 +5,8 @@ import { makeId } from '../../../base/ids.js'
 import { settlesWithin } from '../../../base/pause.js'
 import { systemRandom } from '../../../base/system.js'
 import { memory } from '../../../base/text/size-text.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { unfenced, type Writer } from '../../../control/manager/api/writer.js'
 import { slotsComingTo } from '../../../control/orchestrator/volumes/targets.js'
 import { blobBytesMax, blobReservedMs, blobsOfTask, type StoredBlob } from '../../../model/data/blob.js'
@@ -21,10 +21,10 @@ import { missingBlob } from '../../../protocol/store/nouns/blob/ops.js'
 import { withLayers } from '../../../protocol/store/nouns/blob/queries.js'
 import { sealedSizeOf } from '../index.js'
 import type { BlobKeeper } from './blob-keeper.js'
+import { type BlobDeps, locate, ofNode } from './deps.js'
 import { blobStoresOf, isDurable, liveHolders, reportBlobs, takersOf } from './placement.js'
-import { type BlobWorld, locate, ofNode } from './world.js'
 
-export interface BlobVerbWorld extends ControlWorld, Pick<BlobWorld, 'askBlobStore' | 'bulk'> {
+export interface BlobHandlerDeps extends ControlDeps, Pick<BlobDeps, 'askBlobStore' | 'bulk'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   blobKeeper(): BlobKeeper
 }
@@ -34,8 +34,8 @@ const awaitMs = 2_000
 /** The most nodes that are asked for room. */
 const askedMax = 8
 
-export function blobHandlers(world: BlobVerbWorld, { submit }: Writer): Handlers<keyof typeof blobVerbs> {
-  const { store, clock } = world
+export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handlers<keyof typeof blobVerbs> {
+  const { store, clock } = deps
   const isStored = (blob: StoredBlob | undefined): boolean => blob !== undefined && liveHolders(store.view(), blob).length > 0
   return {
     'blobs.missing': async ({ digests }, { namespace }) =>
@@ -47,15 +47,15 @@ export function blobHandlers(world: BlobVerbWorld, { submit }: Writer): Handlers
       const missing = blobs.filter(({ digest }) => !isStored(found(digest)))
       const opOf = ({ digest, sizeBytes }: (typeof blobs)[number], uploadAt: string | undefined): Op => {
         const id = makeId(systemRandom)
-        const sealed = world.sealSecret(id, makeSealKey())
+        const sealed = deps.sealSecret(id, makeSealKey())
         return { op: 'blob.reserve', ...inNamespace(namespace), digest, sizeBytes, id, sealed, ...(uploadAt && { uploadAt }) }
       }
       for (const { sizeBytes } of missing) refuseSize(sizeBytes)
       // Below the level, the refusal by `submit` is the one to give.
       const isTooEarly = missing[0] && refuseAbove(store.view().cluster, store.view().nodes(), [opOf(missing[0], undefined)])
       const receivers = isTooEarly
-        ? new Map(missing.map(({ digest }) => [digest, world.node]))
-        : await receiversOf(world, missing, context)
+        ? new Map(missing.map(({ digest }) => [digest, deps.node]))
+        : await receiversOf(deps, missing, context)
       const isFresh = ({ digest }: (typeof blobs)[number]): boolean =>
         !receivers.has(digest) &&
         (found(digest)?.reservedUntilMs ?? 0) > store.time.now() + 0.9 * blobReservedMs &&
@@ -64,15 +64,15 @@ export function blobHandlers(world: BlobVerbWorld, { submit }: Writer): Handlers
       const inOrder = blobs.toSorted((a, b) => Number(!found(a.digest)) - Number(!found(b.digest)))
       const ops = inOrder.filter((each) => !isFresh(each)).map((each) => opOf(each, receivers.get(each.digest)))
       if (ops.length > 0) await submit(ops, missing.length > 0 ? context : unfenced(context))
-      for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) world.blobKeeper().forgive(blob)
+      for (const blob of blobs.flatMap(({ digest }) => found(digest) ?? [])) deps.blobKeeper().forgive(blob)
       return blobs.map(({ digest }) => digest).filter((digest) => !isStored(found(digest)))
     },
-    'blobs.write': ({ digest, offset, data }, { namespace }) => world.blobKeeper().uploads.write(namespace, digest, offset, data),
+    'blobs.write': ({ digest, offset, data }, { namespace }) => deps.blobKeeper().uploads.write(namespace, digest, offset, data),
     'blobs.await': async ({ digests }, { namespace }) => {
       for (const endMs = clock.now() + awaitMs; ; ) {
-        const answer = copiesOf(world, digests, namespace)
+        const answer = copiesOf(deps, digests, namespace)
         if (answer.state === 'safe' || answer.state === 'lost' || clock.now() >= endMs) return answer
-        await settlesWithin(world.blobKeeper().changed, clock, endMs - clock.now())
+        await settlesWithin(deps.blobKeeper().changed, clock, endMs - clock.now())
       }
     },
     'blobs.locate': async ({ ref, task: id, digest, isDoubted }) => {
@@ -83,8 +83,8 @@ export function blobHandlers(world: BlobVerbWorld, { submit }: Writer): Handlers
       const spec = task && view.spec(task.service, task.specVersion)?.task
       const blob = spec && withLayers(view, blobsOfTask(spec), spec.namespace).find((each) => each.digest === digest)
       if (blob === undefined) throw missingBlob(digest)
-      if (isDoubted) world.blobKeeper().doubt(blob)
-      return locate(view, blob, ref, world.openSecret)
+      if (isDoubted) deps.blobKeeper().doubt(blob)
+      return locate(view, blob, ref, deps.openSecret)
     },
   }
 }
@@ -97,23 +97,23 @@ function refuseSize(size: number): void {
 
 /** By digest, the node to receive it. An upload stays where it has begun. The leader comes next, because that saves a hop. */
 async function receiversOf(
-  world: BlobVerbWorld,
+  deps: BlobHandlerDeps,
   missing: Params<'blobs.reserve'>['blobs'],
-  { namespace, signal = world.term() }: CallContext,
+  { namespace, signal = deps.term() }: CallContext,
 ): Promise<ReadonlyMap<string, string>> {
   if (missing.length === 0) return new Map()
-  const view = world.store.view()
+  const view = deps.store.view()
   const begun = missing.flatMap(({ digest }) => view.blob(digest, namespace) ?? []).find(({ uploadAt }) => uploadAt !== undefined)
-  const ready = blobStoresOf(view).filter(({ id, state }) => state === 'ready' || id === world.node)
+  const ready = blobStoresOf(view).filter(({ id, state }) => state === 'ready' || id === deps.node)
   const best = ready.some(isDurable) ? ready.filter(isDurable) : ready
-  const rank = (id: string): number => (id === begun?.uploadAt ? 0 : id === world.node ? 1 : 2)
+  const rank = (id: string): number => (id === begun?.uploadAt ? 0 : id === deps.node ? 1 : 2)
   const nodes = best.map(({ id }) => id).sort((a, b) => rank(a) - rank(b))
   const sizeBytes = missing.reduce((sum, each) => sum + sealedSizeOf(each.sizeBytes), 0)
   const request = { type: 'room', sizeBytes, ...(begun && { part: `${begun.id}.part` }) } as const
   const refusals: unknown[] = []
-  for (const node of nodes.length === 0 ? [world.node] : nodes.slice(0, askedMax)) {
+  for (const node of nodes.length === 0 ? [deps.node] : nodes.slice(0, askedMax)) {
     try {
-      await world.askBlobStore(node, request, signal).catch(ofNode(view, node))
+      await deps.askBlobStore(node, request, signal).catch(ofNode(view, node))
       return new Map(missing.map(({ digest }) => [digest, node]))
     } catch (error) {
       refusals.push(error)
@@ -123,8 +123,8 @@ async function receiversOf(
 }
 
 /** @throws {SkeinError} ERR_SKEIN_STORAGE if every node that could take a second copy has a full disk */
-function copiesOf(world: BlobVerbWorld, digests: readonly string[], namespace: string): Result<'blobs.await'> {
-  const [view, keeper] = [world.store.view(), world.blobKeeper()]
+function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: string): Result<'blobs.await'> {
+  const [view, keeper] = [deps.store.view(), deps.blobKeeper()]
   const blobStores = blobStoresOf(view)
   let why: string | undefined
   for (const blob of digests.map((digest) => view.blob(digest, namespace))) {

@@ -6,8 +6,8 @@ import { blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
 import { missingBlob } from '../../../protocol/store/nouns/blob/ops.js'
 import { blobKey } from '../../../protocol/store/nouns/blob/rows.js'
 import { openPieces, pieceBytes, pieceCountOf, sealedOffsetOf, sealPiece } from '../index.js'
+import { type BlobDeps, ofNode } from './deps.js'
 import { liveHolders } from './placement.js'
-import { type BlobWorld, ofNode } from './world.js'
 
 /** What the leader has seen of one upload. */
 interface Progress {
@@ -23,14 +23,14 @@ interface Progress {
 export class Uploads {
   /** The files that have their final name on a node, but are not in the tables yet. */
   readonly finishing = new Set<string>()
-  readonly #world: BlobWorld
+  readonly #deps: BlobDeps
   readonly #signal: AbortSignal
   readonly #progress = new Map<string, Progress>()
   /** The last write of each blob. Two clients may send the same blob at once. */
   readonly #turns = new Map<string, Promise<unknown>>()
 
-  constructor(world: BlobWorld, signal: AbortSignal) {
-    this.#world = world
+  constructor(deps: BlobDeps, signal: AbortSignal) {
+    this.#deps = deps
     this.#signal = signal
   }
 
@@ -45,12 +45,12 @@ export class Uploads {
 
   /** Forgets the uploads that were abandoned and collected. */
   prune(): void {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     for (const [id, { blob }] of this.#progress) if (view.blob(blob.digest, blob.namespace)?.id !== id) this.#progress.delete(id)
   }
 
   async #write(namespace: string, digest: string, offset: number, data: Uint8Array): Promise<number | null> {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const blob = view.blob(digest, namespace)
     if (blob === undefined) throw missingBlob(digest)
     if (liveHolders(view, blob).length > 0) return null
@@ -68,7 +68,7 @@ export class Uploads {
 
   /** Reads what the node has of the upload, which may have begun under another leader. */
   async #catchUp(blob: StoredBlob): Promise<Progress> {
-    const { store, bulk, openSecret } = this.#world
+    const { store, bulk, openSecret } = this.#deps
     const node = store.view().node(blob.uploadAt ?? '')
     if (node === undefined)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', 'the node that received it was lost', {
@@ -114,19 +114,19 @@ export class Uploads {
     this.finishing.add(file)
     try {
       await this.#ask(node, { type: 'finish', part, file })
-      await this.#world.store.submit([{ op: 'blob.store', ...inNamespace(namespace), digest, id, file, node }], { by: 'leader' })
+      await this.#deps.store.submit([{ op: 'blob.store', ...inNamespace(namespace), digest, id, file, node }], { by: 'leader' })
       return null
     } finally {
       this.finishing.delete(file)
     }
   }
 
-  async #ask(node: string, request: Parameters<BlobWorld['askBlobStore']>[1]): Promise<void> {
-    await this.#world.askBlobStore(node, request, this.#signal).catch((error: unknown) => {
+  async #ask(node: string, request: Parameters<BlobDeps['askBlobStore']>[1]): Promise<void> {
+    await this.#deps.askBlobStore(node, request, this.#signal).catch((error: unknown) => {
       // The caller goes on with the next leader.
       if (this.#signal.aborted)
         throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined })
-      ofNode(this.#world.store.view(), node)(error)
+      ofNode(this.#deps.store.view(), node)(error)
     })
   }
 }

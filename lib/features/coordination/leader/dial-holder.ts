@@ -8,7 +8,7 @@ import { type Lease, reserveMs } from '../../../model/apps/lease.js'
 import { afterFairly } from '../../../overlay/transport/index.js'
 import type { View } from '../../../protocol/store/view.js'
 
-export interface DialWorld {
+export interface DialDeps {
   readonly clock: Clock
   readonly membership: Pick<Membership, 'presentStart'> | undefined
   dial(address: string): Promise<DialFinding>
@@ -17,25 +17,25 @@ export interface DialWorld {
 /** A firewall that drops the dial must not use up a new lease's time, or hold up the end of an old one. */
 const dialWithinMs = 200
 
-export async function dialBriefly({ clock, dial }: Omit<DialWorld, 'membership'>, address: string): Promise<DialFinding> {
+export async function dialBriefly({ clock, dial }: Omit<DialDeps, 'membership'>, address: string): Promise<DialFinding> {
   const late = deferred<DialFinding>()
   const cancel = afterFairly(clock, dialWithinMs, () => late.resolve('silent'))
   return await Promise.race([dial(address), late.promise]).finally(cancel)
 }
 
 /** The node's port may accept connections, but not for the process that held the lease. */
-export function hasRestarted({ membership }: DialWorld, { node, epoch }: Pick<Lease, 'node' | 'epoch'>): boolean {
+export function hasRestarted({ membership }: DialDeps, { node, epoch }: Pick<Lease, 'node' | 'epoch'>): boolean {
   return (membership?.presentStart?.(node) ?? epoch) > epoch
 }
 
 /** The `reserveMs` with which an expired lease ends. Undefined if its jobs move as after a crash. */
-export async function reserveMsOf(world: DialWorld, view: View, id: string): Promise<number | undefined> {
+export async function reserveMsOf(deps: DialDeps, view: View, id: string): Promise<number | undefined> {
   const lease = view.leases.lease(id)
-  if (!lease?.mayBlock || view.queues.countHeldBy(id) === 0 || hasRestarted(world, lease)) return undefined
+  if (!lease?.mayBlock || view.queues.countHeldBy(id) === 0 || hasRestarted(deps, lease)) return undefined
   const node = view.node(lease.node)
   if (node?.role !== 'manager') return 0
   // The kernel accepts connections for a blocked process.
-  const finding = await dialBriefly(world, node.address)
+  const finding = await dialBriefly(deps, node.address)
   if (finding === 'accepting') return reserveMs.blocked
   return finding === 'refused' ? undefined : 0
 }

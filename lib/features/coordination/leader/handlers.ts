@@ -12,10 +12,10 @@ import { hasHandBack } from '../../../protocol/store/nouns/lease/queries.js'
 import { namespacesSeen } from '../../../protocol/store/nouns/namespace/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { dialBriefly } from './dial-holder.js'
-import { grantOf, type LeaseKeeper, type LeaseKeeperWorld } from './lease-keeper.js'
+import { grantOf, type LeaseControllerDeps, type LeaseKeeper } from './lease-keeper.js'
 import { presentDuties } from './present-duties.js'
 
-export interface LeaseWorld extends Pick<LeaseKeeperWorld, 'store' | 'clock' | 'dial'> {
+export interface LeaseDeps extends Pick<LeaseControllerDeps, 'store' | 'clock' | 'dial'> {
   readonly electionMs: number
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   leaseKeeper(): LeaseKeeper
@@ -26,8 +26,8 @@ const defaultElections = 5
 /** Work that ran this long before it failed starts again after the shortest delay. */
 const steadyMs = 60_000
 
-export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseVerbs> {
-  const { store, clock, electionMs } = world
+export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseVerbs> {
+  const { store, clock, electionMs } = deps
   const write = (change: LeaseChange, context: CallContext) =>
     submit([{ wallMs: clock.wallMs(), ...change, ...inNamespace(context.namespace) }], context)
   const runsOf = (ticket: string, { namespace }: CallContext): readonly Run[] => {
@@ -41,14 +41,14 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       const ttlMs = mayExtend ? Math.max(askedMs, defaultElections * electionMs) : askedMs
       if (ttlMs < electionMs) throw tooShort(ttlMs, electionMs)
       if (epoch === undefined ? store.view().node(node) !== undefined : context.principal.node !== node) throw notOwnNode(node)
-      const address = await acceptingAddress(world, node)
+      const address = await acceptingAddress(deps, node)
       const version = await write({ op: 'lease.open', nonce, node, epoch: epoch ?? 0, address, ttlMs }, context)
       const lease = store.view().leases.lease(leaseId(nonce, version))
       if (lease === undefined) throw leaseEnded()
       return { lease: lease.id, ttlMs: lease.ttlMs, ...answer() }
     },
     'leases.renew': async ({ lease }, { namespace }) => {
-      const sent = await world.leaseKeeper().renew(lease, namespace)
+      const sent = await deps.leaseKeeper().renew(lease, namespace)
       const isKeyless = namespace !== defaultNamespace && store.view().keyLifetimes.countOf(lease) === 0
       return { sent, ...answer(), ...(isKeyless && { isKeyless }) }
     },
@@ -64,7 +64,7 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
       await write({ op: 'lease.end', lease, ...(isExpired && { reserveMs: reserveMs.closed }) }, context)
       return null
     },
-    lease: ({ lease }, { namespace, signal }) => world.leaseKeeper().follow(lease, namespace, signal),
+    lease: ({ lease }, { namespace, signal }) => deps.leaseKeeper().follow(lease, namespace, signal),
     'claims.ask': async (request, context) => {
       await write({ op: 'claim.ask', ...request }, context).catch((error: unknown) => {
         throw withHolder(store.view(), keyIn(context.namespace, request.name), error)
@@ -120,9 +120,9 @@ export function leaseHandlers(world: LeaseWorld, { submit }: Pick<Writer, 'submi
 }
 
 /** Returns '' unless the node accepts a connection. A node behind NAT always refuses, which must not count as its death. */
-async function acceptingAddress(world: LeaseWorld, node: string): Promise<string> {
-  const address = world.store.view().node(node)?.address ?? ''
-  return address !== '' && (await dialBriefly(world, address)) === 'accepting' ? address : ''
+async function acceptingAddress(deps: LeaseDeps, node: string): Promise<string> {
+  const address = deps.store.view().node(node)?.address ?? ''
+  return address !== '' && (await dialBriefly(deps, address)) === 'accepting' ? address : ''
 }
 
 /** The holder is added here, because the outcome that `apply` stores must be the same in every release. */

@@ -17,10 +17,10 @@ import type { Grant } from '../../../protocol/contract/apps/leases.js'
 import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
 import type { LeaseRow, LeaseView } from '../../../protocol/store/nouns/lease/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { type DialWorld, reserveMsOf } from './dial-holder.js'
+import { type DialDeps, reserveMsOf } from './dial-holder.js'
 import { planYields } from './spread.js'
 
-export interface LeaseKeeperWorld extends DialWorld {
+export interface LeaseControllerDeps extends DialDeps {
   readonly store: Pick<Store, 'view' | 'submit'>
   /** Resolves once a majority has confirmed, after the call, that this manager still leads. */
   confirm(): Promise<void>
@@ -53,7 +53,7 @@ interface Feed {
 
 export class LeaseKeeper implements Keeper {
   readonly name = 'leases'
-  readonly #world: LeaseKeeperWorld
+  readonly #deps: LeaseControllerDeps
   readonly #tracked = new Map<string, Tracked>()
   /** By `ticketKey`, as in a feed. */
   readonly #yielding = new Set<string>()
@@ -64,9 +64,9 @@ export class LeaseKeeper implements Keeper {
   #unobserve: (() => void) | undefined
   #cancelSpread: (() => void) | undefined
 
-  constructor(world: LeaseKeeperWorld) {
-    this.#world = world
-    const { clock, dial } = world
+  constructor(deps: LeaseControllerDeps) {
+    this.#deps = deps
+    const { clock, dial } = deps
     this.#dials = new Confirmations({ clock, dial, address: (id) => this.#addressOf(id), refused: (id) => this.#refused(id) })
   }
 
@@ -92,7 +92,7 @@ export class LeaseKeeper implements Keeper {
     const early = this.#renewable(id, namespace)
     if (early !== undefined) this.#extend(early)
     // A deposed leader must not renew: its successor is already counting. The tables may also be behind until now.
-    await this.#world.confirm()
+    await this.#deps.confirm()
     if (this.#stopping.signal.aborted) throw notLeader()
     const tracked = this.#renewable(id, namespace)
     if (tracked === undefined) throw leaseEnded()
@@ -103,7 +103,7 @@ export class LeaseKeeper implements Keeper {
   /** The time until the lease expires without a renewal. */
   leftMs(id: string): number {
     const tracked = this.#tracked.get(id)
-    return tracked === undefined || tracked.isEnding ? 0 : tracked.expiresMs - this.#world.clock.now()
+    return tracked === undefined || tracked.isEnding ? 0 : tracked.expiresMs - this.#deps.clock.now()
   }
 
   /** Yields the lease's current grants, then each new grant. Ends with the lease or the term, or when a new stream opens. */
@@ -138,7 +138,7 @@ export class LeaseKeeper implements Keeper {
   }
 
   get #leases(): LeaseView {
-    return this.#world.store.view().leases
+    return this.#deps.store.view().leases
   }
 
   #written({ kind, key }: LeaseRow): void {
@@ -170,7 +170,7 @@ export class LeaseKeeper implements Keeper {
 
   #spreadSoon(namespace: string): void {
     this.#unspread.add(namespace)
-    this.#cancelSpread ??= this.#world.clock.after(spreadAfterMs, () => {
+    this.#cancelSpread ??= this.#deps.clock.after(spreadAfterMs, () => {
       this.#cancelSpread = undefined
       const tickets = [...this.#unspread].flatMap((each) => planYields(this.#leases, each, this.#yielding))
       this.#unspread.clear()
@@ -189,31 +189,31 @@ export class LeaseKeeper implements Keeper {
   }
 
   #renewable(id: string, namespace: string): Tracked | undefined {
-    const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#world.store.view().counters]
+    const [tracked, { fenceBase = 0 }] = [this.#tracked.get(id), this.#deps.store.view().counters]
     if (tracked === undefined || namespaceOf(tracked.lease) !== namespace) return undefined
     return !tracked.isEnding && this.#leases.lease(id)?.fenceBase === fenceBase ? tracked : undefined
   }
 
   #extend(tracked: Tracked): void {
     this.#cancelTimers(tracked)
-    tracked.expiresMs = this.#world.clock.now() + tracked.lease.ttlMs
-    tracked.cancelExpiry = this.#world.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
+    tracked.expiresMs = this.#deps.clock.now() + tracked.lease.ttlMs
+    tracked.cancelExpiry = this.#deps.clock.after(tracked.lease.ttlMs, () => void this.#end(tracked, 'expired'))
   }
 
   #suspect(tracked: Tracked): void {
-    tracked.suspectedMs = this.#world.clock.now()
+    tracked.suspectedMs = this.#deps.clock.now()
     this.#dials.ask(tracked.lease.id, dialAfterMs)
   }
 
   /** A refusal at an address that the node has left proves nothing. */
   #addressOf(id: string): string | undefined {
     const lease = this.#leases.lease(id)
-    const node = lease && this.#world.store.view().node(lease.node)
+    const node = lease && this.#deps.store.view().node(lease.node)
     return node === undefined || node.address === lease?.address ? lease?.address : undefined
   }
 
   #refused(id: string): void {
-    const [tracked, { clock }] = [this.#tracked.get(id), this.#world]
+    const [tracked, { clock }] = [this.#tracked.get(id), this.#deps]
     if (tracked === undefined) return
     tracked.cancelDeath?.()
     tracked.cancelDeath = clock.after(
@@ -225,8 +225,8 @@ export class LeaseKeeper implements Keeper {
   async #end(tracked: Tracked, why: 'expired' | 'died'): Promise<void> {
     if (tracked.isEnding) return
     tracked.isEnding = true
-    const [{ store, clock }, { id: lease, namespace }] = [this.#world, tracked.lease]
-    const reserveMs = why === 'expired' ? await reserveMsOf(this.#world, store.view(), lease) : undefined
+    const [{ store, clock }, { id: lease, namespace }] = [this.#deps, tracked.lease]
+    const reserveMs = why === 'expired' ? await reserveMsOf(this.#deps, store.view(), lease) : undefined
     const end = { op: 'lease.end', lease, ...(reserveMs !== undefined && { reserveMs }), ...inNamespace(namespace) } as const
     while (this.#tracked.has(lease)) {
       try {

@@ -8,7 +8,7 @@ import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
 import type { Accepted, Store, SubmitOptions } from '../../../protocol/store/store.js'
 import type { Copy } from '../index.js'
 
-export interface CheckpointWorld {
+export interface CheckpointDeps {
   readonly store: Pick<Store, 'view'>
   readonly clock: Clock
   readonly logger: Logger
@@ -33,13 +33,13 @@ const piecesAtOnce = 4
 const [againMsMin, againFactor] = [1_000, 10]
 
 export class Checkpoints {
-  readonly #world: CheckpointWorld
+  readonly #deps: CheckpointDeps
   readonly #writing = new Map<string, Promise<void>>()
   readonly #opening = new Map<string, Promise<void>>()
   readonly #failures = new Map<string, Failure>()
 
-  constructor(world: CheckpointWorld) {
-    this.#world = world
+  constructor(deps: CheckpointDeps) {
+    this.#deps = deps
   }
 
   /** Why the app's last snapshot failed. */
@@ -53,7 +53,7 @@ export class Checkpoints {
    */
   open(copy: Copy): Promise<void> | undefined {
     const { name } = copy
-    if (!this.#opening.has(name) && this.#world.store.view().machines.get(name)?.checkpoint === undefined) {
+    if (!this.#opening.has(name) && this.#deps.store.view().machines.get(name)?.checkpoint === undefined) {
       const opening = this.#open(copy).finally(() => this.#opening.delete(name))
       this.#opening.set(name, opening)
     }
@@ -62,7 +62,7 @@ export class Checkpoints {
 
   /** Starts a checkpoint if one is due, and returns the write in progress. That promise never rejects. */
   look(copy: Copy): Promise<void> | undefined {
-    const { store } = this.#world
+    const { store } = this.#deps
     const { name } = copy
     const record = store.view().machines.get(name)
     if (record === undefined || this.#writing.has(name)) return this.#writing.get(name)
@@ -74,7 +74,7 @@ export class Checkpoints {
   /** Resolves once a checkpoint includes the commands from before the call, or was abandoned. @throws ERR_SKEIN_MACHINE_FAILED */
   async flush(copy: Copy): Promise<void> {
     const { name, lastIndex } = copy
-    const isDone = (): boolean => (this.#world.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
+    const isDone = (): boolean => (this.#deps.store.view().machines.get(name)?.checkpoint?.index ?? 0) >= lastIndex
     await this.#writing.get(name)
     if (!isDone() && !this.#isResting(name)) await (this.#writing.get(name) ?? this.#start(copy))
     const why = isDone() ? undefined : this.failureOf(name)
@@ -82,12 +82,12 @@ export class Checkpoints {
   }
 
   #isResting(name: string): boolean {
-    return this.#world.clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)
+    return this.#deps.clock.now() < (this.#failures.get(name)?.againAtMs ?? Number.NEGATIVE_INFINITY)
   }
 
   /** If the app's snapshot has just failed here, another manager takes it. Never rejects. */
   async #passOn(name: string): Promise<void> {
-    if (this.#isResting(name)) await this.#world.refresh(name).catch(() => undefined) // each copy logs its own failure
+    if (this.#isResting(name)) await this.#deps.refresh(name).catch(() => undefined) // each copy logs its own failure
   }
 
   #start(copy: Copy): Promise<void> {
@@ -97,7 +97,7 @@ export class Checkpoints {
   }
 
   async #open(copy: Copy): Promise<void> {
-    const { store, submit } = this.#world
+    const { store, submit } = this.#deps
     const { name } = copy
     if (store.view().machines.get(name) === undefined) {
       this.#failures.delete(name) // it was of a removed namesake
@@ -107,7 +107,7 @@ export class Checkpoints {
   }
 
   async #attempt(copy: Copy): Promise<void> {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const { name } = copy
     const beganMs = clock.now()
     try {
@@ -123,7 +123,7 @@ export class Checkpoints {
   }
 
   async #write(copy: Copy): Promise<void> {
-    const { submit, term } = this.#world
+    const { submit, term } = this.#deps
     const [{ name }, signal, checkpoint] = [copy, term(), nanoid(12)]
     const { index, pieces } = await copy.capture({ deadlineMs: catchUpMs, signal })
     const sent: Promise<unknown>[] = []

@@ -21,11 +21,11 @@ import {
   resultOf,
   wordsOf,
 } from '../index.js'
-import { Checkpoints, type CheckpointWorld } from './checkpoints.js'
+import { type CheckpointDeps, Checkpoints } from './checkpoints.js'
 import { DigestWriter } from './digest-writer.js'
 import type { MachineCalls } from './requests.js'
 
-export interface MachineWorld extends CheckpointWorld {
+export interface MachineDeps extends CheckpointDeps {
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
   /** This manager's name. */
   name(): string
@@ -50,21 +50,21 @@ const notReady = new SkeinError('ERR_SKEIN_PRECONDITION', 'the copy is not ready
 })
 
 export class CopyServer {
-  readonly #world: MachineWorld
+  readonly #deps: MachineDeps
   readonly #checkpoints: Checkpoints
   readonly #digests: DigestWriter
   /** The proposals of versioned machines that are in progress. */
   readonly #proposals = new Set<Promise<unknown>>()
   #isClosing = false
 
-  constructor(world: MachineWorld) {
-    this.#world = world
-    this.#checkpoints = new Checkpoints(world)
-    this.#digests = new DigestWriter(world)
+  constructor(deps: MachineDeps) {
+    this.#deps = deps
+    this.#checkpoints = new Checkpoints(deps)
+    this.#digests = new DigestWriter(deps)
   }
 
   report(name: string): CopyReport | null {
-    const copy = this.#world.machines.get(name)
+    const copy = this.#deps.machines.get(name)
     if (copy === undefined) return null
     const fault = copy.fault ?? this.#checkpoints.failureOf(name)
     return { state: copy.state, version: copy.version, isClosing: this.#closes(copy), ...(fault !== undefined && { fault }) }
@@ -73,7 +73,7 @@ export class CopyServer {
   decode(proposal: MachineCalls['decode'][0]): MachineCalls['decode'][1] {
     if (!this.#fits(proposal)) return null
     try {
-      this.#world.machines.get(proposal.name)?.decode({ data: proposal.command, version: proposal.version })
+      this.#deps.machines.get(proposal.name)?.decode({ data: proposal.command, version: proposal.version })
       return 'decodes'
     } catch {
       return 'rejects' // the proposer gets the exception of the first copy that tried
@@ -83,7 +83,7 @@ export class CopyServer {
   /** Null if this copy cannot serve, or has ceased to before it had the result. The next copy finds the command by its id. */
   async propose(proposal: Proposal, head: CallHead): Promise<MachineCalls['propose'][1]> {
     const { name, isLastResort } = proposal
-    const copy = this.#world.machines.get(name)
+    const copy = this.#deps.machines.get(name)
     if (!isLastResort && !this.#fits(proposal)) return null
     if (copy !== undefined && this.#closes(copy))
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(name)}: its replica is stopping; ask again`, {
@@ -104,11 +104,11 @@ export class CopyServer {
   }
 
   async query({ name, message, isLastResort }: MachineCalls['query'][0], head: CallHead): Promise<MachineAnswer | null> {
-    const world = this.#world
-    const isUnfit = (): boolean => !isLastResort && world.machines.get(name)?.state !== 'working'
+    const deps = this.#deps
+    const isUnfit = (): boolean => !isLastResort && deps.machines.get(name)?.state !== 'working'
     if (isUnfit()) return null
     const left = this.#share(head)
-    const copy = await copyOf(world, name, left())
+    const copy = await copyOf(deps, name, left())
     const { machine } = copy
     if (machine.query === undefined) {
       const words = `machine ${plainName(name)}: it has no query method; add query(message) to the machine on every manager`
@@ -118,14 +118,14 @@ export class CopyServer {
     try {
       return await copy.at(copy.lastIndex, () => answerOf(resultOf('query', () => machine.query?.(decoded))), left())
     } catch (error) {
-      if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return { type: 'missing', words: onManager(world, error).message }
+      if (isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) return { type: 'missing', words: onManager(deps, error).message }
       if (isUnfit()) return null
-      throw onManager(world, error)
+      throw onManager(deps, error)
     }
   }
 
   async checkpoint(name: string): Promise<null> {
-    const copy = this.#world.machines.get(name)
+    const copy = this.#deps.machines.get(name)
     if (copy !== undefined) await this.#checkpoints.flush(copy)
     return null
   }
@@ -142,20 +142,20 @@ export class CopyServer {
   }
 
   async #propose(proposal: Proposal, left: () => CallHead): Promise<NonNullable<MachineCalls['propose'][1]>> {
-    const [world, { name }] = [this.#world, proposal]
-    const { version: index, result: id } = await append(world, this.#checkpoints, proposal, left)
-    if (id === undefined || id !== world.store.view().machines.get(name)?.id) {
+    const [deps, { name }] = [this.#deps, proposal]
+    const { version: index, result: id } = await append(deps, this.#checkpoints, proposal, left)
+    if (id === undefined || id !== deps.store.view().machines.get(name)?.id) {
       const words = `machine ${plainName(name)}: this requestId belongs to a different call; use a new id`
       throw invalidOption('requestId', words, left().requestId)
     }
-    const answer = await resultAt(world, this.#checkpoints, name, index, left())
-    const copy = world.machines.get(name)
+    const answer = await resultAt(deps, this.#checkpoints, name, index, left())
+    const copy = deps.machines.get(name)
     if (copy !== undefined) this.#digests.served(copy)
     return { index, answer }
   }
 
   #fits({ name, version = 0 }: Pick<Proposal, 'name' | 'version'>): boolean {
-    const copy = this.#world.machines.get(name)
+    const copy = this.#deps.machines.get(name)
     return copy?.state === 'working' && copy.isCurrent && copy.version >= version && !this.#closes(copy)
   }
 
@@ -164,21 +164,16 @@ export class CopyServer {
   }
 
   #share(head: CallHead): () => CallHead {
-    return countdown(this.#world.clock, { ...head, deadlineMs: head.deadlineMs * deadlineShare })
+    return countdown(this.#deps.clock, { ...head, deadlineMs: head.deadlineMs * deadlineShare })
   }
 }
 
 /** Writes the command, unless an earlier attempt of this request did. */
-async function append(
-  world: MachineWorld,
-  checkpoints: Checkpoints,
-  proposal: Proposal,
-  left: () => CallHead,
-): Promise<Accepted> {
-  const { store } = world
+async function append(deps: MachineDeps, checkpoints: Checkpoints, proposal: Proposal, left: () => CallHead): Promise<Accepted> {
+  const { store } = deps
   const { requestId, by = 'client', signal } = left()
   try {
-    if (store.view().outcomeOf(requestId) === undefined) await prepare(world, checkpoints, proposal, left)
+    if (store.view().outcomeOf(requestId) === undefined) await prepare(deps, checkpoints, proposal, left)
   } catch (error) {
     if (
       !isOneOf(error, [
@@ -191,7 +186,7 @@ async function append(
     )
       throw error
     // A refusal means that nothing was written. An attempt under the previous leader may not have reached the tables yet.
-    await world.linearizable(Math.max(left().deadlineMs, namingMs))
+    await deps.linearizable(Math.max(left().deadlineMs, namingMs))
     if (store.view().outcomeOf(requestId) === undefined) throw error
   }
   const fingerprints = fingerprintsOf('machines.propose', proposal)
@@ -200,31 +195,31 @@ async function append(
   const { deadlineMs } = left()
   const { name, command: data, version } = proposal
   const op = { op: 'machine.append', name, data, ...(version !== undefined && { version }) } as const
-  return outcome ?? (await world.submit([op], { requestId, fingerprints, by, deadlineMs, signal }))
+  return outcome ?? (await deps.submit([op], { requestId, fingerprints, by, deadlineMs, signal }))
 }
 
 /** Opens a new machine, and refuses a command that this copy could not apply. */
-async function prepare(world: MachineWorld, checkpoints: Checkpoints, proposal: Proposal, left: () => CallHead): Promise<void> {
-  const [{ store, clock }, { name, command: data, version }] = [world, proposal]
-  const copy = await copyOf(world, name, left())
-  await checkReady(world, copy, proposal, left())
+async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Proposal, left: () => CallHead): Promise<void> {
+  const [{ store, clock }, { name, command: data, version }] = [deps, proposal]
+  const copy = await copyOf(deps, name, left())
+  await checkReady(deps, copy, proposal, left())
   if ((version ?? 0) > copy.version) throw tooNew(name, version ?? 0)
-  if (!copy.isCurrent) await awaitVersion(world, copy, left())
+  if (!copy.isCurrent) await awaitVersion(deps, copy, left())
   try {
     copy.decode({ data, version })
   } catch (cause) {
-    const words = `codec.decode threw on ${titleOf(world)}: ${wordsOf(cause)}; nothing was written. Use the same codec everywhere`
+    const words = `codec.decode threw on ${titleOf(deps)}: ${wordsOf(cause)}; nothing was written. Use the same codec everywhere`
     throw machineFailed(name, 'decode', words, { cause })
   }
   const record = () => store.view().machines.get(name)
   const opening = checkpoints.open(copy)
   if (opening !== undefined) {
-    const term = world.term()
+    const term = deps.term()
     if (await settlesWithin(opening, clock, left().deadlineMs)) await opening
     if (term.aborted) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined })
     // Without a checkpoint, each manager would apply the command to its own initial state.
     if (record()?.checkpoint === undefined) throw notOpen(name, checkpoints.failureOf(name))
-    await checkReady(world, copy, proposal, left())
+    await checkReady(deps, copy, proposal, left())
   }
   const writing = checkpoints.look(copy)
   const refusal = () => {
@@ -235,12 +230,12 @@ async function prepare(world: MachineWorld, checkpoints: Checkpoints, proposal: 
   if (writing !== undefined && refusal() !== undefined) await settlesWithin(writing, clock, left().deadlineMs / 2)
   const error = refusal()
   if (error !== undefined) throw error
-  if (tenantOf(name) !== undefined) await checkQuota(world, checkpoints, copy, data, left)
+  if (tenantOf(name) !== undefined) await checkQuota(deps, checkpoints, copy, data, left)
 }
 
 /** A checkpoint may free room, because it replaces the tail. It must free enough, or a full machine would write one for each command. */
 async function checkQuota(
-  { store, clock }: MachineWorld,
+  { store, clock }: MachineDeps,
   checkpoints: Checkpoints,
   copy: Copy,
   data: Uint8Array,
@@ -257,8 +252,8 @@ async function checkQuota(
 }
 
 /** Only the last resort waits long for a `restore`, because another copy may be ready. */
-async function checkReady(world: MachineWorld, copy: Copy, { isLastResort }: Proposal, head: CallHead): Promise<void> {
-  if (isLastResort || head.deadlineMs <= 2 * briefRestoreMs) return await checkSound(world, copy, head)
+async function checkReady(deps: MachineDeps, copy: Copy, { isLastResort }: Proposal, head: CallHead): Promise<void> {
+  if (isLastResort || head.deadlineMs <= 2 * briefRestoreMs) return await checkSound(deps, copy, head)
   await copy
     .at(0, () => undefined, { ...head, deadlineMs: 2 * briefRestoreMs })
     .catch((error: unknown) => {
@@ -272,22 +267,22 @@ function tooNew(name: string, version: number): SkeinError {
 }
 
 /** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
-async function awaitVersion(world: MachineWorld, copy: Copy, head: CallHead): Promise<never> {
-  await checkSound(world, copy, head, copy.lastIndex)
+async function awaitVersion(deps: MachineDeps, copy: Copy, head: CallHead): Promise<never> {
+  await checkSound(deps, copy, head, copy.lastIndex)
   throw new SkeinError('ERR_SKEIN_NOT_LEADER', `machine ${plainName(copy.name)}: it is changing its version; ask again`, {
     leader: undefined,
   })
 }
 
 /** Waits while the copy restores, and throws if the copy has stopped. */
-async function checkSound(world: MachineWorld, copy: Copy, head: CallHead, index = 0): Promise<void> {
+async function checkSound(deps: MachineDeps, copy: Copy, head: CallHead, index = 0): Promise<void> {
   try {
     await copy.at(index, () => undefined, head)
   } catch (error) {
-    if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onManager(world, error)
+    if (!isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw onManager(deps, error)
     // Callers would take a timeout for an unknown outcome.
     throw onManager(
-      world,
+      deps,
       new SkeinError('ERR_SKEIN_PRECONDITION', error.message, { what: 'machine', reason: 'machine-unavailable' }),
     )
   }
@@ -302,14 +297,14 @@ function notOpen(name: string, why: string | undefined): SkeinError {
 
 /** The answer to a command that is committed. */
 async function resultAt(
-  world: MachineWorld,
+  deps: MachineDeps,
   checkpoints: Checkpoints,
   name: string,
   index: number,
   head: CallHead,
 ): Promise<MachineAnswer> {
   try {
-    const copy = await copyOf(world, name, head)
+    const copy = await copyOf(deps, name, head)
     const answer = await copy.at(index, () => answerOf(copy.resultAt(index)), head)
     void checkpoints.look(copy)
     return answer
@@ -317,12 +312,12 @@ async function resultAt(
     if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
     // The caller retries, and the next leader has the result.
     if (isSkeinError(error, 'ERR_SKEIN_STOPPED')) throw unknownOutcome('machines.propose', head.requestId, error)
-    return { type: 'missing', words: `the command is in the log, but ${titleOf(world)} has no result (${messageOf(error)})` }
+    return { type: 'missing', words: `the command is in the log, but ${titleOf(deps)} has no result (${messageOf(error)})` }
   }
 }
 
-async function copyOf(world: MachineWorld, name: string, head: CallHead): Promise<Copy> {
-  const { machines } = world
+async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<Copy> {
+  const { machines } = deps
   const copy =
     machines.get(name) ?? (await machines.named(name, { ...head, deadlineMs: Math.min(namingMs, head.deadlineMs / 2) }))
   if (copy !== undefined) return copy
@@ -330,17 +325,17 @@ async function copyOf(world: MachineWorld, name: string, head: CallHead): Promis
     tenantOf(name) === undefined
       ? 'name it in createPeer({ machines }) of every manager'
       : "the cluster's admin can give it to this namespace, with a function in createPeer({ machines }) of every manager"
-  const words = `machine ${plainName(name)}: the leader, ${world.name()}, does not have it; ${remedy}. No other manager that answers has it either`
+  const words = `machine ${plainName(name)}: the leader, ${deps.name()}, does not have it; ${remedy}. No other manager that answers has it either`
   throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
 }
 
 /** Adds to an error of the copy which peer it is about. */
-function onManager(world: MachineWorld, error: unknown): SkeinError {
+function onManager(deps: MachineDeps, error: unknown): SkeinError {
   if (!(error instanceof SkeinError)) throw error
-  const words = `on ${titleOf(world)}, ${world.name()}: ${error.message}`
+  const words = `on ${titleOf(deps)}, ${deps.name()}: ${error.message}`
   return new SkeinError(error.code, words, error.detail, { cause: error.cause })
 }
 
-function titleOf(world: MachineWorld): string {
-  return world.leading() ? 'the leader' : 'the serving manager'
+function titleOf(deps: MachineDeps): string {
+  return deps.leading() ? 'the leader' : 'the serving manager'
 }

@@ -6,7 +6,7 @@ import type { MachineOp } from '../../../protocol/store/nouns/machine/ops.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { Copy } from '../index.js'
 
-export interface DigestWorld {
+export interface DigestDeps {
   readonly store: Pick<Store, 'view'>
   readonly clock: Clock
   name(): string
@@ -17,17 +17,17 @@ export interface DigestWorld {
 const afterMs = 250
 
 export class DigestWriter {
-  readonly #world: DigestWorld
+  readonly #deps: DigestDeps
   readonly #due = new Map<Copy, () => void>()
   #isStopped = false
 
-  constructor(world: DigestWorld) {
-    this.#world = world
+  constructor(deps: DigestDeps) {
+    this.#deps = deps
   }
 
   /** Call after the copy has answered a proposal. */
   served(copy: Copy): void {
-    const { clock, store } = this.#world
+    const { clock, store } = this.#deps
     if (this.#isStopped || this.#due.has(copy) || levelOf(store.view().cluster) < digestLevel) return
     this.#due.set(
       copy,
@@ -47,7 +47,7 @@ export class DigestWriter {
   }
 
   async #write(copy: Copy): Promise<void> {
-    const { submit, name } = this.#world
+    const { submit, name } = this.#deps
     this.#due.get(copy)?.()
     this.#due.delete(copy)
     const digest = copy.nextDigest()

@@ -4,7 +4,7 @@ import { whenAborted } from '../../../base/async/abort.js'
 import { SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { pause } from '../../../base/pause.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
@@ -16,8 +16,8 @@ import { CopyServer } from './copy-server.js'
 import { type Ask, type MachineRequest, readMachineRequest } from './requests.js'
 import { Router } from './router.js'
 
-export interface HubWorld
-  extends Pick<FeatureWorld, 'clock' | 'leaderNode' | 'leading' | 'logger' | 'managers' | 'node' | 'random' | 'store'> {
+export interface HubDeps
+  extends Pick<FeatureDeps, 'clock' | 'leaderNode' | 'leading' | 'logger' | 'managers' | 'node' | 'random' | 'store'> {
   readonly raft: Pick<RaftRunner, 'read' | 'hears'>
   readonly pool: Pick<LinkPool, 'call' | 'link'>
   readonly machines: Pick<OwnMachines, 'get' | 'named'>
@@ -34,16 +34,16 @@ const lookEveryMs = 250
 
 export class MachineHub {
   readonly router: Router
-  readonly #world: HubWorld
+  readonly #deps: HubDeps
   readonly #server: CopyServer
 
-  constructor(world: HubWorld) {
-    this.#world = world
-    const { node, store, raft } = world
-    const others = () => world.managers().filter((each) => each !== node && this.#answers(each))
-    this.router = new Router({ ...world, ask: this.#ask, others })
+  constructor(deps: HubDeps) {
+    this.#deps = deps
+    const { node, store, raft } = deps
+    const others = () => deps.managers().filter((each) => each !== node && this.#answers(each))
+    this.router = new Router({ ...deps, ask: this.#ask, others })
     this.#server = new CopyServer({
-      ...world,
+      ...deps,
       submit: (ops, options) => this.#submit(ops, options),
       refresh: (name) => this.#refresh(name),
       linearizable: (deadlineMs) => raft.read({ deadlineMs }),
@@ -56,13 +56,13 @@ export class MachineHub {
     const request = readMachineRequest(value)
     const isForLeader = request.type === 'write' || request.type === 'refresh'
     // The request rests on the leader's tables.
-    if (!isForLeader) await this.#world.raft.read({ deadlineMs: request.deadlineMs, signal })
+    if (!isForLeader) await this.#deps.raft.read({ deadlineMs: request.deadlineMs, signal })
     return await this.#carryOut(request, { ...request, signal })
   }
 
   /** See `MachineCalls.refresh`. @throws {SkeinError} ERR_SKEIN_PRECONDITION below level 5 */
   async refresh(name: string): Promise<'done' | 'none'> {
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     await levelReached(store, [{ op: 'machine.version', name, version: 1 }], clock, {})
     return await this.#refresh(name)
   }
@@ -72,7 +72,7 @@ export class MachineHub {
    * Never rejects.
    */
   async close(deserted: AbortSignal): Promise<void> {
-    const { store, machines, clock } = this.#world
+    const { store, machines, clock } = this.#deps
     const over = new AbortController()
     const unlisten = whenAborted(deserted, () => over.abort())
     const checkpoint = async (name: string): Promise<void> => {
@@ -97,7 +97,7 @@ export class MachineHub {
   }
 
   async #refresh(name: string): Promise<'done' | 'none'> {
-    return await this.#ask(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#world.random), deadlineMs: refreshMs })
+    return await this.#ask(this.#leader(), 'refresh', { name }, { requestId: makeId(this.#deps.random), deadlineMs: refreshMs })
   }
 
   #carryOut(request: MachineRequest, head: CallHead): Promise<unknown> {
@@ -113,20 +113,20 @@ export class MachineHub {
       case 'checkpoint':
         return this.#server.checkpoint(request.name)
       case 'write':
-        return this.#world.leading() ? this.router.write(request, head) : Promise.reject(notLeader())
+        return this.#deps.leading() ? this.router.write(request, head) : Promise.reject(notLeader())
       case 'refresh':
-        return this.#world.leading() ? this.router.refresh(request.name) : Promise.reject(notLeader())
+        return this.#deps.leading() ? this.router.refresh(request.name) : Promise.reject(notLeader())
     }
   }
 
   readonly #ask: Ask = (node, type, params, head) => {
     const { requestId, deadlineMs, by } = head
     const request = { type, ...params, requestId, deadlineMs, ...(by !== undefined && { by }) } as MachineRequest
-    return (node === this.#world.node ? this.#carryOut(request, head) : this.#send(node, request, head.signal)) as never
+    return (node === this.#deps.node ? this.#carryOut(request, head) : this.#send(node, request, head.signal)) as never
   }
 
   async #send(node: string, request: MachineRequest, signal: AbortSignal | undefined): Promise<unknown> {
-    const { pool, clock } = this.#world
+    const { pool, clock } = this.#deps
     const over = new AbortController()
     const undo = [whenAborted(signal, () => over.abort()), clock.every(lookEveryMs, () => this.#answers(node) || over.abort())]
     try {
@@ -140,18 +140,18 @@ export class MachineHub {
   }
 
   #answers(node: string): boolean {
-    const { store, raft, pool } = this.#world
+    const { store, raft, pool } = this.#deps
     const raftId = store.view().node(node)?.raftId
     return raftId !== undefined && raft.hears(raftId) && pool.link(node) !== undefined
   }
 
   /** Resolves once this manager's tables include the write. */
   #submit(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
-    return this.#world.leading() ? this.#world.store.submit(ops, options) : this.#submitThroughLeader(ops, options)
+    return this.#deps.leading() ? this.#deps.store.submit(ops, options) : this.#submitThroughLeader(ops, options)
   }
 
   async #submitThroughLeader(ops: readonly MachineOp[], options: SubmitOptions): Promise<Accepted> {
-    const { random, raft } = this.#world
+    const { random, raft } = this.#deps
     const { requestId = makeId(random), deadlineMs = writeMs, by, signal } = options
     const accepted = await this.#ask(this.#leader(), 'write', { ops }, { requestId, deadlineMs, by, ...(signal && { signal }) })
     try {
@@ -164,7 +164,7 @@ export class MachineHub {
   }
 
   #leader(): string {
-    const leader = this.#world.leaderNode()
+    const leader = this.#deps.leaderNode()
     if (leader === undefined) throw notLeader()
     return leader
   }

@@ -3,7 +3,7 @@
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
 import { settlesWithin } from '../../../base/pause.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { plainName } from '../../../model/apps/machine.js'
 import type { CopyFault, MachineAnswer } from '../../../protocol/contract/apps/machines.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
@@ -22,7 +22,7 @@ import {
 } from './choose-copy.js'
 import type { Ask, MachineCalls } from './requests.js'
 
-export interface RouterWorld extends Pick<FeatureWorld, 'clock' | 'node' | 'random'> {
+export interface RouterDeps extends Pick<FeatureDeps, 'clock' | 'node' | 'random'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'barrier'>
   readonly ask: Ask
   /** The other managers that answer now. */
@@ -39,7 +39,7 @@ const choicesMax = 4
 const lost = ['ERR_SKEIN_LINK_LOST', 'ERR_SKEIN_UNREACHABLE', 'ERR_SKEIN_STOPPED', 'ERR_SKEIN_UNKNOWN_METHOD'] as const
 
 export class Router {
-  readonly #world: RouterWorld
+  readonly #deps: RouterDeps
   /** By machine: the other manager that served last. */
   readonly #servers = new Map<string, string>()
   /** By machine, shared by concurrent calls, which therefore keep their order. */
@@ -48,13 +48,13 @@ export class Router {
   /** The request ids of the commands that other managers serve now, each with its number of attempts. */
   readonly #delegated = new Map<string, number>()
 
-  constructor(world: RouterWorld) {
-    this.#world = world
+  constructor(deps: RouterDeps) {
+    this.#deps = deps
   }
 
   async propose(params: Params<'machines.propose'>, head: CallHead): Promise<Result<'machines.propose'>> {
     const { name, version = 0 } = params
-    const left = countdown(this.#world.clock, head)
+    const left = countdown(this.#deps.clock, head)
     const switching = this.#switches.get(name)
     if (switching !== undefined) await this.#awaitSwitch(name, switching, left())
     const choose = (copies: readonly Candidate[]) => chooseForCommand(this.#record(name), version, copies)
@@ -72,16 +72,16 @@ export class Router {
   /** Never rejects. */
   async faults(name: string): Promise<readonly CopyFault[]> {
     const copies = await this.#poll(name)
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     return copies.flatMap(({ node, fault }) =>
       fault === undefined ? [] : [{ manager: view.node(node)?.name ?? node, message: fault }],
     )
   }
 
   async query(params: Params<'machines.query'>, head: CallHead): Promise<MachineAnswer> {
-    const left = countdown(this.#world.clock, head)
+    const left = countdown(this.#deps.clock, head)
     return await this.#route(params.name, chooseForQuery, left, (node, isLastResort) =>
-      this.#world.ask(node, 'query', { ...params, isLastResort }, left()),
+      this.#deps.ask(node, 'query', { ...params, isLastResort }, left()),
     )
   }
 
@@ -92,7 +92,7 @@ export class Router {
     if (append !== undefined && !this.#delegated.has(requestId))
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager no longer waits for the command', { leader: undefined })
     const fingerprints = append && fingerprintsOf('machines.propose', { name: append.name, command: append.data })
-    return await this.#world.store.submit(ops, { requestId, fingerprints, deadlineMs, by })
+    return await this.#deps.store.submit(ops, { requestId, fingerprints, deadlineMs, by })
   }
 
   /** See `MachineCalls.refresh`. */
@@ -115,9 +115,9 @@ export class Router {
     choose: (copies: readonly Candidate[]) => Choice,
     left: () => CallHead,
     serve: (node: string, isLastResort: boolean) => Promise<T | null>,
-    first = this.#world.node,
+    first = this.#deps.node,
   ): Promise<T> {
-    const { node: self, others } = this.#world
+    const { node: self, others } = this.#deps
     const attempt = (node: string): Promise<T | null> =>
       serve(node, false).catch((error: unknown) => {
         if (node !== self && isOneOf(error, lost)) return null
@@ -143,7 +143,7 @@ export class Router {
   }
 
   async #delegate(node: string, params: MachineCalls['propose'][0], head: CallHead): Promise<MachineCalls['propose'][1]> {
-    const { node: self, ask, store } = this.#world
+    const { node: self, ask, store } = this.#deps
     if (node === self) return await ask(node, 'propose', params, head)
     const { requestId } = head
     this.#delegated.set(requestId, (this.#delegated.get(requestId) ?? 0) + 1)
@@ -163,7 +163,7 @@ export class Router {
 
   /** The manager that takes a command which the serving copy cannot decode. Never rejects. */
   async #decoderOf(params: MachineCalls['decode'][0]): Promise<string | undefined> {
-    const { node: self, others, ask } = this.#world
+    const { node: self, others, ask } = this.#deps
     const nodes = [self, ...others()]
     const verdicts = await Promise.all(nodes.map((node) => ask(node, 'decode', params, this.#head(reportMs)).catch(() => null)))
     const [able, unable] = [nodes.filter((_, at) => verdicts[at] === 'decodes'), verdicts.filter((each) => each === 'rejects')]
@@ -173,7 +173,7 @@ export class Router {
 
   /** If the writer's snapshot fails, the other working copies of its version try in turn. */
   async #checkpoint(name: string, writer: string): Promise<void> {
-    const write = (node: string) => this.#world.ask(node, 'checkpoint', { name }, this.#head(checkpointMs))
+    const write = (node: string) => this.#deps.ask(node, 'checkpoint', { name }, this.#head(checkpointMs))
     try {
       await write(writer)
     } catch (error) {
@@ -186,7 +186,7 @@ export class Router {
 
   /** Never rejects. */
   #poll(name: string): Promise<readonly Candidate[]> {
-    const { node: self, others, ask } = this.#world
+    const { node: self, others, ask } = this.#deps
     const reportOf = async (node: string): Promise<readonly Candidate[]> => {
       const report = await ask(node, 'report', { name }, this.#head(reportMs)).catch(() => null) // it cannot serve either
       return report === null ? [] : [{ ...report, node }]
@@ -196,7 +196,7 @@ export class Router {
 
   /** Commands wait meanwhile, so that the tail stays empty. If one slips in, the version stays and the caller chooses again. */
   #switch(name: string, { version, writer }: Extract<Choice, { type: 'switch' }>): Promise<void> {
-    const { store } = this.#world
+    const { store } = this.#deps
     return shared(this.#switches, name, async () => {
       if (writer !== undefined) {
         await store.barrier()
@@ -209,18 +209,18 @@ export class Router {
   }
 
   async #awaitSwitch(name: string, switching: Promise<void>, { deadlineMs }: CallHead): Promise<void> {
-    if (await settlesWithin(switching, this.#world.clock, deadlineMs * 0.9)) return await switching
+    if (await settlesWithin(switching, this.#deps.clock, deadlineMs * 0.9)) return await switching
     const words = `machine ${plainName(name)}: it is changing its version, and the checkpoint for that is not stored yet; try again, or allow a longer deadlineMs`
     // An earlier attempt may have written the command, so this is no refusal.
     throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'machine', timeoutMs: deadlineMs })
   }
 
   #record(name: string) {
-    return this.#world.store.view().machines.get(name)
+    return this.#deps.store.view().machines.get(name)
   }
 
   #head(deadlineMs: number): CallHead {
-    return { requestId: makeId(this.#world.random), deadlineMs }
+    return { requestId: makeId(this.#deps.random), deadlineMs }
   }
 }
 

@@ -1,7 +1,7 @@
 /** The public `doctor`: gathers the facts that its neighbours judge. */
 
 import { isSkeinError, messageOf } from '../../../base/errors.js'
-import { byFilter, type ClientWorld, callsOver } from '../../../control/client/calls.js'
+import { byFilter, type ClientDeps, callsOver } from '../../../control/client/calls.js'
 import { callerIn } from '../../../control/client/namespaces.js'
 import { tasksOver } from '../../../control/client/tasks.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
@@ -26,9 +26,9 @@ import { findServices, type ServiceReads } from './services.js'
 type Everywhere = ServiceReads & Pick<Cluster['volumes'], 'transfers'> & Pick<Cluster, 'problems'>
 
 export async function diagnose(
-  world: ClientWorld,
+  deps: ClientDeps,
   o: DoctorOptions | undefined,
-  everywhere = everywhereOver(world),
+  everywhere = everywhereOver(deps),
 ): Promise<Diagnosis> {
   const own = ['node', 'only', 'health']
   headOf('doctor', o, own)
@@ -37,12 +37,12 @@ export async function diagnose(
   if (health && (node ?? only) !== undefined)
     throw invalidOption('health', 'doctor: health checks the whole cluster, so it takes neither a node nor only', health)
   if (only !== undefined && only !== 'hosts') throw invalidOption('only', 'doctor: only: expected hosts', only)
-  const flow = new Workflow(world, 'doctor', o, own)
+  const flow = new Workflow(deps, 'doctor', o, own)
   const findings = only === 'hosts' ? findHosts(await checkHosts(flow, node)) : await findAll(flow, everywhere, { node, health })
   return { safe: findings.every(({ state }) => state !== 'stop'), findings }
 }
 
-function everywhereOver({ caller, clock, warnings }: ClientWorld): Everywhere {
+function everywhereOver({ caller, clock, warnings }: ClientDeps): Everywhere {
   const calls = callsOver(callerIn(allNamespaces, caller), clock, warnings)
   return {
     services: { list: (filter = {}, o) => calls.call('services.list', ...byFilter('services.list', filter, o)) },

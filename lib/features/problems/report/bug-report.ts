@@ -1,7 +1,7 @@
 /** The public `bugReport`. Each section is collected separately, so that a broken cluster yields whatever it still can. */
 
 import { isOneOf, isSkeinError, SkeinError } from '../../../base/errors.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { callerIn } from '../../../control/client/namespaces.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { allNamespaces } from '../../../model/tenants/namespace.js'
@@ -16,9 +16,9 @@ import { processFacts } from './process-facts.js'
 const [itemsMax, peersMax] = [1_000, 32]
 const refusals = ['ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN_BAD_ACCESS_KEY'] as const
 
-export async function collectBugReport(world: ClientWorld, o: BugReportOptions | undefined): Promise<BugReport> {
+export async function collectBugReport(deps: ClientDeps, o: BugReportOptions | undefined): Promise<BugReport> {
   headOf('bugReport', o, ['node'])
-  const flow = new Workflow(world, 'bugReport', o, ['node'])
+  const flow = new Workflow(deps, 'bugReport', o, ['node'])
   const gaps = new Gaps()
   const first = await askFirst(flow, o?.node, gaps)
   const [{ call }, all] = [flow, flow.cluster.namespace(allNamespaces)]
@@ -31,7 +31,7 @@ export async function collectBugReport(world: ClientWorld, o: BugReportOptions |
     listed,
     gaps.list('services', all.services.list({}, call)),
     gaps.list('tasks', all.tasks.list({}, call)),
-    gaps.list('events', readEvents(world, flow)),
+    gaps.list('events', readEvents(deps, flow)),
     listed.then((items) =>
       askPeers(
         flow,
@@ -74,7 +74,7 @@ async function askFirst({ calls, call }: Workflow, ref: string | undefined, gaps
   }
 }
 
-function readEvents({ caller }: ClientWorld, { call }: Workflow): Promise<{ readonly items: readonly ClusterEvent[] }> {
+function readEvents({ caller }: ClientDeps, { call }: Workflow): Promise<{ readonly items: readonly ClusterEvent[] }> {
   return callerIn(allNamespaces, caller).call('events.list', { after: 0, sinceMs: 0 }, headOf('bugReport', call))
 }
 

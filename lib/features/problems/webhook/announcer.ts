@@ -11,7 +11,7 @@ export interface NoticeBook {
   record(began: readonly Notice[], ended: readonly string[]): Promise<unknown>
 }
 
-export interface AnnouncerWorld {
+export interface AnnouncerDeps {
   readonly clock: Clock
   readonly book: NoticeBook
   /** Resolves with whether the receiver has taken the message. Never rejects. */
@@ -22,7 +22,7 @@ export interface AnnouncerWorld {
 const pauseMs = { first: 2_000, max: 60_000 } as const
 
 export class Announcer {
-  readonly #world: AnnouncerWorld
+  readonly #deps: AnnouncerDeps
   readonly #episodes: Episodes
   /** Delivered, and not on record yet. Only the record is tried again, so that the receiver gets no repeat. */
   #unrecorded: readonly Change[] = []
@@ -30,9 +30,9 @@ export class Announcer {
   #failures = 0
   #nextAtMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: AnnouncerWorld) {
-    this.#world = world
-    this.#episodes = new Episodes(world.clock.now())
+  constructor(deps: AnnouncerDeps) {
+    this.#deps = deps
+    this.#episodes = new Episodes(deps.clock.now())
   }
 
   /** Resolves when no delivery is under way. */
@@ -42,7 +42,7 @@ export class Announcer {
 
   /** Returns at once, however slow the receiver is. The parameters are those of `Episodes.observe` and `Episodes.due`. */
   step(listed: readonly Problem[], present: ReadonlySet<string>, reasons?: ReadonlyMap<string, string>): void {
-    const { clock, book } = this.#world
+    const { clock, book } = this.#deps
     this.#episodes.observe(listed, present, book.notices(), clock.now())
     if (this.#work !== undefined || clock.now() < this.#nextAtMs) return
     const changes = this.#episodes.due(book.notices(), reasons)
@@ -61,13 +61,13 @@ export class Announcer {
 
   async #deliver(changes: readonly Change[]): Promise<boolean> {
     if (this.#unrecorded.length === 0) {
-      if (!(await this.#world.send(changes))) return false
+      if (!(await this.#deps.send(changes))) return false
       this.#unrecorded = changes
     }
     const began = this.#unrecorded.flatMap((change) => (change.type === 'began' ? noticeOf(change.problem) : []))
     const ended = this.#unrecorded.flatMap((change) => (change.type === 'ended' ? change.notice.id : []))
     try {
-      await this.#world.book.record(began, ended)
+      await this.#deps.book.record(began, ended)
     } catch {
       // The leader has lost its majority, or the disk is full. The next step tries again.
       return false

@@ -16,7 +16,7 @@ import { LocalNotices } from './local-notices.js'
 import { messageOfChanges, type Sender, testMessage } from './message.js'
 import { post } from './post.js'
 
-export interface ReporterWorld {
+export interface ReporterDeps {
   readonly clock: Clock
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly storage: Storage
@@ -37,22 +37,22 @@ const everything = { seesCluster: true }
 
 export class Reporter {
   readonly receiver: string
-  readonly #world: ReporterWorld
+  readonly #deps: ReporterDeps
   readonly #localNotices: LocalNotices
   readonly #alarm: Announcer
   /** The end of an outage whose sender is not among the managers that answer. */
   #unclaimedAtMs: number | undefined
   #leading: { readonly term: AbortSignal; readonly announcer: Announcer } | undefined
 
-  private constructor(world: ReporterWorld, receiver: string, book: LocalNotices) {
-    this.#world = world
+  private constructor(deps: ReporterDeps, receiver: string, book: LocalNotices) {
+    this.#deps = deps
     this.receiver = receiver
     this.#localNotices = book
     this.#alarm = this.#announcer(book)
   }
 
-  static async open(world: ReporterWorld, receiver: string): Promise<Reporter> {
-    return new Reporter(world, receiver, await LocalNotices.open(world.storage, receiver))
+  static async open(deps: ReporterDeps, receiver: string): Promise<Reporter> {
+    return new Reporter(deps, receiver, await LocalNotices.open(deps.storage, receiver))
   }
 
   get hasRaisedAlarm(): boolean {
@@ -64,8 +64,8 @@ export class Reporter {
   }
 
   async step(): Promise<void> {
-    const { collector, store } = this.#world
-    const term = this.#world.term()
+    const { collector, store } = this.#deps
+    const term = this.#deps.term()
     if (!collector.isLed) {
       const isMine = this.hasRaisedAlarm || (await this.#isFirstSurvivor())
       const lost = isMine ? listFor(collector.look(), everything).filter(({ id }) => id === 'quorum') : []
@@ -89,7 +89,7 @@ export class Reporter {
 
   /** Resolves with the reason of a failure. */
   async test(): Promise<string | undefined> {
-    const failure = await this.#post(testMessage(this.#world.sender()))
+    const failure = await this.#post(testMessage(this.#deps.sender()))
     if (failure === undefined) this.#leading?.announcer.retrySoon()
     return failure
   }
@@ -99,7 +99,7 @@ export class Reporter {
    * An end without a beginning harms less than an alarm that never ends.
    */
   async #adoptAlarm(isNewTerm: boolean): Promise<void> {
-    const { clock, collector, alarmsOfOthers } = this.#world
+    const { clock, collector, alarmsOfOthers } = this.#deps
     if (isNewTerm) {
       const mayBeOwed = clock.now() - collector.regainedAtMs < times.holdMs && collector.lacksVoter && !this.hasRaisedAlarm
       const isUnclaimed = mayBeOwed && ![...(await alarmsOfOthers()).values()].includes('raised')
@@ -116,20 +116,18 @@ export class Reporter {
 
   /** A manager that still has a leader shows that only this one is cut off, which the leader reports. */
   async #isFirstSurvivor(): Promise<boolean> {
-    const others = [...(await this.#world.alarmsOfOthers())]
-    return !others.some(
-      ([node, state]) => state === 'led' || state === 'raised' || (state === 'ready' && node < this.#world.node),
-    )
+    const others = [...(await this.#deps.alarmsOfOthers())]
+    return !others.some(([node, state]) => state === 'led' || state === 'raised' || (state === 'ready' && node < this.#deps.node))
   }
 
   #announcer(book: NoticeBook): Announcer {
-    const { clock, sender } = this.#world
+    const { clock, sender } = this.#deps
     const send = async (changes: readonly Change[]) => (await this.#post(messageOfChanges(changes, sender()))) === undefined
     return new Announcer({ clock, book, send })
   }
 
   #storeBook(signal: AbortSignal): NoticeBook {
-    const [{ store }, { receiver }] = [this.#world, this]
+    const [{ store }, { receiver }] = [this.#deps, this]
     return {
       notices: () => [...store.view().notices()],
       record: (began, ended) => store.submit([{ op: 'webhook.delivered', receiver, began, ended }], { by: 'leader', signal }),
@@ -137,7 +135,7 @@ export class Reporter {
   }
 
   async #post(body: string): Promise<string | undefined> {
-    const { clock, stopping, spec, sent } = this.#world
+    const { clock, stopping, spec, sent } = this.#deps
     const target = spec()
     const failure = target === undefined ? 'the stored URL cannot be read' : await post(target, body, clock, stopping)
     if (!stopping.aborted) sent(failure)

@@ -21,7 +21,7 @@ export interface ChannelLabel {
   readonly recordings: readonly Pick<Recording, 'queue' | 'id' | 'last'>[]
 }
 
-export interface EventWorld {
+export interface EventDeps {
   readonly clock: Clock
   readonly term: number
   /** The id of the namespace that has this name now. A later namespace of the same name may belong to another tenant. */
@@ -58,13 +58,13 @@ interface Reader {
 const reconnectMs = 30_000
 
 export class EventFeeds {
-  readonly #world: EventWorld
+  readonly #deps: EventDeps
   /** By `owner`. */
   readonly #channels = new Map<string, Channel>()
   #recordingCount = 0
 
-  constructor(world: EventWorld) {
-    this.#world = world
+  constructor(deps: EventDeps) {
+    this.#deps = deps
   }
 
   isRecording(queue: string): boolean {
@@ -104,7 +104,7 @@ export class EventFeeds {
     }
     backlog.push({ queue, data })
     recording.last = backlog.newest
-    if (namespace !== undefined) backlog.trim(this.#world.bytesMaxOf(namespace, this.#channels.size))
+    if (namespace !== undefined) backlog.trim(this.#deps.bytesMaxOf(namespace, this.#channels.size))
   }
 
   backlogs(): readonly LabelledBacklog<ChannelLabel, RecordedEvent>[] {
@@ -135,7 +135,7 @@ export class EventFeeds {
 
   #ownerOf(queue: string): string {
     const tenant = namespaceOfKey(queue)
-    return tenant === undefined ? '' : (this.#world.idOf(tenant) ?? 'removed')
+    return tenant === undefined ? '' : (this.#deps.idOf(tenant) ?? 'removed')
   }
 
   #recordings(): readonly Recording[] {
@@ -143,11 +143,11 @@ export class EventFeeds {
   }
 
   #newRecording(queue: string): Recording {
-    return { queue, id: `${this.#world.term}.${++this.#recordingCount}`, last: 0, readers: new Set() }
+    return { queue, id: `${this.#deps.term}.${++this.#recordingCount}`, last: 0, readers: new Set() }
   }
 
   #expireLater({ owner, recordings }: Channel, recording: Recording): void {
-    recording.cancelExpiry = this.#world.clock.after(reconnectMs, () => {
+    recording.cancelExpiry = this.#deps.clock.after(reconnectMs, () => {
       recordings.delete(recording.queue)
       if (recordings.size === 0) this.#channels.delete(owner)
     })

@@ -50,20 +50,20 @@ class EventStream {
 
   /** Never rejects: a final error goes to the readers. */
   async #run(): Promise<void> {
-    const { world, stopped } = this.#holder
+    const { deps, stopped } = this.#holder
     const close = (error?: unknown): void => {
       for (const mailbox of this.#mailboxes) mailbox.close(error)
     }
     const unlisten = whenAborted(stopped, () => close())
     const open = (signal: AbortSignal) => {
       this.#state = 'opening'
-      return world.caller.stream(
+      return deps.caller.stream(
         'queues.events',
         { queue: this.#queue, ...(this.#position && { 'after?': this.#position }) },
         signal,
       )
     }
-    await follow(world, this.#over.signal, open, (page) => this.#take(page)).catch(close)
+    await follow(deps, this.#over.signal, open, (page) => this.#take(page)).catch(close)
     unlisten()
   }
 

@@ -1,10 +1,10 @@
 /** Sends the notes of a session's running attempts. The last note of an attempt travels with its end instead. */
 import { makeId } from '../../../base/ids.js'
-import type { HolderWorld } from '../../coordination/world.js'
+import type { HolderDeps } from '../../coordination/deps.js'
 import { fitting } from '../batch.js'
 import type { AttemptNotes } from './attempt-notes.js'
 
-type SenderWorld = Pick<HolderWorld, 'caller' | 'clock' | 'random'> & { readonly queue: string }
+type SenderDeps = Pick<HolderDeps, 'caller' | 'clock' | 'random'> & { readonly queue: string }
 
 const sendEveryMs = 100
 /** Without news, an empty batch finds out whether the leader has changed. */
@@ -12,7 +12,7 @@ const idleTicks = 10
 const deadlineMs = 2_000
 
 export class NoteSender {
-  readonly #world: SenderWorld
+  readonly #deps: SenderDeps
   readonly #lease: string
   /** Those that were sent longest ago come first. */
   readonly #running = new Set<AttemptNotes>()
@@ -21,14 +21,14 @@ export class NoteSender {
   #ticks = 0
   #term: number | undefined
 
-  constructor(world: SenderWorld, lease: string) {
-    this.#world = world
+  constructor(deps: SenderDeps, lease: string) {
+    this.#deps = deps
     this.#lease = lease
   }
 
   add(notes: AttemptNotes): void {
     this.#running.add(notes)
-    this.#cancel ??= this.#world.clock.every(sendEveryMs, () => void this.#send())
+    this.#cancel ??= this.#deps.clock.every(sendEveryMs, () => void this.#send())
   }
 
   remove(notes: AttemptNotes): void {
@@ -42,7 +42,7 @@ export class NoteSender {
     if (this.#isSending) return
     const news = [...this.#running].filter(({ hasNews }) => hasNews).map((notes) => ({ notes, ...notes.unconfirmed() }))
     if (news.length === 0 && ++this.#ticks < idleTicks) return
-    const [{ caller, random, queue }, batch] = [this.#world, news.slice(0, fitting(news))]
+    const [{ caller, random, queue }, batch] = [this.#deps, news.slice(0, fitting(news))]
     for (const { notes } of batch) if (this.#running.delete(notes)) this.#running.add(notes)
     this.#ticks = 0
     this.#isSending = true

@@ -9,7 +9,7 @@ import { keyIn } from '../../../model/apps/lease.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Store } from '../../../protocol/store/store.js'
 
-export interface EarlyTakeWorld {
+export interface EarlyTakeDeps {
   readonly store: Pick<Store, 'view' | 'submit'>
   readonly clock: Clock
   /** The time until a lease expires without a renewal. */
@@ -47,17 +47,17 @@ const slack = 0.25
 const leaseLeftMin = 0.7
 
 export class EarlyTakes {
-  readonly #world: EarlyTakeWorld
+  readonly #deps: EarlyTakeDeps
   /** By `keyOf`. */
   readonly #uncollected = new Map<string, Take>()
 
-  constructor(world: EarlyTakeWorld) {
-    this.#world = world
+  constructor(deps: EarlyTakeDeps) {
+    this.#deps = deps
   }
 
   /** False if the worker has to take the jobs itself. */
   begin(next: NextTurn, take: number, listener: TakeListener): boolean {
-    const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#world, next]
+    const [{ store, clock, leaseLeftMs }, { namespace, queue, lease, turn }] = [this.#deps, next]
     const [{ queues, leases }, beganMs] = [store.view(), clock.now()]
     // A start would count towards the rate even if it is withdrawn.
     if (queues.record(keyIn(namespace, queue))?.settings.rateMax !== undefined) return false
@@ -100,7 +100,7 @@ export class EarlyTakes {
 
   /** The number of a queue's jobs that are taken, and not collected. */
   countIn(queue: string): number {
-    const { queues } = this.#world.store.view()
+    const { queues } = this.#deps.store.view()
     return this.#turnsOf(queue).reduce((sum, { lease, turn }) => sum + queues.takenIn(lease, turn).length, 0)
   }
 
@@ -116,7 +116,7 @@ export class EarlyTakes {
 
   /** False if the turn has no jobs. If the command fails, they stay with the worker, which has promised to ask. */
   #putBack(next: NextTurn): boolean {
-    const [{ store }, { lease, turn }] = [this.#world, next]
+    const [{ store }, { lease, turn }] = [this.#deps, next]
     const jobs = store.view().queues.takenIn(lease, turn)
     if (jobs.length === 0) return false
     const ends = jobs.map(({ id }) => ({ id, turn, outcome: 'unstarted' as const }))

@@ -7,11 +7,11 @@ import type { Params } from '../../../protocol/contract/control.js'
 import { nextFor, startable } from '../../../protocol/store/nouns/queue/queries.js'
 import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { answerMs, EarlyTakes, type EarlyTakeWorld, type NextTurn } from './early-takes.js'
+import { answerMs, type EarlyTakeDeps, EarlyTakes, type NextTurn } from './early-takes.js'
 import { Feed } from './feed.js'
 import { revocationsFor } from './present.js'
 
-export interface FollowerWorld extends EarlyTakeWorld {
+export interface QueueFollowerDeps extends EarlyTakeDeps {
   readonly store: Pick<Store, 'view' | 'submit' | 'time'>
 }
 
@@ -46,16 +46,16 @@ const slowForMs = 60_000
 
 export class Followers {
   readonly earlyTakes: EarlyTakes
-  readonly #world: FollowerWorld
+  readonly #deps: QueueFollowerDeps
   readonly #changed: (queue: string) => void
   /** By the queue's key, then by worker. The worker that has been idle longest comes first. */
   readonly #byQueue = new Map<string, Map<string, Follower>>()
 
   /** @param changed Called when `wake` may have something new to do. */
-  constructor(world: FollowerWorld, changed: (queue: string) => void) {
-    this.#world = world
+  constructor(deps: QueueFollowerDeps, changed: (queue: string) => void) {
+    this.#deps = deps
     this.#changed = changed
-    this.earlyTakes = new EarlyTakes(world)
+    this.earlyTakes = new EarlyTakes(deps)
   }
 
   stop(): void {
@@ -159,7 +159,7 @@ export class Followers {
   }
 
   get #queues(): QueueView {
-    return this.#world.store.view().queues
+    return this.#deps.store.view().queues
   }
 
   #of(queue: string): readonly Follower[] {
@@ -168,7 +168,7 @@ export class Followers {
 
   /** @param isAtRest On a busy queue, workers are about to ask anyway. Only an early take is then worth a notice. */
   #wakeAhead(queue: string, isAtRest: boolean): void {
-    const [followers, nowMs] = [this.#of(queue), this.#world.store.time.now()]
+    const [followers, nowMs] = [this.#of(queue), this.#deps.store.time.now()]
     if (this.#queues.record(queue)?.isPaused) return
     if (followers.some(({ woken }) => woken !== undefined && woken.jobs > 0 && woken.untilMs > nowMs)) return
     const follower = followers.find(({ free }) => free > 0)
@@ -193,7 +193,7 @@ export class Followers {
         this.#changed(queue)
       },
       withdrawn: () => {
-        follower.slowUntilMs = this.#world.store.time.now() + slowForMs
+        follower.slowUntilMs = this.#deps.store.time.now() + slowForMs
         this.#wakeAhead(queue, true)
       },
     })
@@ -202,11 +202,11 @@ export class Followers {
   }
 
   #noticeFor(queue: string, { lease, mustAsk }: Follower): WorkerNotice {
-    const [queues, nowMs] = [this.#queues, this.#world.store.time.now()]
+    const [queues, nowMs] = [this.#queues, this.#deps.store.time.now()]
     const next = startable(queues, queue, nowMs) > 0 ? nextFor(queues, queue, lease) : undefined
     const [isReady, leaseMs] = [mustAsk || next !== undefined, next?.tries.leaseMsMin]
     const revoked = revocationsFor(lease, queues.index(queue).revoked)
-    if (leaseMs !== undefined && leaseMs > (this.#world.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
+    if (leaseMs !== undefined && leaseMs > (this.#deps.store.view().leases.lease(lease)?.ttlMs ?? leaseMs))
       return { isReady, revoked, leaseMs }
     return revoked.length === 0 ? isReady : { isReady, revoked }
   }

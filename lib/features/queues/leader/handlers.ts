@@ -1,8 +1,8 @@
 /** The verbs of job queues. */
 
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { requestIdIn } from '../../../control/manager/api/visibility.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
@@ -22,7 +22,7 @@ import type { JobActivity } from '../activity/job-activity.js'
 import { pageOfJobs, presentQueue, takenJob, takenJobOfLevel5, wholeJob } from './present.js'
 import type { QueueKeeper } from './queue-keeper.js'
 
-export interface QueueWorld extends Pick<ControlWorld, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
+export interface QueueDeps extends Pick<ControlDeps, 'clock' | 'leaderWaitMs' | 'leading' | 'linearizable' | 'store'> {
   /** @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
   queueKeeper(): QueueKeeper
   readonly handover: Pick<Handover<JobActivity>, 'ready' | 'page'>
@@ -37,14 +37,14 @@ const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as con
 /** For these, a job that no worker has received must not count as active. */
 const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel', 'queue.configure'])
 
-export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVerbs> {
-  const { store } = world
+export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueVerbs> {
+  const { store } = deps
   const submit = (op: QueueOp, context: CallContext) => {
     if (opsOnUnstartedJobs.has(op.op)) keeper()?.followers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))
     return store.submit([{ ...op, ...inNamespace(context.namespace) }], submissionOf(context))
   }
   const indexOf = (queue: string, { namespace }: CallContext) => store.view().queues.index(keyIn(namespace, queue))
-  const keeper = () => (world.leading() ? world.queueKeeper() : undefined)
+  const keeper = () => (deps.leading() ? deps.queueKeeper() : undefined)
   const shown = (record: QueueRecord) =>
     presentQueue(record, store.view(), store.time.peek(), keeper()?.followers.workersOf(nameKey(record)) ?? 0)
 
@@ -77,7 +77,7 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
     context: CallContext,
   ): Promise<number> => {
     if (op.ids !== undefined) return (await submit(op, context)).result ?? 0
-    await world.linearizable(world.leaderWaitMs)
+    await deps.linearizable(deps.leaderWaitMs)
     const uncollected = op.op === 'queue.purge' ? keeper()?.followers.earlyTakes.countIn(keyIn(context.namespace, op.queue)) : 0
     let left = states.reduce((sum, state) => sum + indexOf(op.queue, context).count(state), uncollected ?? 0)
     for (let step = 0, total = 0; ; step++) {
@@ -119,25 +119,25 @@ export function queueHandlers(world: QueueWorld): Handlers<keyof typeof queueVer
       return null
     },
     'queues.note': async ({ queue, lease, notes }, { namespace }) => {
-      world.queueKeeper().activity.take(keyIn(namespace, queue), lease, notes)
-      return world.status().term
+      deps.queueKeeper().activity.take(keyIn(namespace, queue), lease, notes)
+      return deps.status().term
     },
-    'queues.handover': (params) => world.handover.page(params),
+    'queues.handover': (params) => deps.handover.page(params),
     async *'queues.events'(request, { namespace, signal }) {
-      await levelReached(store, [{ what: `queue ${request.queue}: events`, level: jobSchedulesLevel }], world.clock, { signal })
+      await levelReached(store, [{ what: `queue ${request.queue}: events`, level: jobSchedulesLevel }], deps.clock, { signal })
       // A deposed leader must not tell a reader that it is listening.
-      await world.linearizable(world.leaderWaitMs)
-      await world.handover.ready()
-      yield* world.queueKeeper().events(request, namespace, signal)
+      await deps.linearizable(deps.leaderWaitMs)
+      await deps.handover.ready()
+      yield* deps.queueKeeper().events(request, namespace, signal)
     },
     'queues.cancel': async (which, context) => (await submit({ op: 'queue.cancel', ...which }, context)).result ?? 0,
     'queues.promote': async (which, context) => (await submit({ op: 'queue.promote', ...which }, context)).result ?? 0,
     'queues.follow': (request, { namespace, signal }) =>
-      world.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
+      deps.queueKeeper().follow(keyIn(namespace, request.queue), request, signal),
     async *'queues.results'(request, { namespace, signal }) {
       // A new leader may not have applied a job yet that its predecessor acknowledged.
-      await world.linearizable(world.leaderWaitMs)
-      yield* world.queueKeeper().results(request, namespace, signal)
+      await deps.linearizable(deps.leaderWaitMs)
+      yield* deps.queueKeeper().results(request, namespace, signal)
     },
     'queues.list': async (_, context) => {
       const view = store.view()

@@ -19,11 +19,11 @@ import type { QueueView } from '../../../protocol/store/nouns/queue/tables.js'
 import type { Store } from '../../../protocol/store/store.js'
 import type { JobActivity } from '../activity/job-activity.js'
 import type { Feed } from './feed.js'
-import { Followers, type FollowerWorld } from './followers.js'
-import { Reservations, type ReservationWorld } from './reservations.js'
+import { Followers, type QueueFollowerDeps } from './followers.js'
+import { type ReservationDeps, Reservations } from './reservations.js'
 import { ResultFeeds } from './result-feeds.js'
 
-export interface QueueKeeperWorld extends ReservationWorld, FollowerWorld {
+export interface QueueControllerDeps extends ReservationDeps, QueueFollowerDeps {
   readonly store: Pick<Store, 'view' | 'submit' | 'time'>
   readonly logger: Pick<Logger, 'debug'>
 }
@@ -47,7 +47,7 @@ export class QueueKeeper implements Keeper {
   readonly name = 'queues'
   readonly activity: JobActivity
   readonly followers: Followers
-  readonly #world: QueueKeeperWorld
+  readonly #deps: QueueControllerDeps
   readonly #results = new ResultFeeds()
   readonly #reservations: Reservations
   readonly #changed = new Set<string>()
@@ -58,11 +58,11 @@ export class QueueKeeper implements Keeper {
   #cancelClockChecks: (() => void) | undefined
   #isStopped = false
 
-  constructor(world: QueueKeeperWorld, activity: JobActivity) {
+  constructor(deps: QueueControllerDeps, activity: JobActivity) {
     this.activity = activity
-    this.#world = world
-    this.followers = new Followers(world, (queue) => this.#lookSoon(queue))
-    this.#reservations = new Reservations(world)
+    this.#deps = deps
+    this.followers = new Followers(deps, (queue) => this.#lookSoon(queue))
+    this.#reservations = new Reservations(deps)
   }
 
   start(): void {
@@ -99,7 +99,7 @@ export class QueueKeeper implements Keeper {
   ): AsyncGenerator<JobEnding[]> {
     if (this.#isStopped) return
     this.#startMarks()
-    const [{ store }, queue] = [this.#world, keyIn(namespace, name)]
+    const [{ store }, queue] = [this.#deps, keyIn(namespace, name)]
     const [nowMs, sinceMs] = [store.time.now(), store.view().namespace(namespace)?.createdAtMs ?? 0]
     const find = (id: string, version = 0): JobRecord | undefined => {
       const kept = this.#queues.index(queue).get(id)
@@ -123,7 +123,7 @@ export class QueueKeeper implements Keeper {
   }
 
   get #queues(): QueueView {
-    return this.#world.store.view().queues
+    return this.#deps.store.view().queues
   }
 
   #feeds(): readonly Feed[] {
@@ -131,7 +131,7 @@ export class QueueKeeper implements Keeper {
   }
 
   #startMarks(): void {
-    this.#cancelMarks ??= this.#world.clock.every(queueMarkMs, () => {
+    this.#cancelMarks ??= this.#deps.clock.every(queueMarkMs, () => {
       for (const feed of this.#feeds()) feed.poke()
     })
   }
@@ -148,7 +148,7 @@ export class QueueKeeper implements Keeper {
     this.#results.flush()
     this.#reservations.watch(this.#queues.reservations())
     for (const queue of queues) {
-      const nowMs = this.#world.store.time.now()
+      const nowMs = this.#deps.store.time.now()
       const [tidyMs, wakeMs] = [
         this.#tidyAtMs(queue),
         Math.min(this.followers.wake(queue, nowMs), moreStartsAtMs(this.#queues.record(queue), nowMs)),
@@ -171,16 +171,16 @@ export class QueueKeeper implements Keeper {
     const timer = this.#timers.get(queue)
     if (timer !== undefined && timer.atMs <= nowMs + waitMs) return
     timer?.cancel()
-    const cancel = this.#world.clock.after(waitMs, () => {
+    const cancel = this.#deps.clock.after(waitMs, () => {
       this.#timers.delete(queue)
       this.#lookSoon(queue)
     })
     this.#timers.set(queue, { atMs: nowMs + waitMs, cancel })
-    this.#cancelClockChecks ??= this.#world.clock.every(checkClockMs, () => this.#fireOverdueTimers())
+    this.#cancelClockChecks ??= this.#deps.clock.every(checkClockMs, () => this.#fireOverdueTimers())
   }
 
   #fireOverdueTimers(): void {
-    const nowMs = this.#world.store.time.now()
+    const nowMs = this.#deps.store.time.now()
     for (const [queue, { atMs, cancel }] of this.#timers) {
       if (atMs > nowMs) continue
       cancel()
@@ -190,7 +190,7 @@ export class QueueKeeper implements Keeper {
   }
 
   async #tidy(queue: string): Promise<void> {
-    const [{ store, logger }, record] = [this.#world, this.#queues.record(queue)]
+    const [{ store, logger }, record] = [this.#deps, this.#queues.record(queue)]
     if (record === undefined) return
     this.#tidying.add(queue)
     try {

@@ -7,9 +7,9 @@ import { pause } from '../../../base/pause.js'
 import { reserveMs } from '../../../model/apps/lease.js'
 import type { Reservation } from '../../../model/apps/queue.js'
 import type { Store } from '../../../protocol/store/store.js'
-import { type DialWorld, hasRestarted } from '../../coordination/leader/dial-holder.js'
+import { type DialDeps, hasRestarted } from '../../coordination/leader/dial-holder.js'
 
-export interface ReservationWorld extends DialWorld {
+export interface ReservationDeps extends DialDeps {
   readonly store: Pick<Store, 'view' | 'submit'>
 }
 
@@ -17,12 +17,12 @@ const dialEveryMs = 1_000
 const retryMs = 200
 
 export class Reservations {
-  readonly #world: ReservationWorld
+  readonly #deps: ReservationDeps
   /** By lease. */
   readonly #watched = new Map<string, { readonly forMs: number; readonly over: AbortController }>()
 
-  constructor(world: ReservationWorld) {
-    this.#world = world
+  constructor(deps: ReservationDeps) {
+    this.#deps = deps
   }
 
   /** Takes all reservations of the tables. None ends every watch. */
@@ -41,7 +41,7 @@ export class Reservations {
   }
 
   async #wait(reservation: Reservation, over: AbortSignal): Promise<void> {
-    const [{ clock }, { forMs }] = [this.#world, reservation]
+    const [{ clock }, { forMs }] = [this.#deps, reservation]
     // A holder that has closed its lease may be a client, which has no address.
     if (forMs < reserveMs.blocked) return await pause(clock, forMs, over)
     const endMs = clock.now() + forMs
@@ -50,13 +50,13 @@ export class Reservations {
   }
 
   async #mayBeAlive(holder: Reservation): Promise<boolean> {
-    const address = this.#world.store.view().node(holder.node)?.address
-    if (address === undefined || hasRestarted(this.#world, holder)) return false
-    return ['accepting', 'local'].includes(await this.#world.dial(address))
+    const address = this.#deps.store.view().node(holder.node)?.address
+    if (address === undefined || hasRestarted(this.#deps, holder)) return false
+    return ['accepting', 'local'].includes(await this.#deps.dial(address))
   }
 
   async #release({ lease }: Reservation, over: AbortSignal): Promise<void> {
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     while (!over.aborted) {
       // Raft may be busy or have no quorum. If the term ends, the next leader takes over.
       await store.submit([{ op: 'queue.release', lease }], { by: 'leader' }).catch(() => undefined)

@@ -1,6 +1,7 @@
 /** The verbs of job schedules. */
+
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { Handlers } from '../../../control/manager/api/handlers.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
 import { submissionOf } from '../../../control/manager/api/writer.js'
 import { type JobScheduleRecord, nextDueMs } from '../../../model/apps/job-schedule.js'
 import { keyIn } from '../../../model/apps/lease.js'
@@ -13,7 +14,7 @@ import { firstDueMs } from './plan.js'
 export function scheduleHandlers({
   store,
   clock,
-}: Pick<ControlWorld, 'store' | 'clock'>): Handlers<keyof typeof jobScheduleVerbs> {
+}: Pick<ControlDeps, 'store' | 'clock'>): Handlers<keyof typeof jobScheduleVerbs> {
   const schedules = () => store.view().queues.schedules
   return {
     async 'queues.schedule'(request, context) {

@@ -1,5 +1,5 @@
 /** Fires the schedules that are due. It has no timer while there is no schedule. */
-import { type KeeperLoop, type KeeperWorld, keeper } from '../../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { wakeMsOf } from '../../../model/apps/job-schedule.js'
 import type { Firing } from '../../../protocol/store/nouns/queue/schedule-ops.js'
 import type { Store } from '../../../protocol/store/store.js'
@@ -12,9 +12,9 @@ const checkClockMs = 1_000
 /** Schedules that are due or written within this time share a round. */
 const gatherMs = 5
 
-export function scheduleKeeper(world: KeeperWorld & { readonly store: Pick<Store, 'onWrite'> }): KeeperLoop {
-  const { store, clock } = world
-  return keeper(world, {
+export function scheduleKeeper(deps: ControllerDeps & { readonly store: Pick<Store, 'onWrite'> }): KeeperLoop {
+  const { store, clock } = deps
+  return keeper(deps, {
     name: 'job schedules',
     gatherMs,
     subscribe: (wake) => [store.onWrite(['queueSchedule'], () => wake())],

@@ -21,7 +21,7 @@ export async function runInClient(
   let run: ReportedRun = { intent, steps: planner.steps(), results: [] }
   let cause: unknown
   for (let step = nextStep(run); step !== undefined; step = nextStep(run)) {
-    const world = { flow: run.failure ? flow.forCleanup() : flow, planner, release, outcomes, run }
+    const context = { flow: run.failure ? flow.forCleanup() : flow, planner, release, outcomes, run }
     report.catchUp(run)
     if (run.failure === undefined && (step.type === 'prove' || step.type === 'end'))
       for (const service of services.unchanged) if (!outcomes.has(service.name) && !service.stopped) outcomes.add(service)
@@ -32,10 +32,10 @@ export async function runInClient(
         flow,
         files.uploads.filter(({ service }) => service === name),
       )
-      const service = await carryOutStep(world, step)
+      const service = await carryOutStep(context, step)
       run = { ...run, results: [...run.results, service ? { service } : {}] }
     } catch (error) {
-      const failure = failureOf(world, error)
+      const failure = failureOf(context, error)
       cause ??= error
       run = run.failure
         ? { ...run, results: [...run.results, { error: storedError(error) }] }

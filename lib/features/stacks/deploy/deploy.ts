@@ -1,7 +1,7 @@
 /** `stacks.deploy`: compares a stack with what the cluster has, and carries out the difference. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { goalAfter } from '../../../control/client/follow/goals.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { warnOfImageVolumes } from '../../../control/client/waiting/image-volumes.js'
@@ -42,8 +42,8 @@ const kinds = ['secret', 'config'] as const
 /** A deploy starts over each time another deploy of the stack has written first. Each of those costs it about two attempts. */
 const beginAttemptsMax = 50
 
-export async function deployStack(world: ClientWorld, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.deploy', o, [
+export async function deployStack(deps: ClientDeps, source: StackSource, o: DeployOptions | undefined): Promise<DeployResult> {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.deploy', o, [
     ...planOptions,
     'wait',
     'ifVersion',

@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { addressesOf } from '../../../control/client/waiting/addresses.js'
 import { awaitRoutes } from '../../../control/client/waiting/routes.js'
 import { Workflow } from '../../../control/client/workflow.js'
@@ -20,8 +20,8 @@ import { ReleaseFollower } from './follower.js'
 const proofLagMs = 3_000
 const pollMs = 100
 
-export async function followStack(world: ClientWorld, stack: string, o: FollowReleaseOptions | undefined): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.follow', o, ['release'])
+export async function followStack(deps: ClientDeps, stack: string, o: FollowReleaseOptions | undefined): Promise<DeployResult> {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.follow', o, ['release'])
   const { release } = o ?? {}
   if (release !== undefined && !(Number.isSafeInteger(release) && release >= 0))
     throw invalidOption('release', `${flow.name}: release: expected the number of a release`, release)

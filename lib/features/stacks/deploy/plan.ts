@@ -1,7 +1,7 @@
 /** `stacks.plan`: what a deploy would do. Changes nothing. */
 
 import { createHash } from 'node:crypto'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { warnOfZeroReplicas } from '../../../control/client/waiting/zero-replicas.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
@@ -16,8 +16,8 @@ import { type PreparedDeploy, type PrepareOptions, prepareDeploy } from './prepa
 import { loadSource } from './source.js'
 import { remarkOnChange, suggestRouting, warningsSoFar } from './warnings.js'
 
-export async function planStack(world: ClientWorld, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.plan', o, planOptions)
+export async function planStack(deps: ClientDeps, source: StackSource, o: PlanOptions | undefined): Promise<StackPlan> {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.plan', o, planOptions)
   const options = checkPlanOptions(flow, o)
   return await planLoaded(flow, await loadSource(flow, source, { enable: options.services, mode: options.mode }), options)
 }

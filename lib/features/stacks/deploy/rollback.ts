@@ -1,7 +1,7 @@
 /** `stacks.rollback` and its plan. A rollback is a deploy that prunes, with an earlier release in place of the files. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { dataSwitchWarnings } from '../../../model/data/data-switch.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -27,12 +27,8 @@ import { planLoaded } from './plan.js'
 
 const wholly = { prune: true, build: false, isRollback: true }
 
-export async function rollBackStack(
-  world: ClientWorld,
-  name: string,
-  o: StackRollbackOptions | undefined,
-): Promise<DeployResult> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
+export async function rollBackStack(deps: ClientDeps, name: string, o: StackRollbackOptions | undefined): Promise<DeployResult> {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.rollback', o, ['to', 'wait', 'ifVersion', 'confirm', 'start'])
   const options = checkDeployOptions(flow, o)
   const place = await takePlace(flow)
   const request = o?.requestId !== undefined && (await leaderRunsReleases(flow)) ? requestOf(flow.name, o, name, o.to) : undefined
@@ -45,8 +41,8 @@ export async function rollBackStack(
   return await deployLoaded(flow, stack, { ...options, ...wholly, place, request }, target)
 }
 
-export async function planRollback(world: ClientWorld, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.planRollback', o, ['to', 'start'])
+export async function planRollback(deps: ClientDeps, name: string, o: RollbackPlanOptions | undefined): Promise<StackPlan> {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.planRollback', o, ['to', 'start'])
   const start = o?.start ?? false
   refuseNonFlags(flow.name, { start })
   const { stack, target } = await restoredStack(flow, name, o?.to)

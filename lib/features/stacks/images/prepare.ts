@@ -2,7 +2,7 @@
 
 import { limited } from '../../../base/async/limited.js'
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { imageText } from '../../../model/stacks/kept-service.js'
@@ -20,8 +20,8 @@ import { loadSource } from '../deploy/source.js'
 import { prepareImages, readMemory, refuseWithoutMemory } from '../memory.js'
 import { pinsAtOnceMax, possibleBuilds, withImagePinned, withImagesBuilt } from './resolve.js'
 
-export async function pullStack(world: ClientWorld, source: StackSource, o: StackPullOptions | undefined) {
-  const flow = new Workflow<StackEvent>(world, 'stacks.pull', o, ['services'])
+export async function pullStack(deps: ClientDeps, source: StackSource, o: StackPullOptions | undefined) {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.pull', o, ['services'])
   const { whole, selected } = await load(flow, source, o?.services)
   const builtImages = new Set(whole.services.flatMap(({ name, task }) => (isBuilder(whole, name) ? task.image : [])))
   const unnamed = whole.builds.flatMap(({ service, hasImage }) => (hasImage ? [] : service))
@@ -45,8 +45,8 @@ export async function pullStack(world: ClientWorld, source: StackSource, o: Stac
   return await record(flow, whole.name, specs)
 }
 
-export async function buildStack(world: ClientWorld, source: StackSource, o: StackBuildOptions | undefined) {
-  const flow = new Workflow<StackEvent>(world, 'stacks.build', o, ['services', 'pull', 'noCache'])
+export async function buildStack(deps: ClientDeps, source: StackSource, o: StackBuildOptions | undefined) {
+  const flow = new Workflow<StackEvent>(deps, 'stacks.build', o, ['services', 'pull', 'noCache'])
   const { pull, noCache } = o ?? {}
   refuseNonFlags(flow.name, { pull, noCache })
   const { whole, selected } = await load(flow, source, o?.services)

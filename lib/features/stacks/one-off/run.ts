@@ -1,7 +1,7 @@
 /** `stacks.run`: prepares one service as a deploy would, and runs it as a one-off job. */
 
 import { isSkeinError } from '../../../base/errors.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { streamOptions } from '../../../control/client/jobs.js'
 import { refuseNonFlags, Workflow } from '../../../control/client/workflow.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
@@ -26,13 +26,13 @@ const settings = ['mode', 'dependencies', 'env', 'entrypoint', 'user', 'workingD
 const knownImages = { pull: 'missing', build: 'missing' } as const
 
 export async function runFromFiles(
-  world: ClientWorld,
+  deps: ClientDeps,
   source: StackSource,
   service: string,
   command: readonly string[] = [],
   o: StackRunOptions = {},
 ): Promise<JobRun> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.run', o, [...settings, ...streamOptions])
+  const flow = new Workflow<StackEvent>(deps, 'stacks.run', o, [...settings, ...streamOptions])
   const { mode, dependencies = true, input, terminal, onOutput } = o
   refuseNonFlags(flow.name, { dependencies })
   if (typeof service !== 'string') throw invalidOption('service', `${flow.name}: expected the name of a service`, undefined)

@@ -1,7 +1,7 @@
 /** `stacks.remove`, and the removal of services in the order of their dependencies. */
 
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
-import type { ClientWorld } from '../../../control/client/calls.js'
+import type { ClientDeps } from '../../../control/client/calls.js'
 import { reachAll } from '../../../control/client/waiting/goals.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { dataLinesOf } from '../../../model/data/fate-lines.js'
@@ -23,11 +23,11 @@ import { doomedOf, planRemoval, stillStopping } from './plan.js'
 import { removeVolume } from './volumes.js'
 
 export async function removeStacks(
-  world: ClientWorld,
+  deps: ClientDeps,
   named: string | readonly string[],
   o: RemoveStackOptions | undefined,
 ): Promise<RemovedStack> {
-  const flow = new Workflow<StackEvent>(world, 'stacks.remove', o, [
+  const flow = new Workflow<StackEvent>(deps, 'stacks.remove', o, [
     'wait',
     'services',
     'keepHistory',

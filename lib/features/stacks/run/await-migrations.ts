@@ -6,14 +6,14 @@ import { pause } from '../../../base/pause.js'
 import { awaitedVersions, type MigrationStep } from '../../../model/stacks/release-run.js'
 import type { Store } from '../../../protocol/store/store.js'
 import { migrationStanding } from './migration-standing.js'
-import { goalIn, type StepWorld } from './steps.js'
+import { goalIn, type StepContext } from './steps.js'
 
 /** Any write of a service ends the pause at once. This catches what only a task or a node shows. */
 const pollMs = 250
 
 /** @throws {SkeinError} the error with which the held services would have failed behind their gates */
-export async function awaitMigrations(world: StepWorld, store: Store, step: MigrationStep): Promise<void> {
-  const { flow, planner, release, run } = world
+export async function awaitMigrations(context: StepContext, store: Store, step: MigrationStep): Promise<void> {
+  const { flow, planner, release, run } = context
   const { clock, call, remainingMs = Infinity } = flow
   const [endMs, subject] = [clock.now() + remainingMs, step.migration.held.join(', ')]
   let stuckSinceMs: number | undefined
@@ -23,7 +23,7 @@ export async function awaitMigrations(world: StepWorld, store: Store, step: Migr
     if (standing.state === 'passed') return
     await release.rest('partial')
     if (standing.state === 'failed') {
-      await awaitWritten(world)
+      await awaitWritten(context)
       const { reason } = standing
       throw new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', `the release did not update ${subject}: ${reason}`, { task: undefined })
     }
@@ -44,7 +44,7 @@ export async function awaitMigrations(world: StepWorld, store: Store, step: Migr
 }
 
 /** Gives each written service its outcome, and throws the migration's own error, which has its last log lines. */
-async function awaitWritten({ flow, planner, outcomes, run }: StepWorld): Promise<void> {
+async function awaitWritten({ flow, planner, outcomes, run }: StepContext): Promise<void> {
   const versions = awaitedVersions(planner.intent, run)
   const { items } = await flow.cluster.services.list({}, flow.call)
   for (const service of items) if (versions.get(service.name)?.id === service.id) outcomes.add(service)

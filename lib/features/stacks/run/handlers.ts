@@ -7,7 +7,7 @@ import { settlesWithin } from '../../../base/pause.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { checkChange } from '../../../control/manager/api/namespace-policy.js'
 import { presentService } from '../../../control/manager/api/present/present.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { levelOf } from '../../../model/level.js'
 import { refuseUnsent } from '../../../model/spec/checks/check-files.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
@@ -40,7 +40,7 @@ export function releaseRunHandlers({
   store,
   clock,
   writer: { submit, once },
-}: FeatureWorld): Handlers<keyof typeof releaseRunVerbs> {
+}: FeatureDeps): Handlers<keyof typeof releaseRunVerbs> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   const checked = (specs: readonly ServiceSpec[], { namespace }: CallContext) =>

@@ -8,7 +8,7 @@ import { servicesOver } from '../../../control/client/services.js'
 import { ServiceOutcomes } from '../../../control/client/waiting/service-outcomes.js'
 import { Workflow } from '../../../control/client/workflow.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
 import { startedTasksOf } from '../../../control/orchestrator/index.js'
 import { clipped } from '../../../model/event.js'
@@ -40,7 +40,7 @@ import { displaced, overtakingOf } from '../../../protocol/store/nouns/release/f
 import { isMigration } from '../../../protocol/store/nouns/service/migrations.js'
 import { awaitMigrations } from './await-migrations.js'
 import { OpenRelease } from './open-release.js'
-import { carryOutStep, failureOf, type StepWorld } from './steps.js'
+import { carryOutStep, failureOf, type StepContext } from './steps.js'
 import { revivedError, storedError } from './stored-error.js'
 
 /** These say nothing about the release. This leader or the next tries the step again. */
@@ -56,31 +56,31 @@ const transientCodes: readonly ErrorCode[] = [
 const givingUpCodes = ['ERR_SKEIN_ROLLED_BACK', 'ERR_SKEIN_UPDATE_PAUSED', 'ERR_SKEIN_NOT_CONVERGED', 'ERR_SKEIN_ABORTED']
 const callWithinMs = 30_000
 
-export function releaseKeeper(world: FeatureWorld): KeeperLoop {
-  return keeper(world, {
+export function releaseKeeper(deps: FeatureDeps): KeeperLoop {
+  return keeper(deps, {
     name: 'releases',
-    subscribe: (wake) => [world.store.onWrite(['release'], () => wake())],
+    subscribe: (wake) => [deps.store.onWrite(['release'], () => wake())],
     round(round) {
       for (const release of round.view.releases())
-        if (nextStep(release.run)) round.spawn(release.id, () => new LeaderRun(world, round, release).complete())
+        if (nextStep(release.run)) round.spawn(release.id, () => new LeaderRun(deps, round, release).complete())
     },
   })
 }
 
 class LeaderRun {
-  readonly #world: FeatureWorld
+  readonly #deps: FeatureDeps
   readonly #round: Round
   readonly #ref: Pick<Release, 'namespace' | 'stack' | 'id'>
   readonly #planner: ReleasePlanner
 
-  constructor(world: FeatureWorld, round: Round, { namespace, stack, id, run }: Release) {
+  constructor(deps: FeatureDeps, round: Round, { namespace, stack, id, run }: Release) {
     assert(run !== undefined, 'the release was submitted')
-    this.#world = world
+    this.#deps = deps
     this.#round = round
     this.#ref = { stack, id, ...inNamespace(namespace) }
     this.#planner = new ReleasePlanner(
       mapSpecs(run.intent, (digest) => {
-        const spec = world.store.view().releasedSpec(this.#ref, digest)
+        const spec = deps.store.view().releasedSpec(this.#ref, digest)
         assert(spec !== undefined, 'a running release holds its specs')
         return spec
       }),
@@ -102,13 +102,13 @@ class LeaderRun {
   /** A migration that has not begun when its release gives up must not change the schema later, with nobody watching. */
   #cancellations(run: ReleaseRun, step: Step, op: Op): readonly Op[] {
     if (op.op !== 'release.fail' || !isMigrationStep(step) || !givingUpCodes.includes(op.failure.error.code)) return []
-    if (levelOf(this.#world.store.view().cluster) < cancelledRunLevel) return []
+    if (levelOf(this.#deps.store.view().cluster) < cancelledRunLevel) return []
     const written = writtenBy(run, 'write', 'retry')
     return step.names.flatMap((name) => written.get(name) ?? []).map((version) => ({ op: 'migration.cancel', ...version }))
   }
 
   #read(): Release | undefined {
-    return this.#world.store
+    return this.#deps.store
       .view()
       .releasesOf(this.#ref)
       .find(({ id }) => id === this.#ref.id)
@@ -116,12 +116,12 @@ class LeaderRun {
 
   /** Resolves with the operation that records the step's result. */
   async #attempt(record: Release, run: ReleaseRun, step: Step): Promise<Op> {
-    const { store } = this.#world
+    const { store } = this.#deps
     const done = { op: 'release.step', ...this.#ref, at: run.results.length } as const
     const stop = new AbortController()
     const isWait = step.type === 'prove' || step.type === 'wait'
     const check = (): void => {
-      const obstacle = this.#round.signal.aborted ? this.#world.notLeader() : this.#obstacleTo(step)
+      const obstacle = this.#round.signal.aborted ? this.#deps.notLeader() : this.#obstacleTo(step)
       if (obstacle !== undefined) stop.abort(obstacle)
     }
     const leftMs =
@@ -130,7 +130,7 @@ class LeaderRun {
         : undefined
     const flow = this.#flowOf(run, step, { signal: stop.signal, deadlineMs: leftMs })
     const release = OpenRelease.resume(flow, record, run.place, store.time.peek())
-    const world: StepWorld = { flow, run, release, planner: this.#planner, outcomes: new ServiceOutcomes(flow) }
+    const context: StepContext = { flow, run, release, planner: this.#planner, outcomes: new ServiceOutcomes(flow) }
     // Only a wait is interrupted. The outcome of an interrupted write would be unknown.
     const unsubscribe = isWait ? store.onWrite(['release', 'stackFence', 'accessKey'], check) : undefined
     this.#round.signal.addEventListener('abort', check)
@@ -140,20 +140,20 @@ class LeaderRun {
       if (step.type === 'end') await this.#end(release, run)
       else if (step.type === 'scale') await this.#scale(step)
       else if (step.type === 'serve') await this.#serve(record, run, step.name)
-      else if (isMigrationStep(step)) await awaitMigrations(world, store, step)
+      else if (isMigrationStep(step)) await awaitMigrations(context, store, step)
       else if (step.type === 'remove' && step.phase === 'pruning' && this.#isMigrating(step.name))
         flow.warn('rollout', `${step.name} is not removed, because its migration still runs; prune it with a later deploy`)
-      else await carryOutStep(world, step)
+      else await carryOutStep(context, step)
       return { ...done, ...this.#warningOf(flow, step) }
     } catch (cause) {
-      const errors = [cause, ...world.outcomes.entries().map(({ waited }) => waited?.error)]
+      const errors = [cause, ...context.outcomes.entries().map(({ waited }) => waited?.error)]
       const isTransient =
         !stop.signal.aborted &&
         errors.some((each) => isOneOf(each, transientCodes) || (release.isDisplacedBy(each) && this.#isBehindAnother()))
       if (this.#round.signal.aborted || isTransient || step.type === 'end') throw cause
       const error: unknown = stop.signal.reason ?? cause
       if (run.failure !== undefined) return { ...done, error: storedError(error) }
-      const failure = failureOf(world, error)
+      const failure = failureOf(context, error)
       return { op: 'release.fail', ...this.#ref, failure, restoring: this.#planner.restoringSteps(run, failure) }
     } finally {
       unsubscribe?.()
@@ -162,7 +162,7 @@ class LeaderRun {
   }
 
   #isMigrating(name: string): boolean {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     const service = view.serviceByName(name, this.#ref.namespace)
     if (service === undefined || levelOf(view.cluster) < migrationStepsLevel) return false
     // The services that awaited it have been updated or pruned by now.
@@ -180,13 +180,13 @@ class LeaderRun {
 
   /** Another deploy has opened a release. If it never writes, this release resumes. */
   #isBehindAnother(): boolean {
-    return this.#world.store.view().releasesOf(this.#ref).at(-1)?.id !== this.#ref.id
+    return this.#deps.store.view().releasesOf(this.#ref).at(-1)?.id !== this.#ref.id
   }
 
   /** After a cancellation or the deadline, updates are still written, but nothing is stopped, awaited or pruned. */
   #obstacleTo(step: Step): SkeinError | undefined {
     const { type, phase } = step
-    const { store, clock } = this.#world
+    const { store, clock } = this.#deps
     const [view, run, { stack }] = [store.view(), this.#read()?.run, this.#ref]
     if (run === undefined) return displaced(view, this.#ref)
     if (run.failure !== undefined || type === 'end') return undefined
@@ -210,7 +210,7 @@ class LeaderRun {
 
   async #end(release: OpenRelease, run: ReleaseRun): Promise<void> {
     if (run.failure !== undefined) return await release.fail(revivedError(run.failure.error))
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     if (overtakingOf(view, { ...this.#ref, place: run.place }) === undefined) {
       const holders = servicesOfStack(view, this.#ref).filter(({ served }) => served?.held !== undefined)
       await this.#round.submit(holders.map(({ id }) => ({ op: 'routes.release', id })))
@@ -222,7 +222,7 @@ class LeaderRun {
 
   async #serve({ by }: Release, { place }: ReleaseRun, name: string): Promise<void> {
     const { id: _id, ...of } = this.#ref
-    const { id } = this.#world.store.view().serviceByName(name, of.namespace) ?? {}
+    const { id } = this.#deps.store.view().serviceByName(name, of.namespace) ?? {}
     if (id !== undefined)
       await this.#round.submit([
         { op: 'deploy.write', ...of, place, by },
@@ -232,7 +232,7 @@ class LeaderRun {
 
   /** The successor starts with the replicas that the load needed, if its bounds and the quota allow them. */
   async #scale({ name, like }: Extract<Step, { type: 'scale' }>): Promise<void> {
-    const service = this.#world.store.view().serviceByName(name, this.#ref.namespace)
+    const service = this.#deps.store.view().serviceByName(name, this.#ref.namespace)
     if (service?.autoscaled === undefined) return
     const {
       id,
@@ -250,7 +250,7 @@ class LeaderRun {
   }
 
   #flowOf(run: ReleaseRun, step: Step, o: Call): Workflow {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const calls = callsOver(
       this.#callerOf(run, step, () => this.#warningOf(flow, step)),
       clock,
@@ -276,8 +276,8 @@ class LeaderRun {
 
   /** Calls the ordinary handlers as the submitter, so that namespace policy, quotas and the audit trail apply to each step. */
   #callerOf({ submitter, results, failure }: ReleaseRun, step: Step, warning: () => Pick<StepResult, 'warning'>): ControlCaller {
-    const { store, clock } = this.#world
-    const [control, { namespace }, { key, ...named }] = [this.#world.control(), this.#ref, submitter]
+    const { store, clock } = this.#deps
+    const [control, { namespace }, { key, ...named }] = [this.#deps.control(), this.#ref, submitter]
     const handover = (step.type === 'write' || step.type === 'restart') && { keeps: this.#planner.keptBy(step.name) }
     const starts =
       (step.type === 'write' || step.type === 'retry') &&

@@ -31,7 +31,7 @@ import type { OpenRelease } from './open-release.js'
 import { isOutdated, isOvertaken } from './place.js'
 import { storedError } from './stored-error.js'
 
-export interface StepWorld {
+export interface StepContext {
   /** For a restoring step, it has neither the signal nor the deadline of the deploy. */
   readonly flow: Workflow
   readonly planner: ReleasePlanner
@@ -46,13 +46,13 @@ type ServiceStep = Step & ServiceAction
 const verdictBytesMax = 64_000
 
 /** Resolves with the service that the step has written or removed. `scale`, `serve` and `end` are left to the caller. */
-export async function carryOutStep(world: StepWorld, step: Step): Promise<StepResult['service']> {
-  const { flow, planner, run } = world
+export async function carryOutStep(context: StepContext, step: Step): Promise<StepResult['service']> {
+  const { flow, planner, run } = context
   // A stopped service must not start while its successor may still run.
   if (step.takeover !== undefined && run.results.some(({ error }, at) => error && run.steps[at]?.takeover === step.takeover))
     return undefined
-  if ('name' in step) return await change(world, step)
-  if (step.type === 'prove') await prove(world, step)
+  if ('name' in step) return await change(context, step)
+  if (step.type === 'prove') await prove(context, step)
   if (step.type !== 'wait') return undefined
   // Without the version that stopped it, the wait for a service would report the rollback of an earlier deploy.
   const written = step.phase === 'stopping' ? writtenBy(run, 'stop', 'write', 'remove') : writtenBy(run, 'write', 'remove')
@@ -75,7 +75,7 @@ export async function carryOutStep(world: StepWorld, step: Step): Promise<StepRe
   return undefined
 }
 
-export function failureOf({ run, outcomes }: StepWorld, error: unknown): RunFailure {
+export function failureOf({ run, outcomes }: StepContext, error: unknown): RunFailure {
   const waited = outcomes.entries().flatMap((entry) => entry.waited ?? [])
   const sizeMax = Math.min(16_000, Math.floor(verdictBytesMax / waited.filter((each) => each.error).length))
   const verdicts = waited.map((each) => ({ name: each.name, ...(each.error && { error: storedError(each.error, sizeMax) }) }))
@@ -101,7 +101,7 @@ export function goalIn(
 }
 
 async function prove(
-  { flow, planner, release, outcomes, run }: StepWorld,
+  { flow, planner, release, outcomes, run }: StepContext,
   { old: names, except }: Extract<Step, { type: 'prove' }>,
 ): Promise<void> {
   await release.rest('partial')
@@ -128,25 +128,25 @@ async function prove(
   }
 }
 
-async function change(world: StepWorld, step: ServiceStep): Promise<StepResult['service']> {
-  const { flow, planner, release, outcomes, run } = world
+async function change(context: StepContext, step: ServiceStep): Promise<StepResult['service']> {
+  const { flow, planner, release, outcomes, run } = context
   const { services } = flow.cluster
   const { name, type } = step
   if (type === 'write' && writtenBy(run, 'switch').has(name)) return undefined
-  if (type === 'promote') return await promote(world, step)
+  if (type === 'promote') return await promote(context, step)
   const found = planner.found.get(name)
-  if (type === 'write' && found && hasWaited(run)) return await writeHeld(world, step, found)
-  const current = await currentOf(world, step)
+  if (type === 'write' && found && hasWaited(run)) return await writeHeld(context, step, found)
+  const current = await currentOf(context, step)
   if (type === 'remove') {
-    if (current) await fenced(world, step, (call) => services.remove(current.id, call))
+    if (current) await fenced(context, step, (call) => services.remove(current.id, call))
     return current
   }
   if (type === 'switch' && ((await flow.cluster.clusterStatus(flow.call)).level ?? 1) < 5) return undefined
   const spec =
-    type === 'return-routes' ? current && (await withLostRoutes(world, current.spec)) : specOfStep(planner, step, current)
+    type === 'return-routes' ? current && (await withLostRoutes(context, current.spec)) : specOfStep(planner, step, current)
   if (spec === undefined) return undefined
   try {
-    const written = await fenced(world, step, (call) =>
+    const written = await fenced(context, step, (call) =>
       current
         ? replace(flow, current, spec, { ...call, ...(type === 'switch' && { takeFrom: step.from }) })
         : services.create(spec, call),
@@ -167,8 +167,8 @@ function hasWaited({ steps, results }: RunProgress): boolean {
 }
 
 /** The wait for a migration may have been long. What was changed meanwhile is kept, where it would otherwise fail the release. */
-async function writeHeld(world: StepWorld, step: ServiceStep, found: FoundService): Promise<Service | undefined> {
-  const { flow, planner, outcomes, run } = world
+async function writeHeld(context: StepContext, step: ServiceStep, found: FoundService): Promise<Service | undefined> {
+  const { flow, planner, outcomes, run } = context
   // The release's own earlier writes are not an operator's changes.
   const isUntouched = !writtenBy(run, 'withdraw', 'stop', 'write').has(step.name)
   for (;;) {
@@ -177,7 +177,7 @@ async function writeHeld(world: StepWorld, step: ServiceStep, found: FoundServic
     if (warning !== undefined) flow.warn('rollout', warning)
     if (spec === undefined || now === undefined) return undefined
     try {
-      const written = await fenced(world, step, (call) => flow.cluster.services.replace(now.id, spec, now.version, call))
+      const written = await fenced(context, step, (call) => flow.cluster.services.replace(now.id, spec, now.version, call))
       outcomes.add(written)
       return written
     } catch (error) {
@@ -188,7 +188,7 @@ async function writeHeld(world: StepWorld, step: ServiceStep, found: FoundServic
 
 /** The first write of a service is conditional on the version that the deploy compared with its files. */
 async function currentOf(
-  { flow, planner, run }: StepWorld,
+  { flow, planner, run }: StepContext,
   { name, phase, type }: ServiceStep,
 ): Promise<FoundService | undefined> {
   const found = planner.found.get(name)
@@ -220,16 +220,16 @@ async function replace(flow: Workflow, current: FoundService, spec: ServiceSpec,
   })
 }
 
-async function promote(world: StepWorld, step: ServiceStep): Promise<undefined> {
-  const { flow, planner, outcomes } = world
+async function promote(context: StepContext, step: ServiceStep): Promise<undefined> {
+  const { flow, planner, outcomes } = context
   const { id, specVersion, rollout } = await flow.cluster.services.get(step.name, flow.call)
   const isOpen = rollout?.phase === 'updating' && (rollout.canary?.state ?? 'promoted') !== 'promoted'
   if (isOpen && specVersion !== planner.found.get(step.name)?.specVersion)
-    outcomes.add(await fenced(world, step, (call) => flow.cluster.services.promoteRollout(id, call)))
+    outcomes.add(await fenced(context, step, (call) => flow.cluster.services.promoteRollout(id, call)))
 }
 
 /** Adds the routes that the service gave up and that nobody has, because their successor was rolled back or never written. */
-async function withLostRoutes({ flow, planner }: StepWorld, spec: ServiceSpec): Promise<ServiceSpec | undefined> {
+async function withLostRoutes({ flow, planner }: StepContext, spec: ServiceSpec): Promise<ServiceSpec | undefined> {
   const { items } = await flow.cluster.services.list({}, flow.call)
   const held = new Set(items.flatMap((service) => service.spec.routes?.map(routeKey) ?? []))
   const lost = planner.routesGivenBy(spec.name).filter((route) => !held.has(routeKey(route)))
@@ -241,7 +241,7 @@ async function withLostRoutes({ flow, planner }: StepWorld, spec: ServiceSpec): 
 }
 
 async function fenced<T>(
-  { flow, planner, release }: StepWorld,
+  { flow, planner, release }: StepContext,
   step: ServiceStep,
   write: (call: Call) => Promise<T>,
 ): Promise<T> {

@@ -1,16 +1,16 @@
 /** Starts or removes the services that an overtaken release has left stopped. */
 
 import { nanoid } from 'nanoid'
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import type { Release } from '../../../model/stacks/release.js'
 import { type Ending, endingsOf } from './overtaken-takeovers.js'
 
 const pollMs = 2_000
 
-export function takeoverKeeper(world: FeatureWorld): KeeperLoop {
-  const { store, clock } = world
-  return keeper(world, {
+export function takeoverKeeper(deps: FeatureDeps): KeeperLoop {
+  const { store, clock } = deps
+  return keeper(deps, {
     name: 'takeovers',
     subscribe: (wake) => [store.onWrite(['release'], () => wake())],
     async round({ view }) {
@@ -20,7 +20,7 @@ export function takeoverKeeper(world: FeatureWorld): KeeperLoop {
         isOpen ||= endings.length > 0
         // One step at a time, because it may change what the others need.
         const next = endings.find((ending) => ending.type !== 'wait')
-        if (next !== undefined) await carryOut(world, release, next)
+        if (next !== undefined) await carryOut(deps, release, next)
       }
       return isOpen ? { againMs: pollMs } : undefined
     },
@@ -29,12 +29,12 @@ export function takeoverKeeper(world: FeatureWorld): KeeperLoop {
 
 /** Calls the ordinary handlers in the submitter's name, as the release would have. */
 async function carryOut(
-  world: FeatureWorld,
+  deps: FeatureDeps,
   { namespace, run }: Release,
   ending: Exclude<Ending, { type: 'wait' }>,
 ): Promise<void> {
   const [{ key: _key, ...named }, { id: ref, version }] = [run?.submitter ?? {}, ending.service]
   const head = { requestId: nanoid(), namespace, deadlineMs: 30_000, principal: { ...named, role: 'operator' } } as const
-  if (ending.type === 'remove') await world.control().carryOut('services.remove', { ref }, head)
-  else await world.control().carryOut('services.replace', { ref, version, spec: ending.spec }, head)
+  if (ending.type === 'remove') await deps.control().carryOut('services.remove', { ref }, head)
+  else await deps.control().carryOut('services.replace', { ref, version, spec: ending.spec }, head)
 }

@@ -1,7 +1,7 @@
 import { messageOf } from '../../../base/errors.js'
 import type { Engines } from '../../../control/manager/engines/engines.js'
 import { isOrdinary } from '../../../control/manager/keepers/health.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
 import { sourceOf } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { disksLevel } from '../../../model/nodes/disk.js'
@@ -18,7 +18,7 @@ import { foundOps, goneSpares, missingNotes, outdatedNotes, strayNotes } from '.
 import { holdWhy } from './holds.js'
 import { bindingsByNode, measuredOps } from './sizes.js'
 
-interface DiskWorld extends KeeperWorld {
+interface DiskDeps extends ControllerDeps {
   readonly store: Store
   readonly engines: Engines
 }
@@ -35,16 +35,16 @@ const foundAtOnceMax = 100
 /** Keeps the recorded sizes and the list of copies in step with the engines. A node that does not answer changes nothing. */
 export class DiskKeeper {
   readonly loop: KeeperLoop
-  readonly #world: DiskWorld
+  readonly #deps: DiskDeps
   /** By chore and node: when it last began, and for which state of the tables. */
   readonly #visits = new Map<string, { readonly atMs: number; readonly state: string }>()
 
-  constructor(world: DiskWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: DiskDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'disks',
       wakeOn: (change) => this.#notice(change),
-      subscribe: (wake) => [world.store.onWrite(['spare', 'namespace', 'disk'], wake)],
+      subscribe: (wake) => [deps.store.onWrite(['spare', 'namespace', 'disk'], wake)],
       gatherMs,
       round: (round) => this.#round(round),
     })
@@ -64,7 +64,7 @@ export class DiskKeeper {
       const node = nodeOfSpare(view, spare)?.id
       copies.set(node, `${copies.get(node) ?? view.namespaceCount()} ${spare.id} ${spare.expiresAtMs} ${spare.isPinned}`)
     }
-    for (const node of this.#world.engines.nodes()) {
+    for (const node of this.#deps.engines.nodes()) {
       const { id, stateAtMs } = node
       const names = bindings.get(id) ?? []
       this.#visit(`copies ${id}`, `${stateAtMs} ${copies.get(id)}`, slowRoundMs, () => this.#compareCopies(node))
@@ -80,13 +80,13 @@ export class DiskKeeper {
           const gone = view.disk(node)?.sizes.map(({ name }) => name) ?? []
           return this.loop.submit([{ op: 'disk.measured', node, changed: [], gone, holds: [] }])
         })
-    for (const [key, { atMs }] of this.#visits) if (this.#world.clock.now() - atMs > slowRoundMs) this.#visits.delete(key)
+    for (const [key, { atMs }] of this.#visits) if (this.#deps.clock.now() - atMs > slowRoundMs) this.#visits.delete(key)
     return { againMs: roundMs + gatherMs }
   }
 
   /** Begins the chore if it is due or `state` has changed. A slow node holds up no other. */
   #visit(key: string, state: string, everyMs: number, chore: () => Promise<void>): void {
-    const { clock, logger } = this.#world
+    const { clock, logger } = this.#deps
     const last = this.#visits.get(key)
     if (last?.state === state && clock.now() - last.atMs < everyMs) return
     const failed = (error: unknown): void => {
@@ -106,7 +106,7 @@ export class DiskKeeper {
   }
 
   async #compareCopies(record: Node): Promise<void> {
-    const { store, engines } = this.#world
+    const { store, engines } = this.#deps
     const [{ signal }, { id: node }] = [this.loop, record]
     const before = [...store.view().spares()]
     const inventory = { node, before, volumes: await engines.ask(node, 'listVolumes', {}, askWithinMs, signal) }
@@ -115,7 +115,7 @@ export class DiskKeeper {
     await this.loop.submit([...forgotten, ...foundOps(store.view(), inventory, foundAtOnceMax)])
     const snapshots = gone.filter(isKeptCopy).map(({ id }) => id)
     if (snapshots.length > 0)
-      this.#world.logger.warn(
+      this.#deps.logger.warn(
         { node: record.name, snapshots },
         'volume snapshots were deleted outside skein, as by docker volume prune; take new ones with skein volume snapshot create',
       )
@@ -128,7 +128,7 @@ export class DiskKeeper {
   }
 
   async #measure(node: string, bindings: readonly string[]): Promise<void> {
-    const { store, engines } = this.#world
+    const { store, engines } = this.#deps
     const isAwaited = [...store.view().disks()].some(({ holds }) => holds.length > 0)
     const question = { sources: bindings.map(sourceOf), clusters: lineageOf(store.view()), isAwaited }
     const report = await engines.ask(node, 'measureData', question, askWithinMs, this.loop.signal)

@@ -1,4 +1,4 @@
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { Spare } from '../../../model/data/transfer.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import { goneSpares } from './copies.js'
@@ -8,7 +8,7 @@ const answerWithinMs = 1_000
 
 /** Leaves out the copies that were deleted from their engines since the keeper's last round. */
 export async function presentSpares(
-  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   before: readonly Spare[],
 ): Promise<Spare[]> {
   const holders = new Set(before.map((spare) => nodeOfSpare(store.view(), spare)?.id))

@@ -1,6 +1,6 @@
 /** The part of an admission that gives a task its slot's own volumes. */
 
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { imagePathLimits } from '../../../model/data/slot-volume.js'
 import { sourceOf, type VolumeBinding } from '../../../model/data/volume.js'
@@ -18,7 +18,7 @@ import { anonymousUseOf, chooseVolume, type Use, volumeSlotOf } from './choice.j
 import { whyTaskIsRefused } from './dropped-database.js'
 import { isCandidate, lookOps } from './survey.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 export type SlotAdmission =
   /** Without `volumes`, the node chooses. */
@@ -32,12 +32,12 @@ const lookWithinMs = 2 * lookUpMs
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's engine does not answer */
 export async function admitSlotVolumes(
-  world: World,
+  deps: Deps,
   task: Task,
   node: Node,
   imagePaths: readonly string[],
 ): Promise<SlotAdmission> {
-  const { store, engines } = world
+  const { store, engines } = deps
   const spec = store.view().spec(task.service, task.specVersion)
   if (spec === undefined) return { type: 'go', ops: [] }
   const wanted = [
@@ -58,10 +58,10 @@ export async function admitSlotVolumes(
   const chosenBefore = choose().map(({ name }) => name)
   const unused = ownVolumesOfTask(store.view(), task).filter(({ name }) => !chosenBefore.includes(name))
   const dropped = unused.filter(({ name }) => !imagePaths.includes(pathOf(name)))
-  const why = dropped.length === 0 ? undefined : await whyTaskIsRefused(world, task, dropped)
+  const why = dropped.length === 0 ? undefined : await whyTaskIsRefused(deps, task, dropped)
   if (why !== undefined) return { type: 'refuse', why }
   const passedOver = unused.filter((each) => !dropped.includes(each) && isCandidate(store.view(), each))
-  const holds = (await Promise.all(passedOver.map((binding) => databaseOps(world, binding)))).flat()
+  const holds = (await Promise.all(passedOver.map((binding) => databaseOps(deps, binding)))).flat()
   if (holds.length > 0) return { type: 'displace', ops: holds }
   const chosen = choose()
   const ops = chosen.map(
@@ -75,7 +75,7 @@ export async function admitSlotVolumes(
 }
 
 /** The routine looks are seconds apart, and a database may have appeared since the last. */
-async function databaseOps({ store, engines }: World, binding: VolumeBinding): Promise<readonly Op[]> {
+async function databaseOps({ store, engines }: Deps, binding: VolumeBinding): Promise<readonly Op[]> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), binding.name)?.node)
   const [answered] = await engines.askAll(
     home,

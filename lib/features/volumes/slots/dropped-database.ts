@@ -5,7 +5,7 @@
 
 import { posix } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { imagePathsOf, type VolumeBinding } from '../../../model/data/volume.js'
@@ -18,24 +18,24 @@ import { pathOf, recordsSlotVolumes, slotVolumesOf } from '../../../protocol/sto
 import { hasStarted } from './facts.js'
 import { databaseIn } from './hidden-database.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function refuseDroppedDatabase(world: World, service: Service | undefined, next: ServiceSpec): Promise<void> {
-  const [view, { image }] = [world.store.view(), next.task]
+export async function refuseDroppedDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
+  const [view, { image }] = [deps.store.view(), next.task]
   // Under a bare tag, the engine may have another image than the tasks will get.
   if (service === undefined || !image?.includes('@') || image === service.spec.task.image) return
   const mounted = (next.task.mounts ?? []).map(({ target }) => posix.resolve(target))
   const bindings = slotVolumesOf(view, service).filter(({ name }) => !mounted.includes(pathOf(name)))
   const homes = bindings.map(({ name }) => homeOf(view, name)?.node)
-  const nodes = world.engines.nodes().filter((node) => homes.includes(node.id) && recordsSlotVolumes(view, node))
+  const nodes = deps.engines.nodes().filter((node) => homes.includes(node.id) && recordsSlotVolumes(view, node))
   if (nodes.length === 0) return
-  const answers = await world.engines.askAll(nodes, 'findImage', { image, ...scopedIn(view, namespaceOf(service)) }, lookUpMs)
+  const answers = await deps.engines.askAll(nodes, 'findImage', { image, ...scopedIn(view, namespaceOf(service)) }, lookUpMs)
   const found = answers.find(({ answer }) => answer.id !== undefined)?.answer
   if (found === undefined) return
   const declared = imagePathsOf(found.volumes ?? [])
   const dropped = bindings.filter(({ name }) => !declared.includes(pathOf(name)))
-  const why = await whyRefused(world, service, next, dropped)
+  const why = await whyRefused(deps, service, next, dropped)
   if (why !== undefined)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${next.name} was not updated: ${why}`, {
       what: 'volume',
@@ -44,19 +44,19 @@ export async function refuseDroppedDatabase(world: World, service: Service | und
 }
 
 /** @param dropped The slot's volumes that the task would not mount. */
-export async function whyTaskIsRefused(world: World, task: Task, dropped: readonly VolumeBinding[]): Promise<string | undefined> {
-  const view = world.store.view()
+export async function whyTaskIsRefused(deps: Deps, task: Task, dropped: readonly VolumeBinding[]): Promise<string | undefined> {
+  const view = deps.store.view()
   const service = view.service(task.service)
   // Refusing a rollback, or a restart of an earlier version, would leave the service down.
   if (service?.specVersion !== task.specVersion || service.rollout?.phase === 'rolling-back') return undefined
   const hasRun = [...view.tasksOfSlot(task.service, task.slot)].some(
     (each) => each.specVersion === task.specVersion && hasStarted(each),
   )
-  return hasRun ? undefined : await whyRefused(world, service, service.spec, dropped)
+  return hasRun ? undefined : await whyRefused(deps, service, service.spec, dropped)
 }
 
 async function whyRefused(
-  world: World,
+  deps: Deps,
   service: Service,
   next: ServiceSpec,
   dropped: readonly VolumeBinding[],
@@ -66,7 +66,7 @@ async function whyRefused(
   for (const binding of dropped) {
     const path = pathOf(binding.name)
     const isInUse = binding.automatic === undefined ? lastPaths.includes(path) : binding.automatic.kind === 'image'
-    if (!isInUse || mountBackupAt(next, path)?.mode === 'skip' || (await databaseIn(world, binding)) === undefined) continue
+    if (!isInUse || mountBackupAt(next, path)?.mode === 'skip' || (await databaseIn(deps, binding)) === undefined) continue
     return `the new image has no VOLUME ${path}, which holds a database; mount a named volume there, or dump the database and set that path to skip in x-skein-backup.volumes for one deploy`
   }
   return undefined

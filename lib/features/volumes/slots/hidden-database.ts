@@ -3,7 +3,7 @@
 import { posix } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { commandText } from '../../../base/text/command-text.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { type Place, placesOf } from '../../../model/data/places.js'
@@ -16,14 +16,14 @@ import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import { pathOf, slotVolumesOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import { isMountedNext, slotOf } from './facts.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 /** A look may start a container. */
 const lookWithinMs = 3 * lookUpMs
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function refuseHiddenDatabase(world: World, service: Service | undefined, next: ServiceSpec): Promise<void> {
-  const view = world.store.view()
+export async function refuseHiddenDatabase(deps: Deps, service: Service | undefined, next: ServiceSpec): Promise<void> {
+  const view = deps.store.view()
   const present = service && view.spec(service.id, service.specVersion)
   if (service === undefined || present === undefined || next.task.mounts === undefined) return
   const bindings = slotVolumesOf(view, service).filter(
@@ -38,17 +38,17 @@ export async function refuseHiddenDatabase(world: World, service: Service | unde
       ({ mount, target }) => mount && isWithin(target, path) && (target === path || !known.includes(target)),
     )
     const database =
-      added.length === 0 || mountBackupAt(next, path)?.mode === 'skip' ? undefined : await databaseIn(world, binding)
+      added.length === 0 || mountBackupAt(next, path)?.mode === 'skip' ? undefined : await databaseIn(deps, binding)
     const cover = database === undefined ? undefined : added.find(({ target }) => isWithin(posix.join(path, database), target))
     const source = cover && sourceOfCover(cover, scopeOf(present.task))
-    const state = source === undefined ? 'data' : await stateOf(world, source, binding)
+    const state = source === undefined ? 'data' : await stateOf(deps, source, binding)
     if (cover !== undefined && source !== undefined && state !== 'data')
-      throw refusal(world, service, binding, { cover, source, state })
+      throw refusal(deps, service, binding, { cover, source, state })
   }
 }
 
 /** The database's directory, relative to the volume. If the node does not answer, the record decides. */
-export async function databaseIn({ store, engines }: World, { name, automatic }: VolumeBinding): Promise<string | undefined> {
+export async function databaseIn({ store, engines }: Deps, { name, automatic }: VolumeBinding): Promise<string | undefined> {
   const home = engines.nodes().filter(({ id }) => id === homeOf(store.view(), name)?.node)
   const [answered] = await engines.askAll(home, 'lookAtVolumes', { names: [sourceOf(name)], depth: 'fresh' }, lookWithinMs)
   return answered === undefined && automatic?.hold === 'database' ? '' : answered?.answer[0]?.database
@@ -61,11 +61,7 @@ function sourceOfCover({ kind, mount, data }: Place, scope: string): string | un
 }
 
 /** An operator who has accepted a fresh start, and a node that cannot tell, count as `data`. */
-async function stateOf(
-  { store, engines }: World,
-  source: string,
-  { name }: VolumeBinding,
-): Promise<'missing' | 'empty' | 'data'> {
+async function stateOf({ store, engines }: Deps, source: string, { name }: VolumeBinding): Promise<'missing' | 'empty' | 'data'> {
   const view = store.view()
   if (view.volume(source)?.awaits === 'creation') return 'data'
   const home = homeOf(view, isPath(source) ? name : source)
@@ -83,7 +79,7 @@ async function stateOf(
 }
 
 function refusal(
-  { store }: World,
+  { store }: Deps,
   { spec, namespace }: Service,
   { name }: VolumeBinding,
   { cover, source, state }: { readonly cover: Place; readonly source: string; readonly state: 'missing' | 'empty' },

@@ -1,4 +1,4 @@
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { isOrdinary } from '../../../control/manager/keepers/health.js'
 import { type KeeperLoop, keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
@@ -29,7 +29,7 @@ import {
   surveyOps,
 } from './survey.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 interface Looked {
   readonly firstMs: number
@@ -51,7 +51,7 @@ const answerWithinMs = 600_000
 /** Keeps the records of the slots' own volumes in step with the tasks and the engines. */
 export class SlotVolumeKeeper {
   readonly loop: KeeperLoop
-  readonly #world: ControlWorld
+  readonly #deps: ControlDeps
   /** By node, when its last survey began, and for which state of the tables. */
   readonly #surveys = new Map<string, { readonly atMs: number; readonly state: string; readonly failures: number }>()
   /** By node, the list of retired volumes that it has got. */
@@ -61,19 +61,19 @@ export class SlotVolumeKeeper {
   /** Counts the removed tasks that may have left a volume without a record. */
   #removals = 0
 
-  constructor(world: ControlWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: ControlDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'slot volumes',
       wakeOn: (change) => this.#notice(change),
-      subscribe: (wake) => [world.store.onWrite(['volume', 'spare', 'transfer', 'namespace'], wake)],
+      subscribe: (wake) => [deps.store.onWrite(['volume', 'spare', 'transfer', 'namespace'], wake)],
       gatherMs,
       round: (round) => this.#round(round),
     })
   }
 
   #notice(change: Change): boolean {
-    const view = this.#world.store.view()
+    const view = this.#deps.store.view()
     if (change.kind === 'service') return view.hasVolumes || !isEmpty(view.spares())
     if (change.kind !== 'task') return change.kind === 'cluster' || change.kind === 'node'
     if (change.type === 'set') return !isEmpty(view.automaticVolumes())
@@ -84,8 +84,8 @@ export class SlotVolumeKeeper {
   }
 
   async #round({ view, submit }: Round): Promise<Next> {
-    for (const ops of chunksOf(planSlotVolumes(view, this.#world.store.time.now()))) await submit(ops)
-    const nodes = this.#world.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
+    for (const ops of chunksOf(planSlotVolumes(view, this.#deps.store.time.now()))) await submit(ops)
+    const nodes = this.#deps.engines.nodes().filter((node) => nodeLevelOf(node) >= marksLevel)
     const automatic = byNode(view.automaticVolumes(), ({ name }) => homeOf(view, name)?.node)
     const retired = byNode(view.spares(), (spare) =>
       spare.retired && !spare.isDropped ? nodeOfSpare(view, spare)?.id : undefined,
@@ -102,7 +102,7 @@ export class SlotVolumeKeeper {
   /** Begins a survey if one is due. Returns the time until the next. */
   #survey(view: View, node: Node, retired: readonly Spare[]): number {
     const { id, stateAtMs } = node
-    const nowMs = this.#world.clock.now()
+    const nowMs = this.#deps.clock.now()
     const state = [stateAtMs, nodeLevelOf(node), levelOf(view.cluster), this.#removals, ...retired.map(stateOf)].join()
     const last = this.#surveys.get(id)
     const failures = last?.state === state ? last.failures : 0
@@ -111,7 +111,7 @@ export class SlotVolumeKeeper {
     if (last?.state === state && nowMs < last.atMs + everyMs) return last.atMs + everyMs - nowMs
     this.loop.spawn(`survey ${id}`, async () => {
       const isDone = await this.#tend(node).catch((error: unknown) => (isOrdinary(error) ? false : Promise.reject(error)))
-      this.#surveys.set(id, { atMs: this.#world.clock.now(), state, failures: isDone ? 0 : failures + 1 })
+      this.#surveys.set(id, { atMs: this.#deps.clock.now(), state, failures: isDone ? 0 : failures + 1 })
       this.loop.wake()
     })
     return usualMs
@@ -119,9 +119,9 @@ export class SlotVolumeKeeper {
 
   /** Resolves with false if work is left, such as a volume that a container still holds. */
   async #tend(node: Node): Promise<boolean> {
-    const { store, engines } = this.#world
+    const { store, engines } = this.#deps
     const { signal, submit } = this.loop
-    const found = await surveyNode(this.#world, node, submit, signal)
+    const found = await surveyNode(this.#deps, node, submit, signal)
     if (found === undefined)
       return await this.#prune(node.id, await engines.ask(node.id, 'listSlotVolumes', {}, lookUpMs, signal))
     await this.#prune(
@@ -147,7 +147,7 @@ export class SlotVolumeKeeper {
 
   /** Deletes the unrecorded volumes of slots that are gone, as releases before 0.8.0 did. */
   async #prune(node: string, volumes: readonly SlotVolume[]): Promise<true> {
-    const { store, engines } = this.#world
+    const { store, engines } = this.#deps
     const recorded = recordedBySource(store.view())
     for (const volume of volumes) {
       const isKept = recorded.has(volume.name) || occupantOf(store.view(), node, volume.name) !== undefined
@@ -158,7 +158,7 @@ export class SlotVolumeKeeper {
   }
 
   async #noteRetired({ id, stateAtMs }: Node): Promise<void> {
-    const { store, engines } = this.#world
+    const { store, engines } = this.#deps
     const expiring = expiringIn(store.view()).filter((spare) => nodeOfSpare(store.view(), spare)?.id === id)
     const names = inOrderOfEviction(expiring).flatMap(({ sources }) => sources)
     const list = [stateAtMs, ...names].join()
@@ -168,7 +168,7 @@ export class SlotVolumeKeeper {
 
   /** Begins the looks that are due. Returns the time until the next. */
   #look(view: View, node: Node, bindings: readonly VolumeBinding[]): number {
-    const { store, engines, clock } = this.#world
+    const { store, engines, clock } = this.#deps
     const nowMs = clock.now()
     const dueAtMs = (binding: VolumeBinding): number => nextLookAtMs(view, binding, this.#looks.get(binding.name))
     const watched = recordsSlotVolumes(view, node) ? bindings : []
@@ -196,7 +196,7 @@ export class SlotVolumeKeeper {
 
 /** Brings the node's records up to date. Resolves with its volumes, or with undefined if it chooses and deletes them itself. */
 export async function surveyNode(
-  { store, engines }: World,
+  { store, engines }: Deps,
   node: Node,
   submit: (ops: readonly Op[]) => Promise<unknown>,
   signal?: AbortSignal,

@@ -1,6 +1,6 @@
 /** Lets the tasks of a stack start once its new node has their project files, however those got there. */
 
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { type KeeperLoop, keeper } from '../../../control/manager/keepers/keeper.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
@@ -9,11 +9,11 @@ import { stateOfFiles } from './read-files.js'
 
 const lookEveryMs = 5_000
 
-export function projectFilesKeeper(world: FeatureWorld): KeeperLoop {
-  return keeper(world, {
+export function projectFilesKeeper(deps: FeatureDeps): KeeperLoop {
+  return keeper(deps, {
     name: 'project files',
     wakeOn: ['node', 'service'],
-    subscribe: (wake) => [world.store.onWrite(['stackNode'], wake)],
+    subscribe: (wake) => [deps.store.onWrite(['stackNode'], wake)],
     async round({ view, submit }) {
       let isWaiting = false
       for (const record of [...view.stackNodes()].filter(({ awaited }) => awaited.length > 0)) {
@@ -22,7 +22,7 @@ export function projectFilesKeeper(world: FeatureWorld): KeeperLoop {
         const paths: string[] = []
         for (const { path, inner } of projectPathsOf(view, record).filter((each) => record.awaited.includes(each.path))) {
           // An engine that does not respond is listed as a problem of its node.
-          const state = await stateOfFiles(world, node.id, path).catch(() => 'missing')
+          const state = await stateOfFiles(deps, node.id, path).catch(() => 'missing')
           // The backup is about to fill an empty directory, and a restored volume may have created this one.
           const isThere = record.inBackup?.includes(path) ? state === 'data' && inner.length === 0 : state !== 'missing'
           if (isThere) paths.push(path)

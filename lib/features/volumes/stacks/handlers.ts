@@ -29,15 +29,15 @@ import { surveyNode } from '../slots/keeper.js'
 import { refusal } from '../transfers/begin.js'
 import { nodeForStack, placeOp, prepareMove } from './move.js'
 import { presentFileWarning, presentPaths } from './present-files.js'
-import { type FilesWorld, stateOfFiles } from './read-files.js'
+import { type FilesDeps, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
 const never = new AbortController().signal
 
-export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): Handlers<keyof typeof stackMoveVerbs> {
-  const view = () => world.store.view()
+export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Handlers<keyof typeof stackMoveVerbs> {
+  const view = () => deps.store.view()
   const arrived = ({ stack, namespace, node }: StackNode, path: string) =>
-    world.store.submit([{ op: 'stackNode.filesArrived', stack, ...inNamespace(namespace), node, paths: [path] }], {
+    deps.store.submit([{ op: 'stackNode.filesArrived', stack, ...inNamespace(namespace), node, paths: [path] }], {
       by: 'leader',
     })
   return {
@@ -51,7 +51,7 @@ export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): 
       const from = view().nodeByName(stack.node)
       if (from === undefined) {
         await once(context, () => submit([placeOp(view(), stack, to)], context))
-        const present = await presentPaths(world, stack, to.id)
+        const present = await presentPaths(deps, stack, to.id)
         const lost = lostWords(view(), stack, present)
         const warnings = [...lost, ...present.map((path) => presentFileWarning(stack, to.name, path))]
         return { ...result, warnings, ...(warnings.length > 0 && { services: [] }) }
@@ -60,9 +60,9 @@ export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): 
         throw refusal(`every service of stack ${name} has its own placement; change \`deploy.placement\` in the file`)
       if (projectPathsOf(view(), stack).length > 0) refuseWithoutHostPaths(view(), context)
       // A volume from before level 8 may have no record yet.
-      if (from.state === 'ready') await surveyNode(world, from, (ops) => world.store.submit(ops, { by: 'leader' }))
+      if (from.state === 'ready') await surveyNode(deps, from, (ops) => deps.store.submit(ops, { by: 'leader' }))
       const id = idFrom(context.requestId)
-      const { op, files, warnings } = await prepareMove(world, stack, from, { id, to, force, signal: context.signal ?? never })
+      const { op, files, warnings } = await prepareMove(deps, stack, from, { id, to, force, signal: context.signal ?? never })
       await once(context, () => submit([op], context))
       const has = op.op === 'transfer.begin' ? op.stack?.has : op.op === 'stackNode.place' ? op.has : undefined
       const isWhole = has?.length === projectPathsOf(view(), stack).length
@@ -76,19 +76,19 @@ export function stackMoveHandlers(world: FilesWorld, { submit, once }: Writer): 
       if (hasLostItsNode(view(), before)) {
         const node = to === undefined ? nodeForStack(view(), before) : findNode(view(), to)
         await once(context, () => submit([placeOp(view(), before, node)], context))
-        for (const each of await presentPaths(world, before, node.id)) warnings.push(presentFileWarning(before, node.name, each))
+        for (const each of await presentPaths(deps, before, node.id)) warnings.push(presentFileWarning(before, node.name, each))
       }
       const stack = stackNamed(view(), context, name)
       if (!isNamed && !stack.awaited.includes(path)) return { node: stack.node, warnings }
       const node = writableNodeOf(view(), context, stack, path)
-      if ((await stateOfFiles(world, node.id, path)) !== 'data')
-        return { node: node.name, warnings, offset: await new FilesWriter(world, node.id, path, context.signal ?? never).begin() }
+      if ((await stateOfFiles(deps, node.id, path)) !== 'data')
+        return { node: node.name, warnings, offset: await new FilesWriter(deps, node.id, path, context.signal ?? never).begin() }
       await arrived(stack, path)
       return { node: node.name, warnings }
     },
     'stacks.feedFiles': async ({ stack: name, path, offset, data }, context) => {
       const stack = stackNamed(view(), context, name)
-      const writer = new FilesWriter(world, writableNodeOf(view(), context, stack, path).id, path, context.signal ?? never)
+      const writer = new FilesWriter(deps, writableNodeOf(view(), context, stack, path).id, path, context.signal ?? never)
       if (data.length > 0) await writer.feed(offset, data)
       else await writer.finish(offset).then(() => arrived(stack, path))
       return null

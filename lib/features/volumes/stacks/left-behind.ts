@@ -9,7 +9,7 @@ import { movingWith } from '../../../protocol/store/nouns/stack/data.js'
 import { membersOf } from '../../../protocol/store/nouns/stack/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { fatesOf } from '../fates.js'
-import type { World } from '../transfers/begin.js'
+import type { TransferDeps } from '../transfers/begin.js'
 
 export function hostPathsOf(view: View, stack: StackNode) {
   const moved = movingWith(view, stack).map(sourceOf)
@@ -25,9 +25,9 @@ export function hostPathsOf(view: View, stack: StackNode) {
 }
 
 /** Names the volumes that have no binding, such as those of an image on a node of an earlier release. */
-export async function unmovedVolumesOf(world: World, stack: StackNode, node: string): Promise<readonly string[]> {
-  const followers = membersOf(world.store.view(), stack).filter(({ spec }) => stackConstraintOf(spec) !== undefined)
+export async function unmovedVolumesOf(deps: TransferDeps, stack: StackNode, node: string): Promise<readonly string[]> {
+  const followers = membersOf(deps.store.view(), stack).filter(({ spec }) => stackConstraintOf(spec) !== undefined)
   const isVolume = (kind: PlaceKind): boolean => kind === 'image' || kind === 'compose-anonymous' || kind === 'per-node'
-  const fates = await fatesOf(world, followers, 'move', node)
+  const fates = await fatesOf(deps, followers, 'move', node)
   return fates.flatMap(({ kind, fate, text }) => (isVolume(kind) && fate !== 'moved' ? text : []))
 }

@@ -14,7 +14,7 @@ import { activeTransferOf } from '../../../protocol/store/nouns/transfer/queries
 import type { View } from '../../../protocol/store/view.js'
 import { movePlan, refusal } from '../transfers/begin.js'
 import { hostPathsOf, unmovedVolumesOf } from './left-behind.js'
-import { askWithinMs, digestOfFiles, type FilesWorld, readFiles, stateOfFiles } from './read-files.js'
+import { askWithinMs, digestOfFiles, type FilesDeps, readFiles, stateOfFiles } from './read-files.js'
 import { FilesWriter } from './write-files.js'
 
 export interface MoveRequest {
@@ -50,21 +50,21 @@ export function placeOp(view: View, stack: StackNode, to: Node, has: readonly st
 }
 
 /** Changes no record. The stack's node must be in the cluster. @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_ALREADY_EXISTS */
-export async function prepareMove(world: FilesWorld, stack: StackNode, from: Node, request: MoveRequest): Promise<PreparedMove> {
-  const [view, { id, to }] = [world.store.view(), request]
+export async function prepareMove(deps: FilesDeps, stack: StackNode, from: Node, request: MoveRequest): Promise<PreparedMove> {
+  const [view, { id, to }] = [deps.store.view(), request]
   if (from.state !== 'ready')
     throw refusal(
       `stack ${stack.stack} cannot be moved: ${from.name} is ${from.state}; bring it back, or give it up with \`skein node rm ${from.name}\` and restore the stack`,
     )
   refuseUnfit(view, stack, to)
-  const warnings = [...(await hostPathsLeft(world, stack, from, to)), ...(await unmovedVolumesOf(world, stack, from.id))]
+  const warnings = [...(await hostPathsLeft(deps, stack, from, to)), ...(await unmovedVolumesOf(deps, stack, from.id))]
   refuseLeaving(stack, request, warnings)
   const paths = projectPathsOf(view, stack)
   // The plan's look at a bound directory creates the parents of that directory, so this look comes first.
-  const states = await Promise.all(paths.map(({ path }) => stateOfFiles(world, to.id, path)))
+  const states = await Promise.all(paths.map(({ path }) => stateOfFiles(deps, to.id, path)))
   warnings.push(
     ...(await checkPresentFiles(
-      world,
+      deps,
       stack,
       paths.filter((_, index) => states[index] === 'data'),
       from,
@@ -72,11 +72,11 @@ export async function prepareMove(world: FilesWorld, stack: StackNode, from: Nod
     )),
   )
   const [names, of] = [movingWith(view, stack), { stack: stack.stack, ...inNamespace(stack.namespace) }]
-  const plan = names.length === 0 ? undefined : await movePlan(world, id, names, to, [], { ...of, has: [] })
+  const plan = names.length === 0 ? undefined : await movePlan(deps, id, names, to, [], { ...of, has: [] })
   const [files, has] = [[] as string[], [] as string[]]
   for (const [index, project] of paths.entries()) {
     const isThere = states[index] === 'data'
-    const left = isThere ? undefined : await copyFiles(world, project, from, request)
+    const left = isThere ? undefined : await copyFiles(deps, project, from, request)
     if (left !== undefined) {
       refuseLeaving(stack, request, [left])
       warnings.push(`${left}; tasks that mount it wait until ${to.name} has it`)
@@ -93,15 +93,15 @@ export async function prepareMove(world: FilesWorld, stack: StackNode, from: Nod
  * The operations that move the stacks off a node that is drained. A stack that cannot move waits for the node, unless it has
  * volumes that the drain would have to move. @throws as `prepareMove`
  */
-export async function evacuateStacks(world: FilesWorld, from: Node, idOf: (name: string) => string, signal: AbortSignal) {
-  const [view, ops, plans] = [world.store.view(), [] as Op[], [] as TransferPlan[]]
+export async function evacuateStacks(deps: FilesDeps, from: Node, idOf: (name: string) => string, signal: AbortSignal) {
+  const [view, ops, plans] = [deps.store.view(), [] as Op[], [] as TransferPlan[]]
   for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
     if (stack.node !== from.name) continue
     const names = movingWith(view, stack)
     if (names.length + slotsOfStack(view, stack).length === 0 || activeTransferOf(view, names)?.kind === 'move') continue
     try {
       const request = { id: idOf(stackKey(stack)), to: nodeForStack(view, stack, plans), force: false, signal }
-      const { op, warnings } = await prepareMove(world, stack, from, request)
+      const { op, warnings } = await prepareMove(deps, stack, from, request)
       // A drain has no way to show a warning before the tasks stop.
       if (warnings.length > 0)
         throw refusal(`${warnings.join('; ')}; to accept that, run \`${stackMoveCommand(stack, request.to.name)}\``)
@@ -122,7 +122,7 @@ function refuseUnfit(view: View, stack: StackNode, to: Node): void {
 }
 
 /** A path that tasks only read matters if the new node lacks it. */
-async function hostPathsLeft({ store, engines }: FilesWorld, stack: StackNode, from: Node, to: Node): Promise<readonly string[]> {
+async function hostPathsLeft({ store, engines }: FilesDeps, stack: StackNode, from: Node, to: Node): Promise<readonly string[]> {
   const paths = hostPathsOf(store.view(), stack)
   const sources = paths.map(({ source }) => source)
   const findings = sources.length === 0 ? [] : await engines.ask(to.id, 'inspectData', { sources }, askWithinMs)
@@ -142,9 +142,9 @@ function refuseLeaving(stack: StackNode, { to, force }: MoveRequest, lines: read
 }
 
 /** Resolves with the reason if the files stay behind. */
-async function copyFiles(world: FilesWorld, project: ProjectPath, from: Node, { to, signal }: MoveRequest) {
+async function copyFiles(deps: FilesDeps, project: ProjectPath, from: Node, { to, signal }: MoveRequest) {
   try {
-    await new FilesWriter(world, to.id, project.path, signal).writeAll(readFiles(world, from, project, signal))
+    await new FilesWriter(deps, to.id, project.path, signal).writeAll(readFiles(deps, from, project, signal))
     return undefined
   } catch (error) {
     if (signal.aborted || isSkeinError(error, 'ERR_SKEIN_ABORTED')) throw error
@@ -157,7 +157,7 @@ async function copyFiles(world: FilesWorld, project: ProjectPath, from: Node, { 
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION
  */
 async function checkPresentFiles(
-  world: FilesWorld,
+  deps: FilesDeps,
   stack: StackNode,
   present: readonly ProjectPath[],
   from: Node,
@@ -165,7 +165,7 @@ async function checkPresentFiles(
 ): Promise<readonly string[]> {
   const [{ to, force }, lines] = [request, [] as string[]]
   for (const project of present)
-    if (await differs(world, project, from, request))
+    if (await differs(deps, project, from, request))
       lines.push(`${to.name} already has ${project.path}, which differs from that on ${from.name}`)
   if (force || lines.length === 0) return lines.map((line) => `${line}; the stack uses it as it is`)
   const words = [
@@ -178,8 +178,8 @@ async function checkPresentFiles(
 }
 
 /** Files that cannot be compared may differ. */
-async function differs(world: FilesWorld, project: ProjectPath, from: Node, { to, signal }: MoveRequest): Promise<boolean> {
-  const digestOn = (node: Node) => digestOfFiles(readFiles(world, node, project, signal)).catch(() => node.id)
+async function differs(deps: FilesDeps, project: ProjectPath, from: Node, { to, signal }: MoveRequest): Promise<boolean> {
+  const digestOn = (node: Node) => digestOfFiles(readFiles(deps, node, project, signal)).catch(() => node.id)
   const [here, there] = await Promise.all([digestOn(from), digestOn(to)])
   return here !== there
 }

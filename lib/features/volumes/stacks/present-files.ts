@@ -5,13 +5,13 @@ import { shellName } from '../../../model/data/volume.js'
 import type { StackNode } from '../../../model/stacks/stack-node.js'
 import { bindingsOfStack, movingWith } from '../../../protocol/store/nouns/stack/data.js'
 import { composeStacks, hasLostItsNode, projectPathsOf, stacksMayMove } from '../../../protocol/store/nouns/stack/queries.js'
-import type { World } from '../transfers/begin.js'
+import type { TransferDeps } from '../transfers/begin.js'
 import { stateOfFiles } from './read-files.js'
 
 /** The project paths that the node has. A node that does not respond may have all of them. */
-export async function presentPaths(world: World, stack: StackNode, node: string): Promise<readonly string[]> {
-  const paths = projectPathsOf(world.store.view(), stack).map(({ path }) => path)
-  const states = await Promise.all(paths.map((path) => stateOfFiles(world, node, path).catch(() => 'data')))
+export async function presentPaths(deps: TransferDeps, stack: StackNode, node: string): Promise<readonly string[]> {
+  const paths = projectPathsOf(deps.store.view(), stack).map(({ path }) => path)
+  const states = await Promise.all(paths.map((path) => stateOfFiles(deps, node, path).catch(() => 'data')))
   return paths.filter((_, at) => states[at] === 'data')
 }
 
@@ -20,12 +20,12 @@ export function presentFileWarning(stack: StackNode, nodeName: string, path: str
 }
 
 /** The warnings for the stacks that follow this binding to a new node. */
-export async function warningsOfFollowers(world: World, binding: string, to: NodeRef): Promise<readonly string[]> {
-  const [view, warnings] = [world.store.view(), [] as string[]]
+export async function warningsOfFollowers(deps: TransferDeps, binding: string, to: NodeRef): Promise<readonly string[]> {
+  const [view, warnings] = [deps.store.view(), [] as string[]]
   for (const stack of stacksMayMove(view) ? composeStacks(view) : []) {
     const followed = hasLostItsNode(view, stack) ? bindingsOfStack(view, stack) : movingWith(view, stack)
     if (stack.node === to.nodeName || !followed.includes(binding)) continue
-    for (const path of await presentPaths(world, stack, to.node)) warnings.push(presentFileWarning(stack, to.nodeName, path))
+    for (const path of await presentPaths(deps, stack, to.node)) warnings.push(presentFileWarning(stack, to.nodeName, path))
   }
   return warnings
 }

@@ -10,9 +10,9 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import type { ProjectPath } from '../../../protocol/store/nouns/stack/queries.js'
 import { type Change, changesIn, Refusal } from '../../../runtime/files/mirror/changes.js'
 import type { RootLook } from '../../../runtime/files/mirror/commands.js'
-import { lookWithinMs, type World } from '../transfers/begin.js'
+import { lookWithinMs, type TransferDeps } from '../transfers/begin.js'
 
-export type FilesWorld = World & { readonly bulk: Bulk }
+export type FilesDeps = TransferDeps & { readonly bulk: Bulk }
 
 export const askWithinMs = 30_000
 
@@ -22,7 +22,7 @@ export function markerOf(path: string): string {
 }
 
 /** What was copied only in part counts as `missing`. */
-export async function stateOfFiles({ engines }: World, node: string, path: string): Promise<RootLook['state']> {
+export async function stateOfFiles({ engines }: TransferDeps, node: string, path: string): Promise<RootLook['state']> {
   const sources = [path, markerOf(path)]
   const [own, marker] = await engines.ask(node, 'inspectData', { sources }, askWithinMs)
   if (own?.state === 'missing' || marker?.state === 'present') return 'missing'
@@ -37,30 +37,30 @@ export async function stateOfFiles({ engines }: World, node: string, path: strin
  * @throws {Refusal} if the files are missing, cannot be read or are too large
  */
 export async function* readFiles(
-  world: FilesWorld,
+  deps: FilesDeps,
   node: Node,
   { path, inner }: ProjectPath,
   signal: AbortSignal,
 ): AsyncGenerator<Change> {
   const absence = absenceOf(node)
   if (absence !== undefined) throw new Refusal(absence)
-  if ((await stateOfFiles(world, node.id, path)) === 'missing') throw new Refusal(`${node.name} lacks it`)
+  if ((await stateOfFiles(deps, node.id, path)) === 'missing') throw new Refusal(`${node.name} lacks it`)
   const [id, places] = [randomUUID(), [{ source: path }]]
   // The node refuses a path that holds the peer's own directory, which has the cluster's keys.
-  await world.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal)
+  await deps.engines.ask(node.id, 'lookAtData', { places }, lookWithinMs, signal)
   const isInner = (entry: string): boolean =>
     inner.some((each) => isWithin(path + Buffer.from(entry.slice(1), 'latin1').toString(), each))
   try {
-    const offer = await world.engines.ask(node.id, 'offerPass', { id, places, pass: 0, stillness: 'running' }, askWithinMs)
+    const offer = await deps.engines.ask(node.id, 'offerPass', { id, places, pass: 0, stillness: 'running' }, askWithinMs)
     let isLeftOut = false
-    for await (const change of withinLimit(changesIn(world.bulk.read(offer, { pass: 0 }, signal)))) {
+    for await (const change of withinLimit(changesIn(deps.bulk.read(offer, { pass: 0 }, signal)))) {
       if (change.type === 'entry') isLeftOut = isInner(change.entry.path)
       if (change.type === 'entry' && !isLeftOut && change.entry.type === 'hard-link' && isInner(change.entry.link))
         throw new Refusal('it has a hard link into a directory that tasks write')
       if (!isLeftOut || (change.type !== 'entry' && change.type !== 'data')) yield change
     }
   } finally {
-    await world.engines.ask(node.id, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
+    await deps.engines.ask(node.id, 'endData', { id }, askWithinMs).catch(() => undefined) // the node ends an idle session by itself
   }
 }
 

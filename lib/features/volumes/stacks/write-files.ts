@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { feedBytesMax } from '../../../protocol/contract/data/transfers.js'
 import { type Change, frameOf, framesOf } from '../../../runtime/files/mirror/changes.js'
 import { refusal } from '../transfers/begin.js'
-import { askWithinMs, type FilesWorld, markerOf } from './read-files.js'
+import { askWithinMs, type FilesDeps, markerOf } from './read-files.js'
 
 /** The second place of a write. */
 const marker = {
@@ -20,14 +20,14 @@ const marker = {
 } as const
 
 export class FilesWriter {
-  readonly #world: FilesWorld
+  readonly #deps: FilesDeps
   readonly #node: string
   readonly #work: { readonly id: string; readonly places: readonly { readonly source: string }[] }
   readonly #signal: AbortSignal
 
-  constructor(world: FilesWorld, node: string, path: string, signal: AbortSignal) {
+  constructor(deps: FilesDeps, node: string, path: string, signal: AbortSignal) {
     const id = `files-${createHash('sha256').update(path).digest('hex').slice(0, 16)}`
-    this.#world = world
+    this.#deps = deps
     this.#node = node
     this.#work = { id, places: [{ source: path }, { source: markerOf(path) }] }
     this.#signal = signal
@@ -42,8 +42,8 @@ export class FilesWriter {
   }
 
   async feed(offset: number, data: Uint8Array): Promise<unknown> {
-    const offer = await this.#world.engines.ask(this.#node, 'offerUpload', this.#work, askWithinMs)
-    return await this.#world.bulk.write(offer, offset, [data], this.#signal)
+    const offer = await this.#deps.engines.ask(this.#node, 'offerUpload', this.#work, askWithinMs)
+    return await this.#deps.bulk.write(offer, offset, [data], this.#signal)
   }
 
   /** The marker goes in a second session, after the files are on the disk. */
@@ -80,6 +80,6 @@ export class FilesWriter {
   }
 
   #endSession(): Promise<null> {
-    return this.#world.engines.ask(this.#node, 'endData', { id: this.#work.id }, askWithinMs)
+    return this.#deps.engines.ask(this.#node, 'endData', { id: this.#work.id }, askWithinMs)
   }
 }

@@ -1,6 +1,6 @@
 /** Answers a node that is about to create a container: the leader compares the task's bindings with what the engines have. */
 
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { Admission } from '../../../model/data/volume.js'
@@ -43,7 +43,7 @@ const waiting = (ops: readonly Op[] = []): Decision => ({ admission: { type: 'wa
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION if the node's own engine does not answer */
 export async function admitTask(
-  { store, engines }: Pick<ControlWorld, 'store' | 'engines'>,
+  { store, engines }: Pick<ControlDeps, 'store' | 'engines'>,
   { ref, task: id, imagePaths }: { readonly ref: string; readonly task: string; readonly imagePaths: readonly string[] },
 ): Promise<Decision> {
   const view = store.view()

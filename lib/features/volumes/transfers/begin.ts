@@ -1,7 +1,7 @@
 /** Turns an operator's request into the plan of a transfer, or refuses it. It asks the engines, and changes nothing. */
 
 import { SkeinError } from '../../../base/errors.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import { refOf } from '../../../control/orchestrator/volumes/plan-copies.js'
 import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../../control/orchestrator/volumes/targets.js'
@@ -20,7 +20,7 @@ import { slotLabelsOf } from '../../../protocol/store/nouns/volume/slot-queries.
 import type { View } from '../../../protocol/store/view.js'
 import { judgeData } from './verdict.js'
 
-export type World = Pick<ControlWorld, 'store' | 'engines'>
+export type TransferDeps = Pick<ControlDeps, 'store' | 'engines'>
 
 /** A look at a path starts a container. */
 export const lookWithinMs = 50_000
@@ -50,7 +50,7 @@ export function sameNamespace(view: View, name: string, names: readonly string[]
 }
 
 /** Why the node's data is not what the bindings mean. A copy of it would spread the loss. */
-export async function faultOfData({ store, engines }: World, names: readonly string[], node: string, isLeaving: boolean) {
+export async function faultOfData({ store, engines }: TransferDeps, names: readonly string[], node: string, isLeaving: boolean) {
   const bindings = names.flatMap((name) => store.view().volume(name) ?? []).filter(({ hasData }) => hasData)
   const findings = await engines.ask(node, 'inspectData', { sources: bindings.map(({ name }) => sourceOf(name)) }, 2 * lookUpMs)
   for (const [index, binding] of bindings.entries()) {
@@ -67,34 +67,34 @@ export async function faultOfData({ store, engines }: World, names: readonly str
 
 /** Without `to`, takes the first node that will do. @param planned The moves that will begin with this one. */
 export async function movePlan(
-  world: World,
+  deps: TransferDeps,
   id: string,
   names: readonly string[],
   to: Node | undefined,
   planned: readonly TransferPlan[] = [],
   stack?: TransferPlan['stack'],
 ): Promise<TransferPlan> {
-  const view = world.store.view()
+  const view = deps.store.view()
   const [name = ''] = names
   const from = senderOf(view, name)
   refuseBusy(view, names)
   // For any other reason than a budget, the move waits before it stops a task.
-  const stop = stopObstacleOf(view, names, world.store.time.now())
-  const obstacle = (await faultOfData(world, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
+  const stop = stopObstacleOf(view, names, deps.store.time.now())
+  const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
   if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot be moved: ${obstacle}`)
-  const volumes = await world.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
+  const volumes = await deps.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
     const own = names.find((name) => isSlotVolume(name) && sourceOf(name) === source)
     const labels = own === undefined ? volumes.find((each) => each.name === source)?.labels : slotLabelsOf(view, own)
     return { source, ...(labels && { labels }) }
   })
   const places = parts.map(({ source }) => ({ source }))
-  const own = await world.engines.ask(from.id, 'lookAtData', { places }, lookWithinMs)
+  const own = await deps.engines.ask(from.id, 'lookAtData', { places }, lookWithinMs)
   const others = [...view.nodes()].filter((node) => node.id !== from.id)
   const able = targetsFor(view, names, from.id, planned)
   return await firstOf(name, to ? [to] : able.length > 0 ? able : others, async (target) => {
     const plan: TransferPlan = { id, kind: 'move', names, parts, from: refOf(from), to: refOf(target), ...(stack && { stack }) }
-    const looks = await checkTarget(world, plan, target)
+    const looks = await checkTarget(deps, plan, target)
     const shared = looks.findIndex(({ identity }, index) => identity !== '' && identity === own[index]?.identity)
     if (shared >= 0)
       throw taken(parts[shared]?.source ?? '', target.name, 'both nodes see the same one, so bind it there instead')
@@ -142,7 +142,7 @@ export async function firstOf(
   throw first ?? refusal(`no other node can take the ${dataWords(name)}`)
 }
 
-export async function checkTarget({ store, engines }: World, plan: TransferPlan, target: Node) {
+export async function checkTarget({ store, engines }: TransferDeps, plan: TransferPlan, target: Node) {
   const view = store.view()
   const { names, parts, kind, spare } = plan
   const [name = ''] = names

@@ -6,7 +6,7 @@ import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import { frameOf } from '../../../runtime/files/mirror/changes.js'
-import { faultOfData, refusal, senderOf, type World } from './begin.js'
+import { faultOfData, refusal, senderOf, type TransferDeps } from './begin.js'
 import { placesOf } from './places.js'
 import { damageOf } from './safeguards.js'
 import { seenPlaces } from './seen-data.js'
@@ -23,22 +23,22 @@ interface Export {
 const askWithinMs = 30_000
 
 export async function* exportFrames(
-  world: World & { readonly bulk: Bulk },
+  deps: TransferDeps & { readonly bulk: Bulk },
   { name, spare, live, have = new Uint8Array(), mustBeIntact }: Export,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const [{ engines, bulk }, view] = [world, () => world.store.view()]
+  const [{ engines, bulk }, view] = [deps, () => deps.store.view()]
   const node = spare === undefined ? senderOf(view(), name).id : (nodeOfSpare(view(), spare)?.id ?? spare.node)
   const [source, earlier] = [sourceOf(name), writingRestoresOf(view(), name)]
   const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
-  const fault = spare === undefined ? await faultOfData(world, [name], node, false) : undefined
+  const fault = spare === undefined ? await faultOfData(deps, [name], node, false) : undefined
   if (place === undefined || fault !== undefined)
     throw refusal(fault ?? `the ${dataWords(name)} is inside another directory of the snapshot; export that`)
-  const damage = spare && (await damageOf(world, spare, [place], signal))
+  const damage = spare && (await damageOf(deps, spare, [place], signal))
   if (damage !== undefined && mustBeIntact) throw refusal(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
   const [id, stillness] = [randomUUID(), (spare === undefined && !live) || spare?.retired ? 'stopped' : 'running'] as const
-  const { places, warnings } = await seenPlaces(world, { node, names: spare ? [] : [name] }, [place], signal)
+  const { places, warnings } = await seenPlaces(deps, { node, names: spare ? [] : [name] }, [place], signal)
   for (const text of warnings) yield frameOf({ type: 'warning', text })
   try {
     const offer = await engines.ask(node, 'offerPass', { id, places, pass: 0, stillness }, askWithinMs)

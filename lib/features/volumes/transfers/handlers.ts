@@ -2,9 +2,9 @@
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import { idFrom } from '../../../control/manager/api/object-id.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
 import type { Writer } from '../../../control/manager/api/writer.js'
 import { isOrdinary } from '../../../control/manager/keepers/health.js'
 import { isServing } from '../../../control/orchestrator/task-facts.js'
@@ -62,12 +62,12 @@ const askWithinMs = 30_000
 const never = new AbortController().signal
 
 export function transferHandlers(
-  world: ControlWorld & { readonly bulk: Bulk },
+  deps: ControlDeps & { readonly bulk: Bulk },
   { submit, once }: Writer,
   finished: FinishedTransfers,
 ): Handlers<keyof typeof transferVerbs> {
-  const { engines, bulk, clock } = world
-  const view = () => world.store.view()
+  const { engines, bulk, clock } = deps
+  const view = () => deps.store.view()
   const nodeNamed = (ref: string | undefined) => (ref === undefined ? undefined : findNode(view(), ref))
   const begin = async (
     context: CallContext,
@@ -97,7 +97,7 @@ export function transferHandlers(
   /** An upload that does not fit must not keep the disk full beside the running tasks. */
   const dropIfFull = async ({ id, kind }: Spare, error: unknown): Promise<never> => {
     if (kind === 'upload' && saysDiskIsFull(messageOf(error)))
-      await world.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
+      await deps.store.submit([{ op: 'spare.drop', id, kind }], { by: 'leader' })
     throw error
   }
   return {
@@ -115,17 +115,17 @@ export function transferHandlers(
         // No task has run since the earlier move, so its source is no better than the bound data.
         const untried = [...view().spares()].filter((each) => each.kind === 'source' && !each.isTried && each.node === to.id)
         const drops = untried.flatMap(({ id, names }): Op[] => (names.includes(name) ? [{ op: 'spare.release', id }] : []))
-        if (drops.length > 0 && (await faultOfData(world, names, senderOf(view(), name).id, true)) === undefined)
-          await world.store.submit(drops, { by: 'leader' })
+        if (drops.length > 0 && (await faultOfData(deps, names, senderOf(view(), name).id, true)) === undefined)
+          await deps.store.submit(drops, { by: 'leader' })
         await awaitDeletions(name, context)
-        return await movePlan(world, id, names, to)
+        return await movePlan(deps, id, names, to)
       })
     },
     'volumes.moveBack': ({ name }, context) =>
       begin(context, async (id) => {
         const binding = bindingNamed(view(), context, name)
         const plan = returnPlan(view(), id, binding)
-        const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(world, binding, plan.to))]
+        const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, binding, plan.to))]
         return warnings.length === 0 ? plan : { ...plan, warnings }
       }),
     'volumes.cancel': async ({ name: given }, context) => {
@@ -149,17 +149,17 @@ export function transferHandlers(
       await once(context, async () => {
         // A volume from before level 8 may have no record yet.
         if (from.state === 'ready')
-          await surveyNode(world, from, (ops) => world.store.submit(ops, { by: 'leader' })).catch(noneIfOrdinary)
+          await surveyNode(deps, from, (ops) => deps.store.submit(ops, { by: 'leader' })).catch(noneIfOrdinary)
         const { ops, plans } = await evacuateStacks(
-          world,
+          deps,
           from,
           (name) => idFrom(context.requestId + name),
           context.signal ?? never,
         )
-        for (const name of leavingData(view(), from, world.store.time.now())) {
+        for (const name of leavingData(view(), from, deps.store.time.now())) {
           if (plans.some(({ names }) => names.includes(name)) || activeTransferOf(view(), [name])?.kind === 'move') continue
           await awaitDeletions(name, context)
-          plans.push(await movePlan(world, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined, plans))
+          plans.push(await movePlan(deps, idFrom(context.requestId + name), groupOf(view(), [name], from.id), undefined, plans))
         }
         await submit([...ops, ...plans.map((plan): Op => ({ op: 'transfer.begin', ...plan }))], context)
       })
@@ -210,7 +210,7 @@ export function transferHandlers(
       const isRepeated = running?.kind === 'restore' && running.leg !== 'revert' && (copy ?? running.spare) === running.spare
       if (isRepeated && !(all && untouchedBy(view(), running).length > 0)) return shown(view(), running)
       const arrived = view().spare(copy ?? '')?.isInPlace && copyNamed(view(), context, name, copy)
-      if (arrived) await submit(await arrivalOps(world, idFrom(context.requestId), arrived), context)
+      if (arrived) await submit(await arrivalOps(deps, idFrom(context.requestId), arrived), context)
       return await begin(context, async (id) => {
         await awaitDeletions(name, context)
         const backupAfter = (atMs?: number) =>
@@ -223,13 +223,13 @@ export function transferHandlers(
           throw refusal(`the snapshot ${spare.id} cannot be read: ${spare.nodeName} is down or gone; ${offSite}`)
         const target = nodeNamed(to ?? (spare.kind === 'upload' ? spare.node : undefined))
         const origin = spare.retired && view().spare(spare.id)?.sources[0]
-        const plan = await restorePlan(world, id, spare, { name, to: target, force, all, origin }).catch((error) =>
+        const plan = await restorePlan(deps, id, spare, { name, to: target, force, all, origin }).catch((error) =>
           dropIfFull(spare, error),
         )
-        const older = passedOver(world.store, name, copy, spare)
+        const older = passedOver(deps.store, name, copy, spare)
         if (older !== undefined && levelOf(view().cluster) < safeguardsLevel) throw refusal(`${older}; name it with --copy`)
         const newer = backupAfter(spare.atMs)
-        const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(world, name, plan.to))]
+        const warnings = [...(plan.warnings ?? []), ...(await warningsOfFollowers(deps, name, plan.to))]
         if (older !== undefined) warnings.push(`${older}, and is restored instead`)
         if (newer !== undefined) warnings.push(`${newer}, with --force once this restore is done`)
         return warnings.length === 0 ? plan : { ...plan, warnings }
@@ -250,7 +250,7 @@ export function transferHandlers(
       const spares = [...view().spares()]
         .filter((each) => !each.isDropped && sees(context, each) && Boolean(each.retired) === retired)
         .sort((a, b) => b.atMs - a.atMs)
-      return { items: (await presentSpares(world, spares)).map(shownSpare), version: view().version, stale: false }
+      return { items: (await presentSpares(deps, spares)).map(shownSpare), version: view().version, stale: false }
     },
     'volumes.discard': ({ id }, context) =>
       once(context, async () => {
@@ -263,9 +263,9 @@ export function transferHandlers(
       const retired = copy?.startsWith(retiredPrefix) ? spareNamed(view(), context, copy) : undefined
       const name = retired?.names[0] ?? bindingNamed(view(), context, given)
       const spare = retired ?? (copy === undefined ? undefined : copyNamed(view(), context, name, copy))
-      const older = spare && passedOver(world.store, name, copy, spare)
+      const older = spare && passedOver(deps.store, name, copy, spare)
       if (older !== undefined) throw refusal(`${older}; name it with --copy`)
-      yield* exportFrames(world, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
+      yield* exportFrames(deps, { name, spare, live, have, mustBeIntact: copy === 'newest' }, context.signal ?? never)
     },
     'volumes.upload': async ({ name: given, to, force }, context) => {
       const name = bindingNamed(view(), context, given)
@@ -282,7 +282,7 @@ export function transferHandlers(
         earlier?.isInPlace && isLost(view().volume(name)) && (request.to ?? view().node(earlier.node))?.id === earlier.node
       const plan = goesOn
         ? { to: { node: earlier.node, nodeName: earlier.nodeName } }
-        : await restorePlan(world, id, { names: [name], sources: [sourceOf(name)] }, request)
+        : await restorePlan(deps, id, { names: [name], sources: [sourceOf(name)] }, request)
       const isKept = earlier?.node === plan.to.node && (goesOn || !earlier.isInPlace)
       const drops: Op[] = earlier === undefined || isKept ? [] : [{ op: 'spare.drop', id: earlier.id, kind: earlier.kind }]
       const upload = isKept ? earlier.id : id
@@ -292,8 +292,8 @@ export function transferHandlers(
     async *'volumes.inventory'({ id }, context) {
       const { spare, offer } = openUpload(context, id)
       await engines.ask(spare.node, 'endData', { id }, askWithinMs)
-      yield frameOf({ type: 'destination', ...(await destinationOf(world, spare.names[0] ?? '')) })
-      const places = spare.isInPlace ? await placesInPlace(world, spare, context.signal) : undefined
+      yield frameOf({ type: 'destination', ...(await destinationOf(deps, spare.names[0] ?? '')) })
+      const places = spare.isInPlace ? await placesInPlace(deps, spare, context.signal) : undefined
       yield* bulk.read(await offer(places), null, context.signal ?? never)
     },
     'volumes.feed': ({ id, offset, data }, context) =>
@@ -350,7 +350,7 @@ function copyNamed(view: View, visibility: Visibility, name: string, id = 'newes
 }
 
 /** Says why the newest copy was asked for, but an older one was found. */
-function passedOver(store: ControlWorld['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
+function passedOver(store: ControlDeps['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
   const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
   if (newest.id === found.id) return undefined
   const away = `the newest snapshot of the ${dataWords(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`

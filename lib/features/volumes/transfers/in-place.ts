@@ -11,19 +11,19 @@ import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { DataPlace } from '../../../runtime/drivers/engine-data.js'
 import { warningsOfFollowers } from '../stacks/present-files.js'
-import { lookWithinMs, refusal, type World } from './begin.js'
+import { lookWithinMs, refusal, type TransferDeps } from './begin.js'
 import { labelsOf } from './restore-plan.js'
 import { seenPlaces } from './seen-data.js'
 
 /** The upload's place, with the images' own volumes inside it. */
-export async function placesInPlace(world: World, spare: Spare, signal?: AbortSignal): Promise<readonly DataPlace[]> {
-  const view = world.store.view()
+export async function placesInPlace(deps: TransferDeps, spare: Spare, signal?: AbortSignal): Promise<readonly DataPlace[]> {
+  const view = deps.store.view()
   const places = spare.sources.map((source) => ({ source, labels: labelsOf(view, source) }))
-  return (await seenPlaces(world, { node: spare.node, names: namesIn(view, spare), isWritten: true }, places, signal)).places
+  return (await seenPlaces(deps, { node: spare.node, names: namesIn(view, spare), isWritten: true }, places, signal)).places
 }
 
 /** A restore whose only pass was the upload. One command records it and switches the bindings. */
-export async function arrivalOps({ store, engines }: World, id: string, spare: Spare): Promise<readonly Op[]> {
+export async function arrivalOps({ store, engines }: TransferDeps, id: string, spare: Spare): Promise<readonly Op[]> {
   const { node, nodeName, sources, sizeBytes } = spare
   const [[source = ''], [name = '']] = [sources, spare.names]
   const [finding] = await engines.ask(node, 'inspectData', { sources }, lookWithinMs)

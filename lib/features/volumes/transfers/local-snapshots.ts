@@ -11,7 +11,7 @@ import { routeOf } from './places.js'
 import { survey } from './safeguards.js'
 import { awaitDeletions, dropOps, expectedBytes, marginBytes, shortageOp } from './snapshot-costs.js'
 
-type World = Parameters<typeof awaitDeletions>[0]
+type Deps = Parameters<typeof awaitDeletions>[0]
 
 export function isLocalSnapshot({ scheduledAtMs, from, to }: Transfer): boolean {
   return scheduledAtMs !== undefined && from.node === to.node
@@ -23,22 +23,22 @@ export function bytesAboveFifth({ sizeBytes, freeBytes }: DiskRoom): number {
 }
 
 /** Runs before the first byte is copied, and deletes older snapshots if that is enough. Resolves with why there is no space. */
-export async function lackBeforeCopy(world: World, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
-  const [{ store }, { from, names }] = [world, transfer]
-  const found = await survey(world, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
+export async function lackBeforeCopy(deps: Deps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
+  const [{ store }, { from, names }] = [deps, transfer]
+  const found = await survey(deps, from.node, transfer, routeOf(transfer).sent, { withinMs: timerMaxMs, signal })
   signal.throwIfAborted()
   if (found === undefined)
-    return (await faultOfData(world, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
+    return (await faultOfData(deps, names, from.node, false)) ?? `${from.nodeName} cannot measure the data and its disk`
   const ownBytes = found.places.reduce((sum, place) => sum + (place?.usedBytes ?? 0), marginBytes)
   const othersBytes = [...store.view().transfers()]
     .filter((other) => other.id !== transfer.id && isLocalSnapshot(other) && isActive(other) && other.phase !== 'preparing')
-    .reduce((sum, other) => sum + Math.max(0, expectedBytes(world, other) - other.copiedBytes), 0)
+    .reduce((sum, other) => sum + Math.max(0, expectedBytes(deps, other) - other.copiedBytes), 0)
   const wantedBytes = ownBytes + othersBytes - bytesAboveFifth(found.engineDisk)
   if (wantedBytes <= 0) return undefined
   const plan = planSpace(store.view(), transfer, 'incomplete', wantedBytes)
   if (plan.lackingBytes > 0) return skipped(transfer, plan.lackingBytes)
   if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
-  await awaitDeletions(world, from.node, signal)
+  await awaitDeletions(deps, from.node, signal)
   return undefined
 }
 
@@ -47,14 +47,14 @@ export async function lackBeforeCopy(world: World, transfer: Transfer, signal: A
  * operations that finish it, or with why it must be discarded.
  */
 export async function finishLocal(
-  world: World,
+  deps: Deps,
   transfer: Transfer,
   finish: Op,
   signal: AbortSignal,
 ): Promise<readonly Op[] | string> {
   const places = routeOf(transfer).received
-  const { engineDisk } = await world.engines.ask(transfer.to.node, 'surveyData', { places }, timerMaxMs, signal)
-  const plan = planSpace(world.store.view(), transfer, 'complete', -bytesAboveFifth(engineDisk))
+  const { engineDisk } = await deps.engines.ask(transfer.to.node, 'surveyData', { places }, timerMaxMs, signal)
+  const plan = planSpace(deps.store.view(), transfer, 'complete', -bytesAboveFifth(engineDisk))
   if (plan.lackingBytes > 0) return skipped(transfer, plan.lackingBytes)
   return plan.deleted.length === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]
 }

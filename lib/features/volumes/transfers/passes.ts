@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { anySignal } from '../../../base/async/any-signal.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { tasksToPrepare } from '../../../control/orchestrator/volumes/schedules.js'
 import { followersOf, slotsOfStack } from '../../../control/orchestrator/volumes/targets.js'
 import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
@@ -26,7 +26,7 @@ import { fetchWithinMs, seenPlaces, sparingUncopied } from './seen-data.js'
 import { leavingSpace, makeSpace, recordPause } from './snapshot-costs.js'
 import { mayBeSame } from './verdict.js'
 
-export type PassWorld = Pick<ControlWorld, 'askTask' | 'clock' | 'engines' | 'store'>
+export type PassDeps = Pick<ControlDeps, 'askTask' | 'clock' | 'engines' | 'store'>
 
 /** An error that another attempt would meet again. */
 export class PermanentError extends Error {}
@@ -35,20 +35,20 @@ export const askWithinMs = 10_000
 /** The transfer's record is written at each report, and holds these texts. */
 const omissionsMax = 10
 
-export async function submitAll({ store }: PassWorld, ops: readonly Op[], signal: AbortSignal): Promise<void> {
+export async function submitAll({ store }: PassDeps, ops: readonly Op[], signal: AbortSignal): Promise<void> {
   await store.submit(ops, { by: 'leader', signal })
 }
 
 /** Runs a copy's `before`, checks a restore's copy, or lets the target fetch the images while the tasks still run. */
-export async function prepare(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
+export async function prepare(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, names, to, stack } = transfer
-  const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(world, transfer, signal) : undefined
+  const lack = isLocalSnapshot(transfer) ? await lackBeforeCopy(deps, transfer, signal) : undefined
   if (lack !== undefined) throw new PermanentError(lack)
-  const view = world.store.view()
+  const view = deps.store.view()
   for (const task of kind === 'copy' ? tasksToPrepare(view, transfer, isRunCopy(transfer) ? 'any' : 'all') : [])
-    await runBefore(world, { ...transfer, task }, isRunCopy(transfer) ? 'backup' : 'snapshot', signal)
+    await runBefore(deps, { ...transfer, task }, isRunCopy(transfer) ? 'backup' : 'snapshot', signal)
   const spare = kind === 'restore' ? view.spare(transfer.spare ?? '') : undefined
-  const damage = spare && (await damageOf(world, spare, originOf(transfer), signal))
+  const damage = spare && (await damageOf(deps, spare, originOf(transfer), signal))
   if (damage !== undefined)
     throw new PermanentError(
       `${damage}; nothing has changed, so choose another with --copy, or export this one and import what is left`,
@@ -57,13 +57,13 @@ export async function prepare(world: PassWorld, transfer: Transfer, signal: Abor
   for (const slot of new Map(slots.map((each) => [each.service, each])).values()) {
     const spec = view.spec(slot.service, slot.specVersion)?.task
     if (spec?.image === undefined) continue
-    await world.engines.ask(to.node, 'fetchImage', { task: taskId({ ...slot, generation: 0 }), spec }, fetchWithinMs, signal)
+    await deps.engines.ask(to.node, 'fetchImage', { task: taskId({ ...slot, generation: 0 }), spec }, fetchWithinMs, signal)
   }
-  await submitAll(world, [{ op: 'transfer.step', id, from: 'preparing', to: 'copying' }], signal)
+  await submitAll(deps, [{ op: 'transfer.step', id, from: 'preparing', to: 'copying' }], signal)
 }
 
 export async function runBefore(
-  { store, engines, askTask }: PassWorld,
+  { store, engines, askTask }: PassDeps,
   { task = '', from }: Pick<Transfer, 'task' | 'from'>,
   purpose: 'backup' | 'snapshot',
   signal: AbortSignal,
@@ -90,23 +90,23 @@ export async function runBefore(
 
 /** Resolves with the size of the data and of its changes. `transfer.pass` is the number that this leader has taken. */
 export async function runPass(
-  world: PassWorld,
+  deps: PassDeps,
   transfer: Transfer,
   signal: AbortSignal,
 ): Promise<{ readonly changedBytes: number; readonly totalBytes: number }> {
-  const { store, engines } = world
+  const { store, engines } = deps
   const { kind, names, parts, to, pass, phase, namespace, leg } = transfer
   const { id, from, ...route } = routeOf(transfer)
   if (kind === 'return' || parts.length === 0) return { changedBytes: 0, totalBytes: 0 }
   // A cancelled `write` may still be writing.
   if (leg === 'revert') await engines.ask(to.node, 'endData', { id: transfer.id }, askWithinMs, signal)
-  const fault = kind === 'restore' ? undefined : await faultOfData(world, names, from.node, false)
+  const fault = kind === 'restore' ? undefined : await faultOfData(deps, names, from.node, false)
   if (fault !== undefined) throw new PermanentError(fault)
   const stillness = stillnessOf(transfer, route.sent)
-  const sent = await seenPlaces(world, { ...from, names }, route.sent, signal)
-  const seen = await seenPlaces(world, { ...to, names, isWritten: true }, route.received, signal)
+  const sent = await seenPlaces(deps, { ...from, names }, route.sent, signal)
+  const seen = await seenPlaces(deps, { ...to, names, isWritten: true }, route.received, signal)
   const received = mayLackInner(store.view(), transfer)
-    ? await sparingUncopied(world, seen, { ...from, places: route.sent }, signal)
+    ? await sparingUncopied(deps, seen, { ...from, places: route.sent }, signal)
     : seen
   const offer = await engines.ask(from.node, 'offerPass', { id, pass, places: sent.places, stillness }, askWithinMs, signal)
   if (offer.node !== from.node) throw new PermanentError(`${from.nodeName} offers another node's data`)
@@ -128,16 +128,16 @@ export async function runPass(
       askWithinMs,
       signal,
     )
-    if (stillness === 'paused' && (failure ?? changedBytes) !== undefined) await recordPause(world, transfer, signal)
-    if (failure?.isFinal && saysDiskIsFull(failure.why) && (await makeSpace(world, transfer, signal)))
+    if (stillness === 'paused' && (failure ?? changedBytes) !== undefined) await recordPause(deps, transfer, signal)
+    if (failure?.isFinal && saysDiskIsFull(failure.why) && (await makeSpace(deps, transfer, signal)))
       throw new Error(`${to.nodeName} had too little disk space, and is deleting old snapshots`)
     if (failure?.isFinal && leg === 'save' && phase === 'copying' && saysDiskIsFull(failure.why))
-      throw new PermanentError((await lackWithoutUndo(world, transfer, signal)) ?? failure.why)
+      throw new PermanentError((await lackWithoutUndo(deps, transfer, signal)) ?? failure.why)
     if (failure !== undefined) throw new (failure.isFinal ? PermanentError : Error)(failure.why)
     const now = store.view().transfer(transfer.id)
     if (totalBytes > 0 && (now?.copiedBytes !== doneBytes || now.totalBytes !== totalBytes))
       await submitAll(
-        world,
+        deps,
         [{ op: 'transfer.report', id: transfer.id, pass, copiedBytes: doneBytes, totalBytes, reason: '' }],
         signal,
       )
@@ -145,7 +145,7 @@ export async function runPass(
     // What the undo copy lacks is still worth knowing after the later legs.
     const earlier = isMidway(transfer) ? (transfer.omissions ?? []) : []
     await warnOf(
-      world,
+      deps,
       transfer.id,
       [...earlier, ...sent.warnings, ...received.warnings, ...(warning === undefined ? [] : [warning])],
       signal,
@@ -167,19 +167,19 @@ function mayLackInner(view: View, { kind, leg, spare = '' }: Transfer): boolean 
   return kind === 'restore' && leg !== 'revert' && keep === undefined && !isUndo
 }
 
-async function warnOf(world: PassWorld, id: string, texts: readonly string[], signal: AbortSignal): Promise<void> {
-  const view = world.store.view()
+async function warnOf(deps: PassDeps, id: string, texts: readonly string[], signal: AbortSignal): Promise<void> {
+  const view = deps.store.view()
   const omissions = [...new Set(texts)].slice(0, omissionsMax)
   const isKnown = omissions.join() === (view.transfer(id)?.omissions ?? []).join()
-  if (!isKnown && levelOf(view.cluster) >= 6) await submitAll(world, [{ op: 'transfer.omit', id, omissions }], signal)
+  if (!isKnown && levelOf(view.cluster) >= 6) await submitAll(deps, [{ op: 'transfer.omit', id, omissions }], signal)
 }
 
 /** Writes the entry that switches the bindings, with what identifies the data on the target. */
-export async function finish(world: PassWorld, transfer: Transfer, signal: AbortSignal): Promise<void> {
+export async function finish(deps: PassDeps, transfer: Transfer, signal: AbortSignal): Promise<void> {
   const { id, kind, parts, to, pass, spare = '' } = transfer
   const sources = kind === 'copy' ? [] : parts.map(({ source }) => source)
-  const findings = sources.length === 0 ? [] : await world.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
-  const expected = kind === 'return' ? world.store.view().spare(spare)?.marks : undefined
+  const findings = sources.length === 0 ? [] : await deps.engines.ask(to.node, 'inspectData', { sources }, askWithinMs, signal)
+  const expected = kind === 'return' ? deps.store.view().spare(spare)?.marks : undefined
   const marks = sources.map((source, index) => {
     const { state, mark = '' } = findings[index] ?? {}
     if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const
@@ -189,7 +189,7 @@ export async function finish(world: PassWorld, transfer: Transfer, signal: Abort
     )
   })
   const op: Op = { op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }
-  const ops = await (isLocalSnapshot(transfer) ? finishLocal : leavingSpace)(world, transfer, op, signal)
+  const ops = await (isLocalSnapshot(transfer) ? finishLocal : leavingSpace)(deps, transfer, op, signal)
   if (typeof ops === 'string') throw new PermanentError(ops)
-  await submitAll(world, ops, signal)
+  await submitAll(deps, ops, signal)
 }

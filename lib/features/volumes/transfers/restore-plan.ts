@@ -15,7 +15,7 @@ import { closureOf, groupOf, nodeOfSpare } from '../../../protocol/store/nouns/t
 import { boundVolumesOfTask, homeOf } from '../../../protocol/store/nouns/volume/queries.js'
 import { slotLabelsOf } from '../../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../../protocol/store/view.js'
-import { checkTarget, faultOfData, firstOf, lookWithinMs, refusal, sameNamespace, type World } from './begin.js'
+import { checkTarget, faultOfData, firstOf, lookWithinMs, refusal, sameNamespace, type TransferDeps } from './begin.js'
 import { safeguarded } from './safeguards.js'
 
 interface RestoreRequest {
@@ -43,17 +43,17 @@ interface Candidate {
 
 /** @param spare An upload that does not exist yet has no id and no node. */
 export async function restorePlan(
-  world: World,
+  deps: TransferDeps,
   id: string,
   spare: Pick<Spare, 'names' | 'sources'> & Partial<Spare>,
   request: RestoreRequest,
 ): Promise<TransferPlan> {
-  const view = world.store.view()
+  const view = deps.store.view()
   const { name, to } = request
   const keeper = spare.id === undefined ? undefined : keeperOf(view, spare as Spare)
   const bindings = closureOf(view, spare.names, homeOf(view, name)?.node ?? '')
   refuseBusy(view, [name])
-  const candidates = await Promise.all(spare.sources.map((source, index) => examine(world, bindings, source, index)))
+  const candidates = await Promise.all(spare.sources.map((source, index) => examine(deps, bindings, source, index)))
   const chosen = choose(view, candidates, request)
   const names = sameNamespace(view, name, chosen.flatMap((each) => each.names).sort())
   refuseBusy(view, names)
@@ -75,9 +75,9 @@ export async function restorePlan(
     )
     const ends = { from: refOf(keeper ?? target), to: refOf(target) }
     const plan: TransferPlan = { id, kind: 'restore', names, parts, ...ends, ...(spare.id && { spare: spare.id }) }
-    await checkTarget(world, plan, target)
+    await checkTarget(deps, plan, target)
     const present = chosen.flatMap(({ source, home, state }) => (home?.id === target.id && state !== 'missing' ? source : []))
-    return keeper === undefined ? plan : await safeguarded(world, plan, present)
+    return keeper === undefined ? plan : await safeguarded(deps, plan, present)
   })
 }
 
@@ -93,17 +93,17 @@ function liveHomeOf(view: View, name: string): Node | undefined {
   return node?.state === 'down' ? undefined : node
 }
 
-async function examine(world: World, bindings: readonly string[], source: string, index: number): Promise<Candidate> {
-  const view = world.store.view()
+async function examine(deps: TransferDeps, bindings: readonly string[], source: string, index: number): Promise<Candidate> {
+  const view = deps.store.view()
   const names = bindings.filter((name) => isWithin(sourceOf(name), source))
   const [home] = names.flatMap((name) => liveHomeOf(view, name) ?? [])
   const part = { source, index, names, home }
   if (home === undefined || names.some((name) => view.volume(name)?.awaits === 'restore'))
     return { ...part, state: 'missing', isLost: true }
   try {
-    const [look] = await world.engines.ask(home.id, 'lookAtData', { places: [{ source }] }, lookWithinMs)
+    const [look] = await deps.engines.ask(home.id, 'lookAtData', { places: [{ source }] }, lookWithinMs)
     const state = look?.state ?? 'data'
-    return { ...part, state, isLost: state === 'missing' || (await faultOfData(world, names, home.id, false)) !== undefined }
+    return { ...part, state, isLost: state === 'missing' || (await faultOfData(deps, names, home.id, false)) !== undefined }
   } catch {
     // The data of an engine that does not answer counts as intact. With --force it can still be restored on another node.
     return { ...part, state: 'data', isLost: false }

@@ -12,34 +12,34 @@ import type { Node } from '../../../model/nodes/node.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { DataPlace, DataSurvey } from '../../../runtime/drivers/engine-data.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
-import { lookWithinMs, refusal, type World } from './begin.js'
+import { lookWithinMs, refusal, type TransferDeps } from './begin.js'
 import { originOf, routeOf } from './places.js'
 import { seenPlaces } from './seen-data.js'
 
 /** @param present The sources whose data the restore overwrites. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
-export async function safeguarded(world: World, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
+export async function safeguarded(deps: TransferDeps, plan: TransferPlan, present: readonly string[]): Promise<TransferPlan> {
   const {
     from,
     to,
     names: [name = ''],
   } = plan
   const places = originOf(plan)
-  const looks = await world.engines.ask(from.node, 'lookAtData', { places }, lookWithinMs)
+  const looks = await deps.engines.ask(from.node, 'lookAtData', { places }, lookWithinMs)
   if (looks.some(({ state }) => state === 'missing')) throw copyIsGone(plan)
-  if (isCopyPath(name) && world.store.view().spare(plan.spare ?? '')?.kind === 'upload') await refuseUnseenUpload(world, plan)
+  if (isCopyPath(name) && deps.store.view().spare(plan.spare ?? '')?.kind === 'upload') await refuseUnseenUpload(deps, plan)
   if (present.length === 0) return plan
   const bound = present.map((source) => ({ source }))
-  const [copy, target] = await Promise.all([survey(world, from.node, plan, places), survey(world, to.node, plan, bound)])
+  const [copy, target] = await Promise.all([survey(deps, from.node, plan, places), survey(deps, to.node, plan, bound)])
   if (copy?.places.includes(null)) throw copyIsGone(plan)
   if (target?.stranger !== undefined)
     throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${dataWords(name)}; stop it first`)
-  const { fits = 'everything', lackingBytes = 0 } = roomOf(world, plan, present, [copy, target]) ?? {}
+  const { fits = 'everything', lackingBytes = 0 } = roomOf(deps, plan, present, [copy, target]) ?? {}
   const lack = `${to.nodeName} needs ${memory(lackingBytes)} more disk space`
   if (fits === 'nothing')
     throw refusal(
       `the ${dataWords(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
-  if (levelOf(world.store.view().cluster) < safeguardsLevel) return plan
+  if (levelOf(deps.store.view().cluster) < safeguardsLevel) return plan
   const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
   const fate = maySave ? 'the earlier data is put back' : 'the tasks wait for it'
   const unstaged = `there is not enough disk space to fetch the snapshot before the tasks stop; if ${from.nodeName} is lost meanwhile, ${fate}`
@@ -52,24 +52,24 @@ export async function safeguarded(world: World, plan: TransferPlan, present: rea
  * Why the new data would not fit even without the undo copy, for which `save` has found no room. The first survey may have taken
  * too long, and the disk may have filled since.
  */
-export async function lackWithoutUndo(world: World, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
+export async function lackWithoutUndo(deps: TransferDeps, transfer: Transfer, signal: AbortSignal): Promise<string | undefined> {
   const [save, write] = [routeOf(transfer), routeOf({ ...transfer, leg: 'write' })]
   const walk = (node: string, places: readonly DataPlace[]) =>
-    survey(world, node, transfer, places, { withinMs: timerMaxMs, signal })
+    survey(deps, node, transfer, places, { withinMs: timerMaxMs, signal })
   const { to, safeguards: { saved = [] } = {} } = transfer
   const [copy, target, undo] = await Promise.all([
     walk(write.from.node, write.sent),
     walk(to.node, save.sent),
     walk(to.node, save.received),
   ])
-  const { fits, lackingBytes = 0 } = roomOf(world, transfer, saved, [copy, target]) ?? {}
+  const { fits, lackingBytes = 0 } = roomOf(deps, transfer, saved, [copy, target]) ?? {}
   const moreBytes = (undo?.places ?? []).reduce((left, place) => left - (place?.usedBytes ?? 0), lackingBytes)
   if (fits !== 'nothing' || moreBytes <= 0) return undefined
   return `${to.nodeName} needs ${memory(moreBytes)} more disk space for the new data; free some space there`
 }
 
 /** A client before 0.6.0 unpacks a plain archive beside the folder that the tasks of sent files see. */
-async function refuseUnseenUpload({ engines }: World, plan: TransferPlan): Promise<void> {
+async function refuseUnseenUpload({ engines }: TransferDeps, plan: TransferPlan): Promise<void> {
   const places = originOf(plan).map(({ source, part }) => ({ source, folder: `${part}/${rootName}` }))
   const [look] = await engines.ask(plan.from.node, 'lookAtData', { places }, lookWithinMs)
   if (look?.state === 'missing')
@@ -80,7 +80,7 @@ async function refuseUnseenUpload({ engines }: World, plan: TransferPlan): Promi
 
 /** Why a copy is not as it was taken. This reads all of its places. Retired volumes and copies that expire have no checksum. */
 export async function damageOf(
-  { store, engines }: World,
+  { store, engines }: TransferDeps,
   spare: Spare,
   places: readonly DataPlace[],
   signal?: AbortSignal,
@@ -97,23 +97,23 @@ function canCheck(node: Node | undefined): node is Node {
 
 /** Undefined for an older release, and for data that cannot be walked in time. The passes then find out what is wrong. */
 export async function survey(
-  world: World,
+  deps: TransferDeps,
   id: string,
   { names }: TransferPlan,
   given: readonly DataPlace[],
   { withinMs = lookWithinMs, signal }: { readonly withinMs?: number; readonly signal?: AbortSignal } = {},
 ): Promise<DataSurvey | undefined> {
-  if (!canCheck(world.store.view().node(id))) return undefined
+  if (!canCheck(deps.store.view().node(id))) return undefined
   const ask = async (overdue: AbortSignal): Promise<DataSurvey> => {
-    const { places } = await seenPlaces(world, { node: id, names }, given, signal ?? overdue)
-    return await world.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
+    const { places } = await seenPlaces(deps, { node: id, names }, given, signal ?? overdue)
+    return await deps.engines.ask(id, 'surveyData', { places }, withinMs, signal ?? overdue)
   }
-  return await world.engines.within(withinMs, ask).catch(() => undefined)
+  return await deps.engines.within(withinMs, ask).catch(() => undefined)
 }
 
 /** Undefined if a size is unknown. A copy that could not be surveyed counts with its recorded size, if it has one part. */
 function roomOf(
-  { store }: World,
+  { store }: TransferDeps,
   plan: TransferPlan,
   present: readonly string[],
   [copy, target]: readonly (DataSurvey | undefined)[],

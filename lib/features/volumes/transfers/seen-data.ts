@@ -1,7 +1,7 @@
 /** What tasks see of bound data, where that differs from what its volume holds: an image's own VOLUME, and sent files. */
 
 import { posix } from 'node:path'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { followersOf } from '../../../control/orchestrator/volumes/targets.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
 import { isCopyPath } from '../../../model/data/files.js'
@@ -16,7 +16,7 @@ import type { DataPlace, InnerVolume } from '../../../runtime/drivers/engine-dat
 import type { Destination } from '../../../runtime/files/mirror/changes.js'
 import { rootName } from '../../../runtime/files/sent-archive.js'
 
-type World = Pick<ControlWorld, 'store' | 'engines'>
+type Deps = Pick<ControlDeps, 'store' | 'engines'>
 
 export interface SeenPlaces {
   readonly places: readonly DataPlace[]
@@ -48,20 +48,15 @@ export const fetchWithinMs = 3_600_000
 const lookWithinMs = 90_000
 
 /** The places on a node, with the images' volumes inside them. The places of a spare copy hold everything themselves. */
-export async function seenPlaces(
-  world: World,
-  end: End,
-  places: readonly DataPlace[],
-  signal?: AbortSignal,
-): Promise<SeenPlaces> {
-  const view = world.store.view()
+export async function seenPlaces(deps: Deps, end: End, places: readonly DataPlace[], signal?: AbortSignal): Promise<SeenPlaces> {
+  const view = deps.store.view()
   const users: ImageUser[] = []
   const isSeen = ({ part, source }: DataPlace) => part === undefined && end.names.some((name) => isWithin(sourceOf(name), source))
   for (const slot of places.some(isSeen) ? followersOf(view, end.names) : []) {
     const spec = view.spec(slot.service, slot.specVersion)
     if (spec?.task.image === undefined) continue
     const known = users.find(({ service }) => service === slot.service)?.declared
-    const declared = known ?? (await declaredBy(world, end, slot, spec, signal))
+    const declared = known ?? (await declaredBy(deps, end, slot, spec, signal))
     if (declared === null)
       return { places, warnings: [`${spec.name}: the image's VOLUME is left out until its node is upgraded`] }
     const current = view.service(slot.service)?.spec ?? {}
@@ -81,7 +76,7 @@ export async function seenPlaces(
 
 /** The VOLUME paths of the slot's image. Without the image, the node's volumes tell them. Null if the node cannot copy them. */
 async function declaredBy(
-  { store, engines }: World,
+  { store, engines }: Deps,
   { node, isWritten }: End,
   slot: SlotRef,
   spec: ResolvedServiceSpec,
@@ -111,7 +106,7 @@ async function declaredBy(
  * @param copy The places of the new data, in the order of `seen.places`.
  */
 export async function sparingUncopied(
-  { engines }: World,
+  { engines }: Deps,
   seen: SeenPlaces,
   copy: { readonly node: string; readonly places: readonly DataPlace[] },
   signal?: AbortSignal,
@@ -174,7 +169,7 @@ function locationOf({ service, slot, spec }: ImageUser, path: string): string | 
   return data && posix.join(data.source, ...folders, posix.relative(mount.target, path))
 }
 
-export async function destinationOf({ store, engines }: World, name: string): Promise<Destination> {
+export async function destinationOf({ store, engines }: Deps, name: string): Promise<Destination> {
   const isSent = isCopyPath(name)
   const home = engines.nodes().find(({ id }) => id === homeOf(store.view(), name)?.node)
   const places = [{ source: sourceOf(name), folder: isSent ? rootName : '' }]

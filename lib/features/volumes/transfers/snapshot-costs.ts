@@ -1,6 +1,6 @@
 /** Measures the pause of a snapshot, and makes disk space for scheduled snapshots. */
 import { pause } from '../../../base/pause.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { planSpace, type SpacePlan } from '../../../control/orchestrator/volumes/snapshot-space.js'
 import { longPauseMs } from '../../../model/data/restore-point.js'
 import type { Transfer } from '../../../model/data/transfer.js'
@@ -13,7 +13,7 @@ import { copiesOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import { lookWithinMs } from './begin.js'
 import { routeOf } from './places.js'
 
-type World = Pick<ControlWorld, 'clock' | 'engines' | 'store'>
+type Deps = Pick<ControlDeps, 'clock' | 'engines' | 'store'>
 
 const askWithinMs = 10_000
 /** A receiver checks for space ahead of its writes, and its container takes a little. */
@@ -25,7 +25,7 @@ export function isTooCostly(transfer: Transfer): boolean {
   return transferReasonOf(transfer)?.code === 'disk-full' || (transfer.pausedMs ?? 0) >= longPauseMs
 }
 
-export async function recordPause({ store, engines }: World, { id, from }: Transfer, signal: AbortSignal): Promise<void> {
+export async function recordPause({ store, engines }: Deps, { id, from }: Transfer, signal: AbortSignal): Promise<void> {
   if (!recordsRestorePoints(store.view())) return
   // Older nodes and other drivers do not measure pauses, and the snapshot is good without the figure.
   const pausedMs = await engines.ask(from.node, 'readPause', { id }, askWithinMs, signal).catch(() => 0)
@@ -33,35 +33,35 @@ export async function recordPause({ store, engines }: World, { id, from }: Trans
 }
 
 /** Adds to the operation that completes a snapshot those that leave enough space to restore it and start its tasks. */
-export async function leavingSpace(world: World, transfer: Transfer, finish: Op, signal: AbortSignal): Promise<readonly Op[]> {
-  const disk = await surveyTarget(world, transfer, signal)
+export async function leavingSpace(deps: Deps, transfer: Transfer, finish: Op, signal: AbortSignal): Promise<readonly Op[]> {
+  const disk = await surveyTarget(deps, transfer, signal)
   if (disk === undefined) return [finish]
-  const plan = planSpace(world.store.view(), transfer, 'complete', disk.usedBytes + disk.startBytes - disk.freeBytes)
+  const plan = planSpace(deps.store.view(), transfer, 'complete', disk.usedBytes + disk.startBytes - disk.freeBytes)
   return plan.deleted.length === 0 && plan.lackingBytes === 0 ? [finish] : [shortageOp(transfer, plan), finish, ...dropOps(plan)]
 }
 
 /** Called after a pass has found the disk full. Resolves with true if space was freed for another attempt. */
-export async function makeSpace(world: World, transfer: Transfer, signal: AbortSignal): Promise<boolean> {
-  const { store } = world
-  const disk = await surveyTarget(world, transfer, signal)
+export async function makeSpace(deps: Deps, transfer: Transfer, signal: AbortSignal): Promise<boolean> {
+  const { store } = deps
+  const disk = await surveyTarget(deps, transfer, signal)
   if (disk === undefined) return false
-  const plan = planSpace(store.view(), transfer, 'incomplete', expectedBytes(world, transfer) - disk.usedBytes - disk.freeBytes)
+  const plan = planSpace(store.view(), transfer, 'incomplete', expectedBytes(deps, transfer) - disk.usedBytes - disk.freeBytes)
   if (plan.deleted.length > 0) await store.submit([shortageOp(transfer, plan), ...dropOps(plan)], { by: 'leader', signal })
   const isDeleting = () => [...store.view().spares()].some(({ node, isDropped }) => isDropped && node === transfer.to.node)
   if (plan.deleted.length === 0) return plan.lackingBytes === 0 && isDeleting()
-  await awaitDeletions(world, transfer.to.node, signal)
+  await awaitDeletions(deps, transfer.to.node, signal)
   return true
 }
 
 /** Waits, for a limited time, until the node has deleted the snapshots that were dropped. */
-export async function awaitDeletions({ store, clock }: World, node: string, signal: AbortSignal): Promise<void> {
+export async function awaitDeletions({ store, clock }: Deps, node: string, signal: AbortSignal): Promise<void> {
   const endMs = clock.now() + deletionWaitMs
   const isDeleting = () => [...store.view().spares()].some((each) => each.isDropped && each.kind === 'copy' && each.node === node)
   while (isDeleting() && !signal.aborted && clock.now() < endMs) await pause(clock, 200, signal)
 }
 
 /** A receiver that refuses at once reports no size, so the last measurement and the last snapshot count too. */
-export function expectedBytes({ store }: World, { id, names, parts }: Transfer): number {
+export function expectedBytes({ store }: Deps, { id, names, parts }: Transfer): number {
   const [view, sizes] = [store.view(), sizesByName(store.view())]
   const bySource = new Map(names.map((name) => [sourceOf(name), sizes.get(name) ?? 0]))
   const measured = parts.reduce((sum, { source }) => sum + (bySource.get(source) ?? 0), 0)
@@ -69,7 +69,7 @@ export function expectedBytes({ store }: World, { id, names, parts }: Transfer):
 }
 
 /** Undefined unless the transfer is a scheduled snapshot. Also if the node does not respond, so that nothing is deleted on a guess. */
-async function surveyTarget({ store, engines }: World, transfer: Transfer, signal: AbortSignal) {
+async function surveyTarget({ store, engines }: Deps, transfer: Transfer, signal: AbortSignal) {
   if (transfer.scheduledAtMs === undefined || !recordsRestorePoints(store.view())) return undefined
   const places = routeOf(transfer).received
   const survey = await engines.ask(transfer.to.node, 'surveyData', { places }, lookWithinMs, signal).catch(() => undefined)

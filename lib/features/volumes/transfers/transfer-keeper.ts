@@ -1,13 +1,13 @@
 import { whenAborted } from '../../../base/async/abort.js'
 import { messageOf } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
-import { type KeeperLoop, type KeeperWorld, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
+import { type ControllerDeps, type KeeperLoop, keeper, type Round } from '../../../control/manager/keepers/keeper.js'
 import { isCaughtUpAfter, opsAfterSetback, type TransferWork, workOf } from '../../../control/orchestrator/volumes/work.js'
 import { legIdsOf } from '../../../model/data/restore.js'
 import { isActive, type Spare, type Transfer } from '../../../model/data/transfer.js'
 import { withoutScopes } from '../../../model/tenants/scope.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
-import { askWithinMs, finish, type PassWorld, PermanentError, prepare, runPass, submitAll } from './passes.js'
+import { askWithinMs, finish, type PassDeps, PermanentError, prepare, runPass, submitAll } from './passes.js'
 import { placesOf } from './places.js'
 import { mayBeSame } from './verdict.js'
 
@@ -19,16 +19,16 @@ const discardPauseMaxMs = 60_000
 /** Lets the nodes do the work of transfers, and delete the spare copies that are dropped. The planner decides the phases. */
 export class TransferKeeper {
   readonly loop: KeeperLoop
-  readonly #world: PassWorld & KeeperWorld
+  readonly #deps: PassDeps & ControllerDeps
   /** Each transfer's present step, with what makes it pointless. */
   readonly #steps = new Map<AbortController, () => boolean>()
 
-  constructor(world: PassWorld & KeeperWorld) {
-    this.#world = world
-    this.loop = keeper(world, {
+  constructor(deps: PassDeps & ControllerDeps) {
+    this.#deps = deps
+    this.loop = keeper(deps, {
       name: 'transfers',
       wakeOn: ['node'],
-      subscribe: (wake) => [world.store.onWrite(['transfer', 'spare'], wake)],
+      subscribe: (wake) => [deps.store.onWrite(['transfer', 'spare'], wake)],
       round: (round) => this.#round(round),
     })
     whenAborted(this.loop.signal, () => {
@@ -44,7 +44,7 @@ export class TransferKeeper {
 
   async #tend(first: Transfer): Promise<void> {
     const { id, from, to } = first
-    const { store, clock, engines } = this.#world
+    const { store, clock, engines } = this.#deps
     const { signal: stopping } = this.loop
     const count = { passes: 0, errors: 0 }
     for (let transfer = store.view().transfer(id); transfer && isActive(transfer); transfer = store.view().transfer(id)) {
@@ -67,7 +67,7 @@ export class TransferKeeper {
           isFinal: error instanceof PermanentError,
           errorsInARow: ++count.errors,
         }
-        await submitAll(this.#world, opsAfterSetback(now, setback), stopping).catch(() => undefined) // the next attempt reports again
+        await submitAll(this.#deps, opsAfterSetback(now, setback), stopping).catch(() => undefined) // the next attempt reports again
         await pause(clock, 500 * 2 ** Math.min(count.errors, 6), step.signal)
       } finally {
         this.#steps.delete(step)
@@ -79,20 +79,20 @@ export class TransferKeeper {
   }
 
   async #do(work: TransferWork, was: Transfer, count: { passes: number }, signal: AbortSignal): Promise<void> {
-    if (work === 'prepare') return await prepare(this.#world, was, signal)
+    if (work === 'prepare') return await prepare(this.#deps, was, signal)
     const [{ id, leg = 'write' }, pass] = [was, was.pass + 1]
-    await submitAll(this.#world, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
-    const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#world, { ...was, pass }, signal)
+    await submitAll(this.#deps, [{ op: 'transfer.pass', id, pass: was.pass }], signal)
+    const { changedBytes, totalBytes: sizeBytes } = await runPass(this.#deps, { ...was, pass }, signal)
     if (leg === 'fetch' || (leg !== 'write' && work === 'last-pass'))
-      return await submitAll(this.#world, [{ op: 'transfer.endLeg', id, pass, sizeBytes }], signal)
-    if (work === 'last-pass') return await finish(this.#world, { ...was, pass }, signal)
-    if (work === 'early-pass' && isCaughtUpAfter(this.#world.store.view(), was, ++count.passes, changedBytes))
-      await submitAll(this.#world, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
+      return await submitAll(this.#deps, [{ op: 'transfer.endLeg', id, pass, sizeBytes }], signal)
+    if (work === 'last-pass') return await finish(this.#deps, { ...was, pass }, signal)
+    if (work === 'early-pass' && isCaughtUpAfter(this.#deps.store.view(), was, ++count.passes, changedBytes))
+      await submitAll(this.#deps, [{ op: 'transfer.report', id, pass, isCaughtUp: true, reason: '' }], signal)
   }
 
   /** Data that has replaced the spare copy under its name is somebody else's, and stays. */
   async #discard(spare: Spare): Promise<void> {
-    const { store, clock, engines, logger } = this.#world
+    const { store, clock, engines, logger } = this.#deps
     const { id, kind, sources, marks } = spare
     const { signal } = this.loop
     for (let pauseMs = 500; !signal.aborted && store.view().spare(id) !== undefined; pauseMs *= 2) {
@@ -109,7 +109,7 @@ export class TransferKeeper {
           discardWithinMs,
           signal,
         )
-        await submitAll(this.#world, [{ op: 'spare.forget', id }], signal)
+        await submitAll(this.#deps, [{ op: 'spare.forget', id }], signal)
       } catch (error) {
         if (pauseMs === 8_000)
           logger.warn({ copy: id, node: node.name, why: messageOf(error) }, 'a volume snapshot cannot be deleted yet')

@@ -1,6 +1,6 @@
 /** Lists a database directory that has several writers as a problem. */
 
-import type { FeatureWorld } from '../../../control/manager/feature-list.js'
+import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
 import { type Answer, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
@@ -20,16 +20,16 @@ interface Search {
 }
 
 export class DatabaseWriters {
-  readonly #world: FeatureWorld
+  readonly #deps: FeatureDeps
   /** By the key of the data. Only the leader searches. */
   readonly #searches = new Map<string, Search>()
 
-  constructor(world: FeatureWorld) {
-    this.#world = world
+  constructor(deps: FeatureDeps) {
+    this.#deps = deps
   }
 
   keeper() {
-    return keeper(this.#world, {
+    return keeper(this.#deps, {
       name: 'database writers',
       wakeOn: ['task'],
       gatherMs: pauseMs.least,
@@ -63,13 +63,13 @@ export class DatabaseWriters {
   }
 
   async #search({ view, signal }: Round): Promise<Next> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const open = new Map(sharedData(view).flatMap((data) => (data.isDatabase ? [] : [[data.key, data]])))
     for (const key of this.#searches.keys()) if (!open.has(key)) this.#searches.delete(key)
     for (const [key, { node, source, isMounted }] of open) {
       const { firstAtMs = clock.now(), nextAtMs = 0 } = this.#searches.get(key) ?? {}
       if (signal.aborted || clock.now() < nextAtMs) continue
-      const isFound = isMounted && (await hasDatabaseFiles(this.#world, node, source))
+      const isFound = isMounted && (await hasDatabaseFiles(this.#deps, node, source))
       const waitMs = isFound ? pauseMs.most : Math.min(pauseMs.most, pauseMs.least + clock.now() - firstAtMs)
       this.#searches.set(key, { isFound, firstAtMs, nextAtMs: clock.now() + waitMs })
     }

@@ -46,15 +46,15 @@ export function accessTokenIn(text: string): string | undefined {
 }
 
 export class KeySessions {
-  readonly #world: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }
+  readonly #deps: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }
   /** By the key's id. `sessions` holds the digests of tokens. */
   readonly #keys = new Map<string, SignedInKey & { readonly sessions: Map<string, true> }>()
   readonly #stopping = new AbortController()
   readonly #watches = new Set<Promise<void>>()
   #attempts = 0
 
-  constructor(world: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }) {
-    this.#world = world
+  constructor(deps: { readonly cluster: Cluster; readonly clock: Clock; readonly connect: Connect }) {
+    this.#deps = deps
   }
 
   /** Returns the session's token. @throws {SkeinError} ERR_SKEIN_BUSY, ERR_SKEIN_FORBIDDEN, and the errors of `connect` */
@@ -62,7 +62,7 @@ export class KeySessions {
     if (this.#attempts >= attemptsMax)
       throw new SkeinError('ERR_SKEIN_BUSY', 'too many sign-ins are in progress; try again', { limit: 'sign-ins' })
     const ended = new AbortController()
-    const cancel = this.#world.clock.after(attemptMs, () => ended.abort())
+    const cancel = this.#deps.clock.after(attemptMs, () => ended.abort())
     let client: (Cluster & AsyncDisposable) | undefined
     this.#attempts++
     try {
@@ -80,7 +80,7 @@ export class KeySessions {
         known = this.#keep(key, client, ended)
         client = undefined
       }
-      known.usedMs = this.#world.clock.now()
+      known.usedMs = this.#deps.clock.now()
       return issue(known.sessions, true, sessionsPerKeyMax)
     } finally {
       this.#attempts--
@@ -92,7 +92,7 @@ export class KeySessions {
   find(token: string): SignedInKey | undefined {
     const digest = digestOf(token)
     const found = [...this.#keys.values()].find(({ sessions }) => sessions.has(digest))
-    if (found !== undefined) found.usedMs = this.#world.clock.now()
+    if (found !== undefined) found.usedMs = this.#deps.clock.now()
     return found
   }
 
@@ -109,11 +109,11 @@ export class KeySessions {
 
   /** The addresses in a key's text are ignored. Otherwise any visitor could make this host connect to any other. */
   async #connect(accessToken: string, signal: AbortSignal): Promise<Cluster & AsyncDisposable> {
-    const { items } = await this.#world.cluster.nodes.list({ signal })
+    const { items } = await this.#deps.cluster.nodes.list({ signal })
     const managers = items.filter(({ role, address }) => role === 'manager' && address !== '')
     const readyFirst = managers.sort((a, b) => Number(b.state === 'ready') - Number(a.state === 'ready'))
     const url = `skein://${accessToken}@${readyFirst.map(({ address }) => address).join(',')}`
-    return await this.#world.connect(url, { signal, discover: true })
+    return await this.#deps.connect(url, { signal, discover: true })
   }
 
   #keep(key: AccessKey, client: Cluster & AsyncDisposable, ended: AbortController) {
@@ -122,8 +122,8 @@ export class KeySessions {
       const [largest] = groups.sort((a, b) => b.length - a.length)
       largest?.sort((a, b) => a.usedMs - b.usedMs)[0].ended.abort()
     }
-    const viewer = new Viewer(client.namespace(allNamespaces), this.#world.clock, key.role === 'coordinator' ? 'queues' : 'all')
-    const kept = { key, viewer, ended, streams: 0, usedMs: this.#world.clock.now(), sessions: new Map<string, true>() }
+    const viewer = new Viewer(client.namespace(allNamespaces), this.#deps.clock, key.role === 'coordinator' ? 'queues' : 'all')
+    const kept = { key, viewer, ended, streams: 0, usedMs: this.#deps.clock.now(), sessions: new Map<string, true>() }
     this.#keys.set(key.id, kept)
     setMaxListeners(0, ended.signal)
     ended.signal.addEventListener('abort', () => this.#keys.delete(key.id))
@@ -134,7 +134,7 @@ export class KeySessions {
 
   /** Never rejects. Without a manager the sessions last, except that the key still expires. */
   async #watch(kept: SignedInKey, client: Cluster & AsyncDisposable): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const { signal } = kept.ended
     while (!signal.aborted) {
       const isRefused = await client.access.self({ signal, deadlineMs: 2_000 }).then(

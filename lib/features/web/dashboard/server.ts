@@ -15,10 +15,10 @@ import { confinedTo } from './confine.js'
 import { logRows } from './log-rows.js'
 import { type Access, type Greeting, heartbeatMs } from './protocol.js'
 import { readerOf } from './reads.js'
-import { forbidden, type Session, Sessions, type SessionsWorld } from './sessions.js'
+import { forbidden, type Session, Sessions, type SessionsDeps } from './sessions.js'
 import { type IsTrusted, isOwnOrigin, isPrivate } from './transport.js'
 
-interface DashboardWorld extends SessionsWorld, DashboardOptions {
+interface DashboardDeps extends SessionsDeps, DashboardOptions {
   /** The ports in the URLs of routes. Only a peer knows its own. Default 80 and 443. */
   readonly httpPorts?: HttpPorts
 }
@@ -33,12 +33,12 @@ const ofRefusal = ['ERR_SKEIN_BAD_ACCESS_KEY', 'ERR_SKEIN_FORBIDDEN', 'ERR_SKEIN
 const ofWrongKey = ['ERR_SKEIN_BAD_JOIN_STRING', 'ERR_SKEIN_OTHER_CLUSTER', 'ERR_SKEIN_BAD_CERTIFICATE'] as const
 
 /** @throws {SkeinError} ERR_SKEIN_PORT_IN_USE, ERR_SKEIN_INVALID_OPTION */
-export async function serveDashboard(world: DashboardWorld): Promise<DashboardServer> {
+export async function serveDashboard(deps: DashboardDeps): Promise<DashboardServer> {
   const { html, policy } = await readPage('dashboard')
-  const { namespace, cluster } = world
-  const sessions = new Sessions(namespace === undefined ? world : { ...world, cluster: confinedTo(namespace, cluster) })
-  const isTrusted = addressMatcher(world.trustedProxies ?? [])
-  const api = new Api(world, sessions, isTrusted)
+  const { namespace, cluster } = deps
+  const sessions = new Sessions(namespace === undefined ? deps : { ...deps, cluster: confinedTo(namespace, cluster) })
+  const isTrusted = addressMatcher(deps.trustedProxies ?? [])
+  const api = new Api(deps, sessions, isTrusted)
   const headers = {
     'content-type': 'text/html; charset=utf-8',
     'content-security-policy': policy,
@@ -51,8 +51,8 @@ export async function serveDashboard(world: DashboardWorld): Promise<DashboardSe
       response.setHeader('content-type', 'text/javascript; charset=utf-8').end(await readScript('dashboard', script))
     else await api.handle(request, response, path)
   }
-  const server = await serveHttp('dashboard', world.listen ?? '127.0.0.1:0', handle, {
-    tls: world.tls,
+  const server = await serveHttp('dashboard', deps.listen ?? '127.0.0.1:0', handle, {
+    tls: deps.tls,
     async upgrade(request, socket, head) {
       if (!isOwnOrigin(request, isTrusted)) throw forbidden('a terminal opens only from the dashboard’s own page')
       const { openTerminal } = await import('./terminal.js')
@@ -62,11 +62,11 @@ export async function serveDashboard(world: DashboardWorld): Promise<DashboardSe
       if (session?.access !== 'operate') throw forbidden('a terminal requires an operator session, over TLS or on loopback')
       const stop = new AbortController()
       await sessions.whileOpen(session, stop, () =>
-        openTerminal(session.viewer.cluster, world.clock, { request, socket, head }, stop),
+        openTerminal(session.viewer.cluster, deps.clock, { request, socket, head }, stop),
       )
     },
   })
-  const url = `${world.tls ? 'https' : 'http'}://${server.address.replace(/^(0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}/`
+  const url = `${deps.tls ? 'https' : 'http'}://${server.address.replace(/^(0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}/`
   return {
     address: server.address,
     url,
@@ -77,12 +77,12 @@ export async function serveDashboard(world: DashboardWorld): Promise<DashboardSe
 }
 
 class Api {
-  readonly #world: DashboardWorld
+  readonly #deps: DashboardDeps
   readonly #sessions: Sessions
   readonly #isTrusted: IsTrusted
 
-  constructor(world: DashboardWorld, sessions: Sessions, isTrusted: IsTrusted) {
-    this.#world = world
+  constructor(deps: DashboardDeps, sessions: Sessions, isTrusted: IsTrusted) {
+    this.#deps = deps
     this.#sessions = sessions
     this.#isTrusted = isTrusted
   }
@@ -111,7 +111,7 @@ class Api {
     if (['jobs', 'job', 'schedules'].includes(name) && session.signedIn === undefined && session.access === 'read')
       throw forbidden('A read-only link shows no jobs. Sign in with an access key.')
     const read = readerOf(name)
-    if (read) return sendJson(response, 200, await read({ cluster, ref, query, signal, httpPorts: this.#world.httpPorts }))
+    if (read) return sendJson(response, 200, await read({ cluster, ref, query, signal, httpPorts: this.#deps.httpPorts }))
     if (route === 'DELETE /api/session') this.#sessions.end(session)
     else if (route !== 'POST /api/action') return sendJson(response, 404, { error: 'There is no such path.' })
     else if (session.access !== 'operate') throw forbidden('This session is read-only.')
@@ -141,7 +141,7 @@ class Api {
     const { signal } = stop
     return this.#sessions.whileOpen(session, stop, async () => {
       response.writeHead(200, { 'content-type': 'application/x-ndjson', 'x-accel-buffering': 'no' }).flushHeaders()
-      const cancel = this.#world.clock.every(heartbeatMs, () => response.writableNeedDrain || response.write('\n'))
+      const cancel = this.#deps.clock.every(heartbeatMs, () => response.writableNeedDrain || response.write('\n'))
       try {
         for await (const item of items)
           if (!response.write(`${JSON.stringify(item)}\n`)) await once(response, 'drain', { signal })

@@ -9,7 +9,7 @@ import { accessTokenIn, type Connect, KeySessions, type SignedInKey } from './ke
 import type { Access, Identity } from './protocol.js'
 import { Viewer } from './viewer.js'
 
-export interface SessionsWorld {
+export interface SessionsDeps {
   /** What links may see and do. */
   readonly cluster: Cluster
   readonly clock: Clock
@@ -34,18 +34,18 @@ export interface Session {
 const streamsPerKeyMax = 64
 
 export class Sessions {
-  readonly #world: SessionsWorld
+  readonly #deps: SessionsDeps
   readonly #links: Admission
   readonly #linkViewer: Viewer
   readonly #keys: KeySessions
   /** The open streams and terminals, with the tokens of their sessions. */
   readonly #open = new Map<AbortController, string>()
 
-  constructor(world: SessionsWorld) {
-    this.#world = world
-    this.#links = new Admission(world.clock)
-    this.#linkViewer = new Viewer(world.cluster, world.clock)
-    this.#keys = new KeySessions(world)
+  constructor(deps: SessionsDeps) {
+    this.#deps = deps
+    this.#links = new Admission(deps.clock)
+    this.#linkViewer = new Viewer(deps.cluster, deps.clock)
+    this.#keys = new KeySessions(deps)
   }
 
   newLinkKey(access: Access): string {
@@ -63,16 +63,16 @@ export class Sessions {
       throw forbidden('an access key is accepted only over TLS or on loopback; this key was sent unencrypted, so revoke it')
     }
     const outcome = this.#links.redeem(secret)
-    if (outcome !== 'unknown') this.#world.onLinkSpent?.()
+    if (outcome !== 'unknown') this.#deps.onLinkSpent?.()
     return typeof outcome === 'object' ? outcome.token : undefined
   }
 
   find(token: string, isPrivate: boolean): Session | undefined {
     const access = this.#links.accessOf(token)
-    if (access !== undefined) return { token, access: this.#world.isReadOnly ? 'read' : access, viewer: this.#linkViewer }
+    if (access !== undefined) return { token, access: this.#deps.isReadOnly ? 'read' : access, viewer: this.#linkViewer }
     const signedIn = isPrivate ? this.#keys.find(token) : undefined
     if (signedIn === undefined) return undefined
-    const isReader = this.#world.isReadOnly || signedIn.key.role === 'viewer'
+    const isReader = this.#deps.isReadOnly || signedIn.key.role === 'viewer'
     return { token, access: isReader ? 'read' : 'operate', viewer: signedIn.viewer, signedIn }
   }
 
@@ -80,7 +80,7 @@ export class Sessions {
   async identityOf({ access, signedIn }: Session, isPrivate: boolean): Promise<Identity> {
     const mayOperate = access === 'operate'
     const key = signedIn?.key ?? (mayOperate ? await this.#ownKey() : undefined)
-    const isConfined = signedIn === undefined && this.#world.namespace !== undefined
+    const isConfined = signedIn === undefined && this.#deps.namespace !== undefined
     const seesOnlyQueues = signedIn?.key.role === 'coordinator'
     const linkName = mayOperate ? 'operator' : 'read-only'
     return {
@@ -124,7 +124,7 @@ export class Sessions {
 
   /** The server itself may run with an access key. A manager that cannot answer is older than access keys, or out of reach. */
   #ownKey(): Promise<AccessKey | undefined> {
-    return this.#world.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
+    return this.#deps.cluster.access.self({ deadlineMs: 1_000 }).catch(() => undefined)
   }
 }
 

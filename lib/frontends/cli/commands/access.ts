@@ -62,7 +62,7 @@ async function list(session: Session): Promise<ExitCode> {
   // An older manager cannot name the caller's key.
   const [keys, own] = await Promise.all([access.list(session.call), access.self(session.call).catch(() => undefined)])
   const hasExpired = ({ expiresAt }: AccessKey): boolean =>
-    expiresAt !== undefined && expiresAt.getTime() <= session.world.clock.wallMs()
+    expiresAt !== undefined && expiresAt.getTime() <= session.deps.clock.wallMs()
   const columns: readonly Column<AccessKey>[] = [
     { head: 'NAME', text: ({ name }) => name },
     { head: 'ROLE', text: ({ role }) => role },

@@ -31,14 +31,14 @@ async function status(session: Session): Promise<ExitCode> {
     (answer.level ?? 1) >= 6 ? backupsOf(session) : undefined,
   ])
   const isKnown = typeof list !== 'string'
-  const lines = isKnown ? problemLines(list, session.world.clock.wallMs()) : [`problems not known: ${list}`]
+  const lines = isKnown ? problemLines(list, session.deps.clock.wallMs()) : [`problems not known: ${list}`]
   const problems = isKnown && {
     problems: list.items,
     ...(list.omitted > 0 && { problemsOmitted: list.omitted }),
     ...(list.unchecked && { problemsUnchecked: list.unchecked }),
     ...(list.limitedTo !== undefined && { problemsLimitedTo: list.limitedTo }),
   }
-  const backup = backups === undefined ? [] : backupLines(backups, session.world.clock.wallMs())
+  const backup = backups === undefined ? [] : backupLines(backups, session.deps.clock.wallMs())
   const whole = { ...answer, ...problems, ...(backup.length > 0 && { backups }) }
   session.output.value(whole, [...statusText(answer), ...backup, ...services, ...lines], answer.cluster)
   return exitCodes.done

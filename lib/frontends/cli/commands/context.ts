@@ -43,14 +43,14 @@ export function addContextCommands(program: Command, act: Act): void {
 }
 
 async function add(session: Session, name: string, given: string | undefined, flags: AddFlags): Promise<ExitCode> {
-  const { world, options, output } = session
-  world.setTitle('skein context add')
+  const { deps, options, output } = session
+  deps.setTitle('skein context add')
   checkContextName(name)
-  const ssh = await sshOf(world.cwd, flags)
+  const ssh = await sshOf(deps.cwd, flags)
   const connect = (given === '-' ? undefined : given) ?? options.connect ?? (await keyOfStdin(session))
   const added: Context = { name, connect: connect.trim(), namespace: options.namespace, ssh }
   const facts = factsOf(added.connect)
-  const file = await changeContexts(world, (all) => {
+  const file = await changeContexts(deps, (all) => {
     const others = all.contexts.filter((each) => each.name !== name)
     if (others.length < all.contexts.length && !flags.force)
       throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `context ${name} exists already; --force replaces it`, {
@@ -64,7 +64,7 @@ async function add(session: Session, name: string, given: string | undefined, fl
     `context ${name} is stored in ${file}`,
     name,
   )
-  if (readContexts(world).current !== name)
+  if (readContexts(deps).current !== name)
     output.say(`\`skein context use ${name}\` selects it, and --context ${name} does so for one command`)
   return exitCodes.done
 }
@@ -78,31 +78,31 @@ async function sshOf(cwd: string, { ssh: targets, sshConfig }: AddFlags): Promis
   return { targets: [...new Set(targets)], ...(sshConfig !== undefined && { config: resolve(cwd, sshConfig) }) }
 }
 
-async function keyOfStdin({ world, output }: Session): Promise<string> {
-  if (world.isTyped) output.say('paste the access key or join string, and press Enter')
-  return decodeText(await world.readStdin({ line: true })).text
+async function keyOfStdin({ deps, output }: Session): Promise<string> {
+  if (deps.isTyped) output.say('paste the access key or join string, and press Enter')
+  return decodeText(await deps.readStdin({ line: true })).text
 }
 
 async function use(
-  { world, output }: Session,
+  { deps, output }: Session,
   current: string | undefined,
   flags: { readonly none?: boolean },
 ): Promise<ExitCode> {
   if ((current === undefined) !== (flags.none === true))
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'context use: give either a name or --none', { option: 'context' })
-  await changeContexts(world, (all) => ({ ...all, current: current === undefined ? undefined : findContext(all, current).name }))
+  await changeContexts(deps, (all) => ({ ...all, current: current === undefined ? undefined : findContext(all, current).name }))
   output.value(
     { current: current ?? null },
     current === undefined ? 'no context is in use' : `context ${current} is in use`,
     current ?? [],
   )
-  const winner = ['SKEIN_CONNECT', 'SKEIN_DIR', 'SKEIN_CONTEXT'].find((variable) => world.env[variable])
+  const winner = ['SKEIN_CONNECT', 'SKEIN_DIR', 'SKEIN_CONTEXT'].find((variable) => deps.env[variable])
   if (winner !== undefined) output.say(`${winner} is set and overrides this context`)
   return exitCodes.done
 }
 
-async function list({ world, output }: Session): Promise<ExitCode> {
-  const { contexts, current } = readContexts(world)
+async function list({ deps, output }: Session): Promise<ExitCode> {
+  const { contexts, current } = readContexts(deps)
   const items = contexts
     .map(({ name, connect, namespace, ssh }) => ({
       name,
@@ -122,8 +122,8 @@ async function list({ world, output }: Session): Promise<ExitCode> {
   return exitCodes.done
 }
 
-async function remove({ world, output }: Session, removed: readonly string[]): Promise<ExitCode> {
-  await changeContexts(world, (all) => {
+async function remove({ deps, output }: Session, removed: readonly string[]): Promise<ExitCode> {
+  await changeContexts(deps, (all) => {
     for (const name of removed) findContext(all, name)
     const current = removed.includes(all.current ?? '') ? undefined : all.current
     return { ...all, current, contexts: all.contexts.filter(({ name }) => !removed.includes(name)) }

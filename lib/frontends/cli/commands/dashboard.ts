@@ -38,28 +38,28 @@ interface Flags {
 }
 
 async function serve(session: Session, flags: Flags): Promise<ExitCode> {
-  const { world, output, signal } = session
+  const { deps, output, signal } = session
   const { serveDashboard } = await import('../../../features/web/dashboard/server.js')
   const trustedProxies = flags.trustedProxy?.flatMap((list) => list.split(','))
-  const options = checkDashboardOptions({ listen: flags.listen, tls: await readTls(world.cwd, flags), trustedProxies })
+  const options = checkDashboardOptions({ listen: flags.listen, tls: await readTls(deps.cwd, flags), trustedProxies })
   const cluster = await session.cluster({ discover: true })
   const access = !flags.readOnly && (await mayOperate(cluster, session.call)) ? 'operate' : 'read'
   const printLink = (words: string): void => {
     const url = server.link(access)
     if (output.options.format === 'table') output.value({ url, access }, `${words}: ${url}`, url)
-    else world.stdout.write(`${JSON.stringify({ url, access })}\n`)
+    else deps.stdout.write(`${JSON.stringify({ url, access })}\n`)
   }
   const server = await serveDashboard({
     cluster: cluster.namespace(session.namespace ?? allNamespaces),
     namespace: session.namespace === allNamespaces ? undefined : session.namespace,
-    clock: world.clock,
+    clock: deps.clock,
     ...options,
     connect: (url, o) => session.connect(url, o),
     isReadOnly: flags.readOnly,
     onLinkSpent: () => printLink('next link'),
   })
   if (!options.tls && !trustedProxies && !/^(127\.|\[::1\])/.test(server.address))
-    world.stderr.write(
+    deps.stderr.write(
       `warning: ${server.address} serves unencrypted HTTP, so it accepts no access key; prefer --tls-cert, a TLS proxy or an SSH tunnel\n`,
     )
   printLink(`${access === 'read' ? 'read-only' : 'operator’s'} dashboard, the link works once`)

@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { allOptions } from '../command.js'
-import type { CliWorld } from '../world.js'
+import type { CliDeps } from '../deps.js'
 
-export function addDemoCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
+export function addDemoCommand(program: Command, deps: CliDeps, finish: (code: number) => void): void {
   program
     .command('demo')
     .description('run an interactive demo: a local five-node cluster that recovers as you kill its processes')
@@ -24,6 +24,6 @@ export function addDemoCommand(program: Command, world: CliWorld, finish: (code:
           option: 'format',
           got: format,
         })
-      finish(await world.runDemo({ script, keep, format: isJson ? 'json' : 'text' }))
+      finish(await deps.runDemo({ script, keep, format: isJson ? 'json' : 'text' }))
     })
 }

@@ -33,14 +33,14 @@ interface Flags {
 }
 
 async function serve(session: Session, path: string, flags: Flags): Promise<ExitCode> {
-  const { world, output, signal } = session
-  const place = await placeOf(world.cwd, path, flags)
+  const { deps, output, signal } = session
+  const place = await placeOf(deps.cwd, path, flags)
   const cluster = await session.cluster({ discover: true })
   // This also fails at once for a key that may not read, and for a namespace that does not exist.
   const { items } = await cluster.nodes.list(session.call)
   const node = flags.node === undefined ? await localNode(session, items) : (await cluster.nodes.get(flags.node, session.call)).id
   const { serveDockerApi } = await import('../../docker-api/index.js')
-  await using api = await serveDockerApi(cluster, { ...place, node, logger: stderrLogger((text) => world.stderr.write(text)) })
+  await using api = await serveDockerApi(cluster, { ...place, node, logger: stderrLogger((text) => deps.stderr.write(text)) })
   if (node === undefined)
     output.say(
       'warning: no node of the cluster was found on this host, so tasks are reported without addresses; for Traefik or Prometheus, run this on a node, if need be with --node',
@@ -50,7 +50,7 @@ async function serve(session: Session, path: string, flags: Flags): Promise<Exit
   const endpoint = `host=${host}${place.tls ? ',ca=ca.pem,cert=cert.pem,key=key.pem' : ''}`
   const command = `docker context create skein --docker ${commandText([endpoint])}`
   if (output.options.format === 'table') output.value({ host, command }, command, host)
-  else world.stdout.write(`${JSON.stringify({ host, command })}\n`)
+  else deps.stdout.write(`${JSON.stringify({ host, command })}\n`)
   if (!signal.aborted) await once(signal, 'abort')
   return exitCodes.done
 }

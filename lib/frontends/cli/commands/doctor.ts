@@ -49,7 +49,7 @@ async function examine(session: Session, ref: string | undefined, { health }: Do
 
 async function writeReport(session: Session, node: string | undefined, path: string): Promise<ExitCode> {
   if (path === '' || path === '-') throw unexpectedOption('report', JSON.stringify(path), 'the name of a file')
-  const file = resolve(session.world.cwd, path)
+  const file = resolve(session.deps.cwd, path)
   const report = await (await session.cluster()).bugReport({ ...session.call, node })
   await writePrivate(file, `${JSON.stringify(report, undefined, 2)}\n`).catch((error: unknown) => {
     throw invalidOption('report', `cannot write the report: ${messageOf(error)}; choose another file`, path)
@@ -91,10 +91,10 @@ async function examineHosts(session: Session, ref: string | undefined): Promise<
 }
 
 /** Runs a peer without a directory for the time of the check. */
-async function checkThisHost({ world, output, call, signal }: Session): Promise<Diagnosis> {
+async function checkThisHost({ deps, output, call, signal }: Session): Promise<Diagnosis> {
   output.say('no peer runs here, so this machine is checked with the rights of this command')
   const { dockerDriver } = await import('../../../runtime/drivers/index.js')
-  const peer = await world.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })
+  const peer = await deps.createPeer({ name: 'localhost', listen: '127.0.0.1:0', drivers: [dockerDriver()], signal })
   return await peer.doctor({ ...call, only: 'hosts' }).finally(() => peer.stop())
 }
 

@@ -16,10 +16,10 @@ export function addDownCommand(program: Command, act: Act): void {
     .action(act(down))
 }
 
-async function down({ world, options, output, signal }: Session): Promise<ExitCode> {
+async function down({ deps, options, output, signal }: Session): Promise<ExitCode> {
   const { bringDown } = await import('../../../peer/offline/down.js')
   const { docker: socket } = options as { readonly docker?: string }
-  const ended = await bringDown({ dir: dataDir(world, options), socket, usualSocket: world.findEngine?.(), signal }).catch(
+  const ended = await bringDown({ dir: dataDir(deps, options), socket, usualSocket: deps.findEngine?.(), signal }).catch(
     (error: unknown) => {
       if (!isSkeinError(error, 'ERR_SKEIN_DIR_UNUSABLE')) throw error
       // Someone who has no peer here may have meant `docker compose down`.

@@ -18,7 +18,7 @@ export function addDutyCommands(program: Command, act: Act): void {
 
 async function list(session: Session): Promise<ExitCode> {
   const duties = await (await session.cluster()).duties.list(session.call)
-  const nowMs = session.world.clock.wallMs()
+  const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<Duty>[] = [
     { head: 'NAME', text: ({ name }) => name },
     { head: 'KIND', text: ({ kind }) => kind },

@@ -15,8 +15,8 @@ export function addFenceCommand(program: Command, act: Act): void {
     .action(act(fence))
 }
 
-async function fence({ world, options, output }: Session): Promise<ExitCode> {
-  const removed = await removeGuarded(driverDirOf(dataDir(world, options), defaultImageDriver))
+async function fence({ deps, options, output }: Session): Promise<ExitCode> {
+  const removed = await removeGuarded(driverDirOf(dataDir(deps, options), defaultImageDriver))
   output.value({ removed }, `self-fencing containers removed: ${removed.length}`, removed)
   return exitCodes.done
 }

@@ -109,7 +109,7 @@ async function put(
   value: string,
   options: { readonly ifVersion?: number | 'absent'; readonly ttl?: number },
 ): Promise<ExitCode> {
-  const content = value === '-' ? await session.world.readStdin() : value
+  const content = value === '-' ? await session.deps.readStdin() : value
   const { kv } = await session.cluster()
   const condition = options.ifVersion === undefined ? {} : { ifVersion: options.ifVersion }
   const version = await kv.put(key, content, { ...session.call, ...condition, ...ttlOf(options) })

@@ -46,9 +46,9 @@ function positive(text: string): number {
   throw new InvalidArgumentError('Expected a whole number from 1 to 9999999.')
 }
 
-async function writeStarter({ world, output }: Session, file: string): Promise<ExitCode> {
+async function writeStarter({ deps, output }: Session, file: string): Promise<ExitCode> {
   const { starter } = await import('../../../lab/grader/index.js')
-  const path = resolve(world.cwd, file)
+  const path = resolve(deps.cwd, file)
   const name = commandText([file])
   await writeFile(
     path,
@@ -74,10 +74,10 @@ function check(session: Session, subject: string): Promise<ExitCode> {
   return isLink ? checkChallenge(session, subject, flags) : checkFile(session, subject, flags)
 }
 
-async function checkChallenge({ world, output }: Session, link: string, flags: CheckFlags): Promise<ExitCode> {
+async function checkChallenge({ deps, output }: Session, link: string, flags: CheckFlags): Promise<ExitCode> {
   const { checkLink } = await import('../../../lab/raft-lab/check-link.js')
   const { readCourse } = await import('../../../lab/raft-lab/course-file.js')
-  const course = flags.course === undefined ? undefined : await readCourse(resolve(world.cwd, flags.course))
+  const course = flags.course === undefined ? undefined : await readCourse(resolve(deps.cwd, flags.course))
   const verdict = checkLink(link, course, flags.challenge)
   const { outcome, challenge, reason } = verdict
   const passed = outcome === 'solved'
@@ -86,10 +86,10 @@ async function checkChallenge({ world, output }: Session, link: string, flags: C
   return { solved: exitCodes.done, unsolved: exitCodes.failed, invalid: exitCodes.usage }[outcome]
 }
 
-async function checkFile({ world, output, signal }: Session, file: string, flags: CheckFlags): Promise<ExitCode> {
+async function checkFile({ deps, output, signal }: Session, file: string, flags: CheckFlags): Promise<ExitCode> {
   const isTraced = flags.trace === true
   if (isTraced && (flags.stage === undefined || flags.seed === undefined)) refuse('trace', true, 'needs --stage and --seed')
-  const path = await realpath(resolve(world.cwd, file)).catch((error: unknown) =>
+  const path = await realpath(resolve(deps.cwd, file)).catch((error: unknown) =>
     refuse('file', file, `cannot read ${file} (${messageOf(error)}); skein lab new writes a starter`),
   )
   if (!(await stat(path)).isFile()) refuse('file', file, `${file} is not a regular file`)

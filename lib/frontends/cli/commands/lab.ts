@@ -5,14 +5,14 @@ import { type Command, Option } from 'commander'
 import { SkeinError } from '../../../base/errors.js'
 import { parseListen } from '../../../overlay/transport/addresses.js'
 import { actIn } from '../command.js'
+import type { CliDeps } from '../deps.js'
 import { exitCodes } from '../exit-codes.js'
-import type { CliWorld } from '../world.js'
 import { addLabCheckCommands } from './lab-check.js'
 
 /** The port is fixed so that links to runs, such as those in docs/guides/lab.md, work on every host. */
 const usualAddress = '127.0.0.1:7238'
 
-export function addLabCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
+export function addLabCommand(program: Command, deps: CliDeps, finish: (code: number) => void): void {
   const lab = program
     .command('lab')
     .description('serve the Raft lab: a browser simulation with fault injection, lessons and challenges')
@@ -20,42 +20,42 @@ export function addLabCommand(program: Command, world: CliWorld, finish: (code: 
     .option('--course <file>', 'load additional lessons and challenges from a YAML file')
     .addOption(new Option('--out <file>', 'write the lab as one HTML file that works offline, and exit').conflicts('listen'))
     .action(async ({ listen, out, course }: { listen?: string; out?: string; course?: string }) => {
-      if (out === undefined) await serve(world, listen, course)
-      else await save(world, resolve(world.cwd, out), course)
+      if (out === undefined) await serve(deps, listen, course)
+      else await save(deps, resolve(deps.cwd, out), course)
       finish(exitCodes.done)
     })
-  addLabCheckCommands(lab, actIn(world, finish))
+  addLabCheckCommands(lab, actIn(deps, finish))
 }
 
-async function pageOf(world: CliWorld, coursePath: string | undefined) {
+async function pageOf(deps: CliDeps, coursePath: string | undefined) {
   const { readLabPage } = await import('../../../lab/raft-lab/serve.js')
   if (coursePath === undefined) return readLabPage()
   const { readCourse } = await import('../../../lab/raft-lab/course-file.js')
-  return readLabPage(await readCourse(resolve(world.cwd, coursePath)))
+  return readLabPage(await readCourse(resolve(deps.cwd, coursePath)))
 }
 
-async function serve(world: CliWorld, listen: string | undefined, course: string | undefined): Promise<void> {
+async function serve(deps: CliDeps, listen: string | undefined, course: string | undefined): Promise<void> {
   const { host, port } = parseListen(listen ?? usualAddress)
   const { serveLab } = await import('../../../lab/raft-lab/serve.js')
-  const page = await pageOf(world, course)
+  const page = await pageOf(deps, course)
   const lab = await serveLab(page, host, port).catch((error: Error) =>
     listen === undefined ? serveLab(page, host, 0) : refuse('listen', listen, error),
   )
   await new Promise<void>((interrupted) => {
-    const unsubscribe = world.onSignal(() => {
+    const unsubscribe = deps.onSignal(() => {
       unsubscribe()
       interrupted()
     })
-    world.stdout.write(`${lab.url}\n`)
-    world.stderr.write('Open this address in a browser. Ctrl-C stops serving the Raft lab.\n')
+    deps.stdout.write(`${lab.url}\n`)
+    deps.stderr.write('Open this address in a browser. Ctrl-C stops serving the Raft lab.\n')
   })
   await lab.stop()
 }
 
-async function save(world: CliWorld, path: string, course: string | undefined): Promise<void> {
-  const { html } = await pageOf(world, course)
+async function save(deps: CliDeps, path: string, course: string | undefined): Promise<void> {
+  const { html } = await pageOf(deps, course)
   await writeFile(path, html).catch((error: Error) => refuse('out', path, error))
-  world.stdout.write(`${pathToFileURL(path)}\n`)
+  deps.stdout.write(`${pathToFileURL(path)}\n`)
 }
 
 function refuse(option: string, got: string, cause: Error): never {

@@ -179,7 +179,7 @@ async function list(session: Session): Promise<ExitCode> {
     { head: 'HOSTS', text: ({ hosts = [] }) => hosts.join(',') },
     { head: 'PORTS', text: ({ ports = [] }) => ports.join(',') },
     { head: 'ALLOWED', text: ({ allow = [] }) => allow.join(',') },
-    createdColumn(session.world.clock.wallMs()),
+    createdColumn(session.deps.clock.wallMs()),
     labelsColumn,
   ]
   session.output.list(namespaces, columns, ({ name }) => name)

@@ -63,7 +63,7 @@ async function setPool(session: Session, range: string): Promise<ExitCode> {
 
 async function list(session: Session): Promise<ExitCode> {
   const networks = await (await session.cluster()).networks.list({}, session.call)
-  const nowMs = session.world.clock.wallMs()
+  const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<Network>[] = [
     { head: 'ID', text: ({ id }) => id },
     { head: 'NAME', text: ({ name }) => name },

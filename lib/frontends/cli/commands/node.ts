@@ -94,7 +94,7 @@ async function list(session: Session): Promise<ExitCode> {
 async function ps(session: Session, ref: string): Promise<ExitCode> {
   const cluster = (await session.cluster()).namespace(session.namespace ?? allNamespaces)
   const tasks = await cluster.tasks.list({ node: ref }, session.call)
-  const columns = taskColumns(session.world.clock.wallMs(), tasks.items)
+  const columns = taskColumns(session.deps.clock.wallMs(), tasks.items)
   const isMixed = session.namespace === undefined && tasks.items.some(({ namespace }) => namespace !== undefined)
   session.output.list(tasks, isMixed ? [namespaceColumn, ...columns] : columns, ({ id }) => id)
   return exitCodes.done

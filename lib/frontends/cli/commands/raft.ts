@@ -25,7 +25,7 @@ export function addRaftCommands(program: Command, act: Act): void {
 
 async function verify(session: Session, dir: string): Promise<ExitCode> {
   const { verifyRaftDir } = await import('../../../peer/offline/inspect-raft.js')
-  const report = await verifyRaftDir(resolve(session.world.cwd, dir))
+  const report = await verifyRaftDir(resolve(session.deps.cwd, dir))
   session.output.value(report, verifyText(report), report.dir)
   return report.damage.length === 0 ? exitCodes.done : exitCodes.failed
 }
@@ -62,7 +62,7 @@ function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, 
 
 async function dump(session: Session, dir: string, range: DumpOptions): Promise<ExitCode> {
   const { dumpRaftDir } = await import('../../../peer/offline/inspect-raft.js')
-  const lines = await dumpRaftDir(resolve(session.world.cwd, dir), { ...range, passphrase: passphraseIn(session.world) })
+  const lines = await dumpRaftDir(resolve(session.deps.cwd, dir), { ...range, passphrase: passphraseIn(session.deps) })
   if (session.output.options.format === 'json') session.output.value(lines, '', '')
   else for (const line of lines) session.output.line(line, dumpText(line))
   const sealed = lines.filter(({ type }) => type === 'sealed')
@@ -76,8 +76,8 @@ interface RecoverFlags {
 
 async function recover(session: Session, dir: string, { yes = false }: RecoverFlags): Promise<ExitCode> {
   const { planRaftDirRecovery, recoverRaftDir } = await import('../../../peer/offline/raft-recovery.js')
-  const path = resolve(session.world.cwd, dir)
-  const report = await (yes ? recoverRaftDir : planRaftDirRecovery)(path, { passphrase: passphraseIn(session.world) })
+  const path = resolve(session.deps.cwd, dir)
+  const report = await (yes ? recoverRaftDir : planRaftDirRecovery)(path, { passphrase: passphraseIn(session.deps) })
   session.output.value(report, recoverText(report), report.dir)
   return exitCodes.done
 }

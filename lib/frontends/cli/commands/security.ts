@@ -89,7 +89,7 @@ interface LockFlags {
 }
 
 async function lock(session: Session, { change = false }: LockFlags): Promise<ExitCode> {
-  const dir = dataDir(session.world, session.options)
+  const dir = dataDir(session.deps, session.options)
   const { lockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
   if (change) await lockPeerDir(dir, ...(await nextAndPresent(session)))
   else await lockPeerDir(dir, await passphraseOf(session))
@@ -98,16 +98,16 @@ async function lock(session: Session, { change = false }: LockFlags): Promise<Ex
 }
 
 async function unlock(session: Session): Promise<ExitCode> {
-  const dir = dataDir(session.world, session.options)
+  const dir = dataDir(session.deps, session.options)
   const { unlockPeerDir } = await import('../../../peer/offline/passphrase-lock.js')
   await unlockPeerDir(dir, await passphraseOf(session))
   session.output.value({ dir, locked: false }, `the keys in ${dir} are unlocked`, dir)
   return exitCodes.done
 }
 
-async function nextAndPresent({ world }: Session): Promise<[next: string, present: string]> {
-  const present = passphraseIn(world)
+async function nextAndPresent({ deps }: Session): Promise<[next: string, present: string]> {
+  const present = passphraseIn(deps)
   if (present === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE to the current passphrase, and pass the new one as the first line of stdin')
-  return [await lineOfStdin(world, 'pass the new passphrase on stdin; SKEIN_PASSPHRASE is the current one'), present]
+  return [await lineOfStdin(deps, 'pass the new passphrase on stdin; SKEIN_PASSPHRASE is the current one'), present]
 }

@@ -31,15 +31,15 @@ async function upgrade(
   session: Session,
   flags: ServerFlags & { readonly node?: string; readonly backup?: string },
 ): Promise<ExitCode> {
-  const { world } = session
+  const { deps } = session
   const { context, ...options } = serverOptions(session, flags)
   if (context === undefined)
     throw invalidOption('context', 'context: none is in use; skein server add user@host creates one', undefined)
   // Each run has a file of its own, so a resumed run keeps the backup from before the first switch.
-  const time = new Date(world.clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '')
-  const usual = join(dirname(contextsFile(world) ?? ''), 'backups', `before-upgrade-${time}.skein`)
-  const [backup, node] = [resolve(world.cwd, flags.backup ?? usual), flags.node && resolve(world.cwd, flags.node)]
+  const time = new Date(deps.clock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, '')
+  const usual = join(dirname(contextsFile(deps) ?? ''), 'backups', `before-upgrade-${time}.skein`)
+  const [backup, node] = [resolve(deps.cwd, flags.backup ?? usual), flags.node && resolve(deps.cwd, flags.node)]
   const { upgradeServers } = await import('../../servers/index.js')
-  const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(world) })
-  return report(session, change, flags, `the context's servers run skein ${world.version}`)
+  const change = await upgradeServers({ ...flags, ...options, context, backup, node, passphrase: passphraseIn(deps) })
+  return report(session, change, flags, `the context's servers run skein ${deps.version}`)
 }

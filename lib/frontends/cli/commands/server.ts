@@ -118,22 +118,22 @@ function withSettings(command: Command, up: Command): Command {
     .option('--unset <name>', 'remove a setting or a variable, such as acme-directory; may be repeated', gathered)
 }
 
-function settingsOf({ world }: Session, flags: InstallFlags): ServerSettings {
+function settingsOf({ deps }: Session, flags: InstallFlags): ServerSettings {
   const given = (name: string) => Reflect.get(flags, new Option(`--${name}`).attributeName())
   const unset = (flags.unset ?? []).map((name) => [name.replace(/^--/, ''), null] as const)
   const isFlag = ([name]: readonly [string, null]) => /^[a-z][a-z-]*$/.test(name)
   const names = [
     ...(flags.env ?? []),
-    ...(given('acme-eab-kid') && world.env.SKEIN_ACME_EAB_HMAC_KEY ? ['SKEIN_ACME_EAB_HMAC_KEY'] : []),
+    ...(given('acme-eab-kid') && deps.env.SKEIN_ACME_EAB_HMAC_KEY ? ['SKEIN_ACME_EAB_HMAC_KEY'] : []),
   ]
-  if (names.some((name) => world.env[name] === undefined))
+  if (names.some((name) => deps.env[name] === undefined))
     throw invalidOption('env', 'env: expected the name of a variable that is set in this shell, without its value', undefined)
   return {
     flags: Object.fromEntries([
       ...unset.filter(isFlag),
       ...sharedFlags.flatMap((name) => (given(name) === undefined ? [] : [[name, given(name)]])),
     ]),
-    env: Object.fromEntries([...unset.filter((each) => !isFlag(each)), ...names.map((name) => [name, world.env[name]])]),
+    env: Object.fromEntries([...unset.filter((each) => !isFlag(each)), ...names.map((name) => [name, deps.env[name]])]),
   }
 }
 
@@ -143,27 +143,27 @@ export function serverOptions(
   flags: ServerFlags,
   { isAdding = false } = {},
 ): ChangeOptions & { readonly context: ServerContext | undefined } {
-  const { world, options, output, signal } = session
-  const { contexts } = readContexts(world)
+  const { deps, options, output, signal } = session
+  const { contexts } = readContexts(deps)
   const newName = flags.newContext === undefined ? undefined : checkContextName(flags.newContext)
-  const stored = newName === undefined ? chosenContext(world, options) : contexts.find(({ name }) => name === newName)
+  const stored = newName === undefined ? chosenContext(deps, options) : contexts.find(({ name }) => name === newName)
   const direct =
-    stored === undefined && newName === undefined ? (options.connect ?? (world.env.SKEIN_CONNECT || undefined)) : undefined
+    stored === undefined && newName === undefined ? (options.connect ?? (deps.env.SKEIN_CONNECT || undefined)) : undefined
   // Otherwise a variable that was meant for other commands would found a second cluster.
   if (
     stored === undefined &&
     (newName ?? direct) === undefined &&
-    (options.dir ?? world.env.SKEIN_DIR ?? world.env.SKEIN_CONNECT) !== undefined
+    (options.dir ?? deps.env.SKEIN_DIR ?? deps.env.SKEIN_CONNECT) !== undefined
   )
     throw invalidOption('context', 'context: unset SKEIN_DIR and SKEIN_CONNECT, or give --context or --new-context', undefined)
-  const sshConfig = flags.sshConfig === undefined ? stored?.ssh?.config : resolve(world.cwd, flags.sshConfig)
+  const sshConfig = flags.sshConfig === undefined ? stored?.ssh?.config : resolve(deps.cwd, flags.sshConfig)
   const free = ['servers', ...contexts.map((_, at) => `servers-${at + 2}`)].find(
     (each) => !contexts.some(({ name }) => name === each),
   )
   const name = stored?.name ?? newName ?? free ?? ''
   const connect = stored?.connect ?? direct
   const store = async ({ connect, targets, nodes }: ServerContext): Promise<void> => {
-    const before = readContexts(world).contexts.find((each) => each.name === name)
+    const before = readContexts(deps).contexts.find((each) => each.name === name)
     const after: Context = {
       ...before,
       name,
@@ -171,7 +171,7 @@ export function serverOptions(
       ssh: targets.length === 0 ? undefined : { targets, nodes, config: sshConfig },
     }
     if (JSON.stringify(before) === JSON.stringify(after)) return
-    await changeContexts(world, (all) => {
+    await changeContexts(deps, (all) => {
       const others = all.contexts.filter((each) => each.name !== name)
       const current = connect === '' && all.current === name ? undefined : before === undefined ? name : all.current
       return { ...all, current, contexts: connect === '' ? others : [...others, after] }
@@ -184,7 +184,7 @@ export function serverOptions(
   return {
     context: connect === undefined ? undefined : { connect, targets: stored?.ssh?.targets ?? [], nodes: stored?.ssh?.nodes },
     sshConfig,
-    mayPrompt: world.isTyped,
+    mayPrompt: deps.isTyped,
     signal,
     confirm: (plan) => confirm(session, { ...plan, summary: plan.summary + where }, flags, isCreated),
     onProgress: (text) => output.say(text),
@@ -193,7 +193,7 @@ export function serverOptions(
 }
 
 async function confirm(
-  { world, output }: Session,
+  { deps, output }: Session,
   plan: ServerPlan,
   flags: ServerFlags,
   changesContext = false,
@@ -202,9 +202,9 @@ async function confirm(
   const steps = plan.servers.flatMap(({ target, steps }) => [`  ${target}`, ...steps.map((step) => `    ${step}`)])
   output.say([isEmpty ? 'nothing changes' : `plan: ${plan.summary}`, ...steps, ...plan.notes.map((note) => `  note: ${note}`)])
   if (flags.plan || flags.yes || isEmpty) return !flags.plan
-  if (!world.isTyped) throw invalidOption('yes', 'there is no terminal to ask on; add --yes; nothing was changed', undefined)
-  world.stderr.write('Continue? [y/N] ')
-  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+  if (!deps.isTyped) throw invalidOption('yes', 'there is no terminal to ask on; add --yes; nothing was changed', undefined)
+  deps.stderr.write('Continue? [y/N] ')
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())
 }
 
 /** Prints the outcome, without the context's key. */
@@ -225,7 +225,7 @@ export function report(
 }
 
 function installOptions(session: Session, flags: InstallFlags) {
-  return { ...flags, node: flags.node && resolve(session.world.cwd, flags.node), settings: settingsOf(session, flags) }
+  return { ...flags, node: flags.node && resolve(session.deps.cwd, flags.node), settings: settingsOf(session, flags) }
 }
 
 async function addAll(session: Session, targets: readonly string[], given: InstallFlags & RestoreFlags): Promise<ExitCode> {
@@ -243,18 +243,18 @@ async function addAll(session: Session, targets: readonly string[], given: Insta
 }
 
 async function restoreOf(session: Session, flags: RestoreFlags) {
-  const { world, output } = session
-  const target = targetOf(world, flags)
+  const { deps, output } = session
+  const target = targetOf(deps, flags)
   if (target === undefined) return undefined
   output.say(cautionOf(flags.rehearse === true))
-  const onProgress = rebuildPrinter(world, (line) => output.say(line))
+  const onProgress = rebuildPrinter(deps, (line) => output.say(line))
   const { run, rehearse, skipCompletedJobs } = flags
   return { ...target, passphrase: await passphraseOf(session), run, rehearse, skipCompletedJobs, onProgress }
 }
 
 /** The new servers are probably reached in the same way as the lost ones. */
 function withRestoreContext(session: Session, targets: readonly string[], flags: InstallFlags): InstallFlags {
-  const { contexts, current } = readContexts(session.world)
+  const { contexts, current } = readContexts(session.deps)
   const newContext = flags.newContext ?? session.options.context ?? contextFor(contexts, targets)
   const model = contexts.find(({ name }) => name === newContext) ?? contexts.find(({ name }) => name === current)
   const sshConfig = flags.sshConfig ?? model?.ssh?.config
@@ -269,10 +269,10 @@ function contextFor(contexts: readonly Context[], targets: readonly string[]): s
 }
 
 async function install(session: Session, flags: InstallFlags & { readonly joinStdin?: boolean }): Promise<ExitCode> {
-  const { world, output, signal } = session
+  const { deps, output, signal } = session
   const change = await (await servers()).installServer({
     ...installOptions(session, flags),
-    join: flags.joinStdin ? new TextDecoder().decode(await world.readStdin({ line: true })).trim() : world.env.SKEIN_JOIN,
+    join: flags.joinStdin ? new TextDecoder().decode(await deps.readStdin({ line: true })).trim() : deps.env.SKEIN_JOIN,
     signal,
     confirm: (plan) => confirm(session, plan, { ...flags, yes: true }),
     onProgress: (text) => output.say(text),

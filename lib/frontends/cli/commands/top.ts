@@ -36,14 +36,14 @@ export function addTopCommand(program: Command, act: Act): void {
 }
 
 async function top(session: Session, what: Subject | undefined, flags: TopFlags): Promise<ExitCode> {
-  const { world, output } = session
+  const { deps, output } = session
   const read = await readerOf(session, await session.cluster(), what, flags)
   const first = await read()
   const { format, quiet, showsNamespaces } = output.options
-  if (format === 'table' && !quiet && !flags.once && world.stdout.isTTY && world.env.TERM !== 'dumb') {
+  if (format === 'table' && !quiet && !flags.once && deps.stdout.isTTY && deps.env.TERM !== 'dumb') {
     const draw = (frame: Frame): void => {
-      const lines = topLines(frame, { showsNamespaces, width: world.stdout.columns || 80, height: (world.stdout.rows || 24) - 1 })
-      world.stdout.write(home + lines.map((line) => `${eraseLine}${line}\n`).join('') + eraseBelow)
+      const lines = topLines(frame, { showsNamespaces, width: deps.stdout.columns || 80, height: (deps.stdout.rows || 24) - 1 })
+      deps.stdout.write(home + lines.map((line) => `${eraseLine}${line}\n`).join('') + eraseBelow)
     }
     return await printStream(session, frames(session, first, read), draw)
   }
@@ -59,10 +59,10 @@ async function top(session: Session, what: Subject | undefined, flags: TopFlags)
 }
 
 /** After a failed reading the old figures are gone from the screen, so that they cannot pass for current ones. */
-async function* frames({ world, signal }: Session, first: Frame, read: () => Promise<Frame>): AsyncGenerator<Frame> {
+async function* frames({ deps, signal }: Session, first: Frame, read: () => Promise<Frame>): AsyncGenerator<Frame> {
   for (let frame = first; !signal.aborted; ) {
     yield frame
-    await pause(world.clock, refreshMs, signal)
+    await pause(deps.clock, refreshMs, signal)
     if (!signal.aborted)
       frame = await read().catch((error: unknown) => ({ unreported: [], stale: true, failure: messageOf(error) }))
   }

@@ -9,6 +9,7 @@ import { allNamespaces } from '../../../model/tenants/namespace.js'
 import { whyNotAsRoot } from '../../../peer/directory/owner.js'
 import type { PeerOptions } from '../../../peer/options.js'
 import { allOptions } from '../command.js'
+import type { CliDeps, CliSignal, PeerHandle } from '../deps.js'
 import { addEngineFlags, type EngineFlags, engineOptions, rememberEngine, sayIfNoEngine } from '../engine-flags.js'
 import { exitCodeOf, exitCodes } from '../exit-codes.js'
 import { sayFailure } from '../failure.js'
@@ -19,7 +20,6 @@ import { deservesRestart, noRestartHelps } from '../restart.js'
 import { wordsOf } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import { readyNotifier } from '../systemd.js'
-import type { CliSignal, CliWorld, PeerHandle } from '../world.js'
 import { addRestoreFlags, type RestoreFlags, targetOf } from './data/rebuild.js'
 
 interface UpOptions extends EngineFlags, KubernetesFlags, RestoreFlags {
@@ -54,7 +54,7 @@ interface UpOptions extends EngineFlags, KubernetesFlags, RestoreFlags {
   readonly format?: string
 }
 
-export function addUpCommand(program: Command, world: CliWorld, finish: (code: number) => void): void {
+export function addUpCommand(program: Command, deps: CliDeps, finish: (code: number) => void): void {
   addRestoreFlags(addKubernetesFlags(addEngineFlags(program.command('up'))))
     .option('--restore-nodes <number>', 'with --restore: place the volumes once this many nodes are ready (default 1)', count)
     .description(
@@ -127,61 +127,60 @@ export function addUpCommand(program: Command, world: CliWorld, finish: (code: n
       'after',
       '\nSet SKEIN_PASSPHRASE to encrypt the keys of the peer. Press Ctrl-C twice to stop immediately.\nExits 0 after a requested shutdown, 1 on failure, 2 for invalid options, and 78 for a failure that restarting cannot fix.',
     )
-    .action(async (_options: unknown, command: Command) => finish(await up(world, allOptions(command) as UpOptions)))
+    .action(async (_options: unknown, command: Command) => finish(await up(deps, allOptions(command) as UpOptions)))
 }
 
-async function up(world: CliWorld, options: UpOptions): Promise<number> {
+async function up(deps: CliDeps, options: UpOptions): Promise<number> {
   // Hide the join token from the process list, which every user of this host can read.
-  if (options.join !== undefined) world.setTitle('skein up')
+  if (options.join !== undefined) deps.setTitle('skein up')
   const format = options.format === 'json' || options.format === 'jsonl' ? 'json' : 'text'
   const told = deferred<CliSignal>()
   const starting = new AbortController()
   const ended = new AbortController()
   let isRunning = false
-  const forget = world.onSignal((signal) => {
+  const forget = deps.onSignal((signal) => {
     if (signal === 'unwritable') return // output is lost, but the tasks keep running
     told.resolve(signal)
     if (!isRunning) starting.abort()
   })
   try {
-    const dir = dataDir(world, options)
+    const dir = dataDir(deps, options)
     const notAsRoot = await whyNotAsRoot(dir)
     if (notAsRoot !== undefined) throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', notAsRoot, { dir })
-    const notifyReady = readyNotifier(world)
+    const notifyReady = readyNotifier(deps)
     const all = {
-      ...peerOptions(world, options, dir, starting.signal),
-      ...((await kubernetesOptions(options)) ?? (await engineOptions(world, options, dir))),
+      ...peerOptions(deps, options, dir, starting.signal),
+      ...((await kubernetesOptions(options)) ?? (await engineOptions(deps, options, dir))),
     }
-    const target = targetOf(world, options)
+    const target = targetOf(deps, options)
     const restoreData =
-      target && (await (await import('./data/rebuild-here.js')).prepareRebuild(world, target, { ...all, dir }, options))
+      target && (await (await import('./data/rebuild-here.js')).prepareRebuild(deps, target, { ...all, dir }, options))
     const isFounding = all.join === undefined && !existsSync(`${dir}/identity.json`)
     // A boot must not wait for a quorum, because the other managers may be away for long.
-    const peer = await world.createPeer({ ...all, logger: warningsTo(world, notifyReady) })
-    if (!options.kubernetes) await rememberEngine(world, options, dir)
+    const peer = await deps.createPeer({ ...all, logger: warningsTo(deps, notifyReady) })
+    if (!options.kubernetes) await rememberEngine(deps, options, dir)
     notifyReady()
-    await sayReady(world, peer, dir, format, options.invite ?? false)
-    if (isFounding && format === 'text') world.stdout.write('  bootstrapped a new cluster because no join string was given\n')
-    if (format === 'text' && !options.kubernetes) sayIfNoEngine(world, options)
-    if (peer.role === 'manager') void keepJournal(world, peer, ended.signal)
+    await sayReady(deps, peer, dir, format, options.invite ?? false)
+    if (isFounding && format === 'text') deps.stdout.write('  bootstrapped a new cluster because no join string was given\n')
+    if (format === 'text' && !options.kubernetes) sayIfNoEngine(deps, options)
+    if (peer.role === 'manager') void keepJournal(deps, peer, ended.signal)
     void restoreData?.(peer, ended.signal)
     isRunning = true
     const first = await Promise.race([told.promise, peer.ended.then((error) => ({ error }))])
     if (typeof first === 'object') {
-      if (first.error !== undefined) return failed(world, first.error, format)
+      if (first.error !== undefined) return failed(deps, first.error, format)
     } else {
-      world.stderr.write(`${first}: stopping; repeat to stop immediately\n`)
+      deps.stderr.write(`${first}: stopping; repeat to stop immediately\n`)
       ended.abort() // keep this peer's own shutdown out of the journal
-      const shutdownTimeoutMs = await world.shutdownTimeoutMs?.()
-      if (shutdownTimeoutMs !== undefined)
-        world.stderr.write('the host is shutting down: moving stateless tasks to other nodes\n')
+      const shutdownTimeoutMs = await deps.shutdownTimeoutMs?.()
+      if (shutdownTimeoutMs !== undefined) deps.stderr.write('the host is shutting down: moving stateless tasks to other nodes\n')
       await peer.stop({ shutdownTimeoutMs })
     }
-    if (format === 'json') world.stdout.write(`${JSON.stringify({ event: 'stopped', id: peer.id })}\n`)
+    if (format === 'json') deps.stdout.write(`${JSON.stringify({ event: 'stopped', id: peer.id })}\n`)
     return exitCodes.done
   } catch (error) {
     if (starting.signal.aborted) return exitCodes.interrupted // interrupted during startup
-    return failed(world, error, format)
+    return failed(deps, error, format)
   } finally {
     ended.abort()
     forget()
@@ -192,10 +191,10 @@ async function up(world: CliWorld, options: UpOptions): Promise<number> {
  * Logs elections, node changes and task failures with timestamps. Never rejects. Only managers do this: sending every event to
  * every worker would cost too much.
  */
-async function keepJournal(world: CliWorld, peer: PeerHandle, signal: AbortSignal): Promise<void> {
+async function keepJournal(deps: CliDeps, peer: PeerHandle, signal: AbortSignal): Promise<void> {
   const say = (line: string | undefined): void => {
     if (line !== undefined && !signal.aborted)
-      world.stderr.write(`${new Date(world.clock.wallMs()).toISOString()} ${visible(line)}\n`)
+      deps.stderr.write(`${new Date(deps.clock.wallMs()).toISOString()} ${visible(line)}\n`)
   }
   peer.on('leader', ({ leader, term }) => say(leaderLine(leader && (peer.status().leaderName ?? leader), term)))
   try {
@@ -205,9 +204,9 @@ async function keepJournal(world: CliWorld, peer: PeerHandle, signal: AbortSigna
   }
 }
 
-function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: AbortSignal): PeerOptions {
-  const { SKEIN_JOIN } = world.env
-  const passphrase = passphraseIn(world)
+function peerOptions(deps: CliDeps, options: UpOptions, dir: string, signal: AbortSignal): PeerOptions {
+  const { SKEIN_JOIN } = deps.env
+  const passphrase = passphraseIn(deps)
   const join = options.join ?? SKEIN_JOIN
   // An empty value usually comes from an unset shell variable. Ignoring it would make each peer found its own cluster.
   if (options.join === undefined && SKEIN_JOIN === '')
@@ -243,7 +242,7 @@ function peerOptions(world: CliWorld, options: UpOptions, dir: string, signal: A
       },
     }),
     ...(options.trustedProxy && { trustedProxies: options.trustedProxy.flatMap((list) => list.split(',')) }),
-    ...acmeOf(options, world.env),
+    ...acmeOf(options, deps.env),
     ...(options.trustedNetwork && { trustedNetwork: true }),
     ...(options.keepTasks && { keepTasks: true }),
     ...(options.datagrams ? {} : { datagrams: false }),
@@ -263,7 +262,7 @@ function genericOf(flags: Readonly<Record<string, string>>): NonNullable<PeerOpt
   return Object.fromEntries(Object.entries(flags).map(([kind, value]) => [kind, read(value)]))
 }
 
-function acmeOf(options: UpOptions, env: CliWorld['env']): Pick<PeerOptions, 'acme'> {
+function acmeOf(options: UpOptions, env: CliDeps['env']): Pick<PeerOptions, 'acme'> {
   if (!Object.keys(options).some((flag) => flag.startsWith('acme'))) return {}
   const { acmeEabKid: keyId = '', acmeEabHmacKey: hmacKey = env.SKEIN_ACME_EAB_HMAC_KEY ?? '' } = options
   const { acmeDnsCommand: dnsCommand, acmeDnsTimeout: dnsTimeoutMs, acmeDnsWait: dnsWaitMs } = options
@@ -280,14 +279,14 @@ function acmeOf(options: UpOptions, env: CliWorld['env']): Pick<PeerOptions, 'ac
 }
 
 /** Also prints warnings and errors to stderr, each with its cause, so that the operator sees what a peer is waiting for. */
-function warningsTo(world: CliWorld, onLongWait: () => void): Logger {
+function warningsTo(deps: CliDeps, onLongWait: () => void): Logger {
   const debug = debugLogger()
   const to =
     (level: 'warn' | 'error', word: string): Logger['warn'] =>
     (o, msg) => {
       debug[level](o, msg)
       if ('waitedSeconds' in o) onLongWait()
-      world.stderr.write(`${word}: ${logLine(o, msg)}\n`)
+      deps.stderr.write(`${word}: ${logLine(o, msg)}\n`)
     }
   return { ...debug, warn: to('warn', 'warning'), error: to('error', 'error') }
 }
@@ -296,20 +295,14 @@ function warningsTo(world: CliWorld, onLongWait: () => void): Logger {
  * Prints how to reach this peer. A manager adds the join strings only on a terminal or with `--invite`. Otherwise they could end
  * up in a log file, and a thief of the disk could join as a manager and get the key that the passphrase protects.
  */
-async function sayReady(
-  world: CliWorld,
-  peer: PeerHandle,
-  dir: string,
-  format: 'text' | 'json',
-  isAsked: boolean,
-): Promise<void> {
+async function sayReady(deps: CliDeps, peer: PeerHandle, dir: string, format: 'text' | 'json', isAsked: boolean): Promise<void> {
   const { id, name, address, role } = peer
   const { cluster } = peer.status()
   const isManager = role === 'manager'
-  const isOpen = isAsked || (format === 'text' && world.stdout.isTTY)
-  const leavesKey = passphraseIn(world) === undefined || (await world.hasMemory())
+  const isOpen = isAsked || (format === 'text' && deps.stdout.isTTY)
+  const leavesKey = passphraseIn(deps) === undefined || (await deps.hasMemory())
   const later = leavesKey ? `skein invite manager --dir ${dir}` : 'start it again with --invite'
-  const invite = isManager && isOpen ? await joinStrings(world, peer, later) : undefined
+  const invite = isManager && isOpen ? await joinStrings(deps, peer, later) : undefined
   if (format === 'json') {
     const ready = {
       event: 'ready',
@@ -318,15 +311,15 @@ async function sayReady(
       address,
       role,
       cluster,
-      pid: world.pid,
+      pid: deps.pid,
       ...(peer.monitoring && { http: peer.monitoring.address }),
       ...(invite === undefined ? {} : { invite }),
     }
-    world.stdout.write(`${JSON.stringify(ready)}\n`)
+    deps.stdout.write(`${JSON.stringify(ready)}\n`)
     return
   }
   const lines = [
-    `✔ ${name} (${id}) is a ${role} of cluster ${cluster} ${address === '' ? 'with outbound connections only' : `at ${address}`}, pid ${world.pid}`,
+    `✔ ${name} (${id}) is a ${role} of cluster ${cluster} ${address === '' ? 'with outbound connections only' : `at ${address}`}, pid ${deps.pid}`,
   ]
   if (invite !== undefined) {
     // The worker comes first. A second manager that joins by mistake makes the cluster depend on both.
@@ -338,11 +331,11 @@ async function sayReady(
   if (peer.monitoring)
     lines.push(`  monitor it:       http://${peer.monitoring.address}/metrics (also /livez, /readyz, /servingz)`)
   lines.push(`  check it:         skein status ${leavesKey ? `--dir ${dir}` : `--connect ${invite?.manager ?? 'JOIN-STRING'}`}`)
-  world.stdout.write(`${lines.map(visible).join('\n')}\n`)
+  deps.stdout.write(`${lines.map(visible).join('\n')}\n`)
 }
 
 async function joinStrings(
-  world: CliWorld,
+  deps: CliDeps,
   peer: PeerHandle,
   later: string,
 ): Promise<{ readonly manager: string; readonly worker: string } | undefined> {
@@ -350,14 +343,14 @@ async function joinStrings(
     return { manager: await peer.invite('manager'), worker: await peer.invite('worker') }
   } catch (error) {
     // This manager restarted before the others. It keeps running, and the join strings can be requested later.
-    world.stderr.write(`no join strings yet: ${visible(messageOf(error))}; later: ${later}\n`)
+    deps.stderr.write(`no join strings yet: ${visible(messageOf(error))}; later: ${later}\n`)
     return undefined
   }
 }
 
 /** Exit code 2 means wrong flags and 78 a permanent failure, so a supervisor can stop retrying. Other failures exit 1. */
-function failed(world: CliWorld, error: unknown, format: 'text' | 'json'): number {
-  sayFailure(world, error, format)
+function failed(deps: CliDeps, error: unknown, format: 'text' | 'json'): number {
+  sayFailure(deps, error, format)
   if (exitCodeOf(error) === exitCodes.usage) return exitCodes.usage
   return deservesRestart(error) ? exitCodes.failed : noRestartHelps
 }

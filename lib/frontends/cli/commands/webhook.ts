@@ -18,10 +18,10 @@ export function addWebhookCommands(program: Command, act: Act): void {
 }
 
 async function set(session: Session, given: string, flags: { readonly secretStdin?: true }): Promise<ExitCode> {
-  const { world } = session
-  world.setTitle('skein webhook set')
-  const isRead = (given === '-' || flags.secretStdin) && !world.isTyped
-  const lines = isRead ? decodeText(await world.readStdin()).text.split(/\r?\n/) : []
+  const { deps } = session
+  deps.setTitle('skein webhook set')
+  const isRead = (given === '-' || flags.secretStdin) && !deps.isTyped
+  const lines = isRead ? decodeText(await deps.readStdin()).text.split(/\r?\n/) : []
   const nextLine = (option: string): string => {
     const line = lines.shift()
     if (line) return line

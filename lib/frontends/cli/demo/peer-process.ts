@@ -7,7 +7,7 @@ import { everybody, LinkFaults, WsTransport } from '../../../overlay/transport/i
 import type { PeerOptions } from '../../../peer/options.js'
 import { createPeerOver } from '../../../peer/peer.js'
 import { runCli } from '../run.js'
-import { exitWith, systemCliWorld } from '../system.js'
+import { exitWith, systemCliDeps } from '../system.js'
 import type { LinkOrder, PeerReport } from './link-order.js'
 
 const faults = new LinkFaults()
@@ -38,5 +38,5 @@ async function createPeer(options: PeerOptions) {
   return peer
 }
 
-const world = { ...systemCliWorld(), createPeer }
-await exitWith(await runCli(process.argv.slice(2), world))
+const deps = { ...systemCliDeps(), createPeer }
+await exitWith(await runCli(process.argv.slice(2), deps))

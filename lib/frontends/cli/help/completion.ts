@@ -1,6 +1,6 @@
 /** `skein completion`. Each script holds a table of the declared commands and flags, so the Tab key starts no program. */
 import { Argument, type Command } from 'commander'
-import type { CliWorld } from '../world.js'
+import type { CliDeps } from '../deps.js'
 
 /**
  * What may follow a place in the command line. The places are a command (`skein node`), its flags (`skein node ls -`), and a flag
@@ -10,12 +10,12 @@ type Row = readonly [place: string, words: readonly string[]]
 
 const scripts = { bash, zsh, fish }
 
-export function addCompletionCommand(program: Command, world: CliWorld): void {
+export function addCompletionCommand(program: Command, deps: CliDeps): void {
   program
     .command('completion')
     .description('generate a shell completion script; for zsh, add this to ~/.zshrc: source <(skein completion zsh)')
     .addArgument(new Argument('<shell>').choices(Object.keys(scripts)))
-    .action((shell: keyof typeof scripts) => world.stdout.write(scripts[shell](rowsOf(program, 'skein'))))
+    .action((shell: keyof typeof scripts) => deps.stdout.write(scripts[shell](rowsOf(program, 'skein'))))
 }
 
 function rowsOf(command: Command, place: string): readonly Row[] {

@@ -1,12 +1,12 @@
 /** Stdout in place of a file, for the commands that take `-`. */
 import { invalidOption } from '../../../model/options.js'
-import type { CliWorld } from '../world.js'
+import type { CliDeps } from '../deps.js'
 
-export function refuseTerminal({ stdout }: CliWorld, what: string): void {
+export function refuseTerminal({ stdout }: CliDeps, what: string): void {
   if (stdout.isTTY) throw invalidOption('output', `pipe the ${what} to a program, or name a file`, undefined)
 }
 
-export async function writeBytes({ stdout }: CliWorld, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+export async function writeBytes({ stdout }: CliDeps, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const piece of pieces) {
     stdout.write(piece)
     await stdout.ready()

@@ -2,7 +2,7 @@
 
 import { visible } from '../../../base/text/visible.js'
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
-import type { CliWorld, TextSink } from '../world.js'
+import type { CliDeps, TextSink } from '../deps.js'
 import { hasColours } from './print.js'
 
 type Stream = LogLine['stream']
@@ -13,23 +13,23 @@ const style = new RegExp(`${esc}\\[[\\d;:]*m`, 'g')
 const plainStyle = `${esc}[0m`
 
 export class LogPrinter {
-  readonly #world: Pick<CliWorld, 'stdout' | 'stderr' | 'env'>
+  readonly #deps: Pick<CliDeps, 'stdout' | 'stderr' | 'env'>
   /** For each stream, the task whose last printed line is still incomplete. */
   readonly #open = new Map<Stream, string>()
 
-  constructor(world: Pick<CliWorld, 'stdout' | 'stderr' | 'env'>) {
-    this.#world = world
+  constructor(deps: Pick<CliDeps, 'stdout' | 'stderr' | 'env'>) {
+    this.#deps = deps
   }
 
   /** Writes a line, after its prefix, to the stream that the task wrote it to. */
   print(prefix: string, line: LogLine): void {
     const { task, stream, continues, text, bytes } = line
-    const sink = this.#world[stream]
+    const sink = this.#deps[stream]
     const isRest = this.#open.get(stream) === task
     if (!isRest) this.#endLine(stream)
     const start = isRest ? '' : prefix
     const end = continues === true ? '' : '\n'
-    if (sink.isTTY) sink.write(`${start}${forTerminal(text, hasColours(sink, this.#world.env))}${end}`)
+    if (sink.isTTY) sink.write(`${start}${forTerminal(text, hasColours(sink, this.#deps.env))}${end}`)
     else if (bytes === undefined) sink.write(`${start}${text}${end}`)
     else writeEach(sink, [start, bytes, end])
     if (continues === true) this.#open.set(stream, task)
@@ -42,7 +42,7 @@ export class LogPrinter {
   }
 
   #endLine(stream: Stream): void {
-    if (this.#open.delete(stream)) this.#world[stream].write('\n')
+    if (this.#open.delete(stream)) this.#deps[stream].write('\n')
   }
 }
 

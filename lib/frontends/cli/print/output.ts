@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { visible, visibleJson } from '../../../base/text/visible.js'
 import { type InNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
-import type { CliWorld } from '../world.js'
+import type { CliDeps } from '../deps.js'
 import { type Column, type Paint, paintFor, type Tone, table } from './print.js'
 
 export type Format = 'table' | 'json' | 'jsonl'
@@ -31,17 +31,17 @@ export type Lines = Line | readonly Line[]
 export class Output {
   readonly options: OutputOptions
   readonly paint: Paint
-  readonly #world: CliWorld
+  readonly #deps: CliDeps
 
-  constructor(world: CliWorld, options: OutputOptions) {
-    this.#world = world
+  constructor(deps: CliDeps, options: OutputOptions) {
+    this.#deps = deps
     this.options = options
-    this.paint = paintFor(world.stdout, world.env)
+    this.paint = paintFor(deps.stdout, deps.env)
   }
 
   /** Prints a message for the user on stderr. */
   say(text: Lines): void {
-    this.#world.stderr.write(withNamespaceFlag(this.#shown(text), this.options.hintNamespace))
+    this.#deps.stderr.write(withNamespaceFlag(this.#shown(text), this.options.hintNamespace))
   }
 
   /** Prints a warning on stderr. It can be passed as `onWarning`. */
@@ -49,7 +49,7 @@ export class Output {
 
   /** Prints another program's line on stderr. */
   quote(text: string): void {
-    this.#world.stderr.write(this.#shown(text))
+    this.#deps.stderr.write(this.#shown(text))
   }
 
   list<Item>(
@@ -84,8 +84,8 @@ export class Output {
 
   /** Resolves when there is room for more. */
   async ready(): Promise<void> {
-    await this.#world.stdout.ready()
-    await this.#world.stderr.ready()
+    await this.#deps.stdout.ready()
+    await this.#deps.stderr.ready()
   }
 
   /** Prints a whole object as JSON, indented in every format except `jsonl`. */
@@ -100,12 +100,12 @@ export class Output {
 
   /** Columns of the terminal that a table may take; undefined: as many as it needs. */
   get tableWidth(): number | undefined {
-    return this.options.wide ? undefined : this.#world.stdout.columns
+    return this.options.wide ? undefined : this.#deps.stdout.columns
   }
 
   /** A pipe receives the exact bytes. A terminal receives their lines as text. */
   bytes(bytes: Uint8Array): void {
-    const { stdout } = this.#world
+    const { stdout } = this.#deps
     stdout.write(stdout.isTTY ? new TextDecoder().decode(bytes).split(/\r?\n/).map(visible).join('\n') : bytes)
   }
 
@@ -124,7 +124,7 @@ export class Output {
   }
 
   #text(text: string): void {
-    this.#world.stdout.write(text)
+    this.#deps.stdout.write(text)
   }
 }
 

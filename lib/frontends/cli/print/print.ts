@@ -1,6 +1,6 @@
 import pc from 'picocolors'
 import { visible } from '../../../base/text/visible.js'
-import type { TextSink } from '../world.js'
+import type { TextSink } from '../deps.js'
 
 export interface Column<Item> {
   readonly head: string

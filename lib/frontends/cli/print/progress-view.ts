@@ -72,7 +72,7 @@ export class Lines implements View {
     }
     this.#nameAway(said)
     if (progress.ending !== undefined)
-      said.cancelNaming ??= this.#session.world.clock.after(namedAfterMs, () => this.#nameEnding(said))
+      said.cancelNaming ??= this.#session.deps.clock.after(namedAfterMs, () => this.#nameEnding(said))
   }
 
   end(): void {
@@ -130,12 +130,12 @@ export class Block implements View {
 
   constructor(session: Session) {
     this.#session = session
-    this.#paint = paintFor(session.world.stderr, session.world.env)
+    this.#paint = paintFor(session.deps.stderr, session.deps.env)
   }
 
   show(name: string, progress: Progress): void {
     this.#shown.set(name, progress)
-    const { stderr } = this.#session.world
+    const { stderr } = this.#session.deps
     const room = Math.max(1, (stderr.rows ?? 24) - rowsAround)
     const columns = stderr.columns ?? 80
     // Show unfinished items first, in case the screen is too small for all.

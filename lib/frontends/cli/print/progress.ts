@@ -11,10 +11,10 @@ import { Block, Lines, type View } from './progress-view.js'
 
 /** The options of a long call: the command's signal and time limit, and a listener that prints. */
 export function shownCall(session: Session): LongCall<WaitEvent> & { readonly onProgress: (event: WaitEvent) => void } {
-  const { world, output, signal, remainingMs } = session
+  const { deps, output, signal, remainingMs } = session
   let view: View | undefined
   const onProgress = (event: WaitEvent): void => {
-    if (event.type === 'waiting') view = output.options.quiet ? undefined : new (world.stderr.isTTY ? Block : Lines)(session)
+    if (event.type === 'waiting') view = output.options.quiet ? undefined : new (deps.stderr.isTTY ? Block : Lines)(session)
     else if (event.type === 'progress') view?.show(event.name, event.progress)
     else if (event.type === 'waited') {
       view?.end()

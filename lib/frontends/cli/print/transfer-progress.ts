@@ -42,15 +42,15 @@ export class TransferProgress implements Disposable {
   readonly onWarning = (text: string): void => {
     if (this.#warnings.has(text)) return
     this.#warnings.add(text)
-    if (this.#isDrawn) this.#session.world.stderr.write('\r\x1b[K')
+    if (this.#isDrawn) this.#session.deps.stderr.write('\r\x1b[K')
     this.#session.output.warn(printable(text))
   }
 
   readonly onBytes = (doneBytes: number, totalBytes = 0): void => this.#show('', 'archive:', amountText(doneBytes, totalBytes))
 
   #show(subject: string, text: string, amount: string): void {
-    const { world, output } = this.#session
-    const { stderr, clock } = world
+    const { deps, output } = this.#session
+    const { stderr, clock } = deps
     const isNew = this.#said.get(subject) !== text
     if (output.options.quiet || (!isNew && clock.now() - this.#saidAtMs < everyMs[stderr.isTTY ? 'terminal' : 'other'])) return
     this.#said.set(subject, text)
@@ -61,8 +61,8 @@ export class TransferProgress implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    const { world, output, signal } = this.#session
-    if (this.#isDrawn) world.stderr.write('\r\x1b[K')
+    const { deps, output, signal } = this.#session
+    if (this.#isDrawn) deps.stderr.write('\r\x1b[K')
     if (signal.aborted && this.#open !== undefined)
       output.say(
         `the ${this.#open.kind} continues in the background; repeat the command to follow it, or cancel it with skein volume move ${this.#open.volumes[0]} --cancel`,

@@ -7,18 +7,18 @@ const firstMs = 1_000
 /** Logs of CI get fewer lines than a terminal. */
 const everyMs = { terminal: 2_000, log: 10_000 }
 
-export function transferView({ world, output }: Session): (what: string, doneBytes: number, sizeBytes: number) => void {
+export function transferView({ deps, output }: Session): (what: string, doneBytes: number, sizeBytes: number) => void {
   const dueAtMs = new Map<string, number>()
   return (what, doneBytes, sizeBytes) => {
     if (output.options.quiet) return
-    const nowMs = world.clock.now()
+    const nowMs = deps.clock.now()
     const dueMs = dueAtMs.get(what)
     if (doneBytes >= sizeBytes) {
       dueAtMs.delete(what)
       output.quote(`${what}: ${memory(sizeBytes)} sent`)
     } else if (dueMs === undefined) dueAtMs.set(what, nowMs + firstMs)
     else if (nowMs >= dueMs) {
-      dueAtMs.set(what, nowMs + everyMs[world.stderr.isTTY ? 'terminal' : 'log'])
+      dueAtMs.set(what, nowMs + everyMs[deps.stderr.isTTY ? 'terminal' : 'log'])
       output.quote(`${what}: ${memory(doneBytes)} of ${memory(sizeBytes)} (${Math.floor((100 * doneBytes) / sizeBytes)} %)`)
     }
   }

@@ -13,7 +13,7 @@ import { type Route, shortRoute } from '../../../model/traffic/http-route.js'
 import type { Port } from '../../../model/traffic/port.js'
 import { parsePorts } from '../../../model/traffic/short-ports.js'
 import { count, duration, fileMode, memoryBytes, pairOf } from '../flags.js'
-import type { FlagWorld } from './setting.js'
+import type { FlagContext } from './setting.js'
 
 type Fields = Readonly<Record<string, unknown>>
 /** Maps a key of the flag to the fields that it sets. The model validates the result. */
@@ -161,7 +161,7 @@ export function portText({ target, published, address, protocol, mode, name, bal
     .join(' ')
 }
 
-export function mountIn(text: string, { cwd, env }: FlagWorld): Mount {
+export function mountIn(text: string, { cwd, env }: FlagContext): Mount {
   const bases = { dir: cwd, home: homeIn(env) }
   if (/^[-a-z]+[=,]/.test(text)) {
     const mount = { type: 'volume', ...fieldsIn(text, mountKeys) } as Mount
@@ -178,7 +178,7 @@ export function mountIn(text: string, { cwd, env }: FlagWorld): Mount {
 }
 
 /** The engine takes a seccomp profile as text, so its file is read here. */
-export function securityOptionIn(text: string, { cwd }: FlagWorld): string {
+export function securityOptionIn(text: string, { cwd }: FlagContext): string {
   const file = seccompFileOf(text)
   if (file === undefined) return text
   const path = resolve(cwd, file)

@@ -6,7 +6,7 @@ import { gathered } from '../flags.js'
 import { autoscalePrefix, autoscaleSettings } from './autoscale-settings.js'
 import type { Change } from './change.js'
 import { mountIn } from './long-flags.js'
-import type { FlagWorld, ListSetting, Setting, ValueSetting } from './setting.js'
+import type { FlagContext, ListSetting, Setting, ValueSetting } from './setting.js'
 import { settings } from './settings.js'
 
 /** A flag value that clears a setting in an update. In a whole new spec the same text is parsed as an ordinary value. */
@@ -26,7 +26,7 @@ export const modes = {
 } as const
 
 /** The flags of `service create`. */
-export function addSpecOptions(command: Command, surroundings: FlagWorld): Command {
+export function addSpecOptions(command: Command, surroundings: FlagContext): Command {
   command.option('--name <name>', 'service name (default: the image or command with a random suffix)')
   for (const option of createOptions(surroundings)) command.addOption(option)
   for (const setting of settings) {
@@ -38,7 +38,7 @@ export function addSpecOptions(command: Command, surroundings: FlagWorld): Comma
 }
 
 /** The flags of both forms of `service update`. Those that fit one form only are refused in the other by `refuseMixedForms`. */
-export function addChangeOptions(command: Command, surroundings: FlagWorld): Command {
+export function addChangeOptions(command: Command, surroundings: FlagContext): Command {
   command.addOption(new Option('--name <service>', 'replace the whole spec').hideHelp())
   for (const option of createOptions(surroundings)) command.addOption(option.hideHelp())
   for (const setting of settings) {
@@ -55,7 +55,7 @@ export function addChangeOptions(command: Command, surroundings: FlagWorld): Com
 }
 
 /** The flags of `service autoscale`. */
-export function addAutoscaleOptions(command: Command, surroundings: FlagWorld): Command {
+export function addAutoscaleOptions(command: Command, surroundings: FlagContext): Command {
   for (const setting of autoscaleSettings) {
     const short = { ...setting, flag: setting.flag.slice(autoscalePrefix.length) }
     command.addOption(valueOption(short, surroundings, setting.removes === 'autoscale' ? [] : setting.none))
@@ -79,7 +79,7 @@ export function autoscaleChangesFrom(options: OptionValues): readonly Change[] {
 export function changesFrom(
   form: 'create' | 'update',
   options: OptionValues,
-  { fileEnv, ...surroundings }: FlagWorld & { readonly fileEnv: Readonly<Record<string, string>> },
+  { fileEnv, ...surroundings }: FlagContext & { readonly fileEnv: Readonly<Record<string, string>> },
 ): readonly Change[] {
   return settings.flatMap((setting): readonly Change[] => {
     if (setting.kind === 'value') {
@@ -129,7 +129,7 @@ export function refuseMixedForms(form: 'create' | 'update', options: OptionValue
   }
 }
 
-function valueOption(setting: ValueSetting, surroundings: FlagWorld, none: readonly string[] = []): Option {
+function valueOption(setting: ValueSetting, surroundings: FlagContext, none: readonly string[] = []): Option {
   const { placeholder, words, fallback, choices } = setting
   const remedy = none.length === 0 ? '' : none[0] === '' ? "; '' unsets it" : `; ${none[0]} unsets it`
   if (placeholder === '') return optionOf(setting, words)
@@ -138,7 +138,7 @@ function valueOption(setting: ValueSetting, surroundings: FlagWorld, none: reado
   return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
 }
 
-function listOption(setting: ListSetting, surroundings: FlagWorld): Option {
+function listOption(setting: ListSetting, surroundings: FlagContext): Option {
   return optionOf(setting, `${setting.words}; may be repeated`).argParser(gathering(setting, surroundings))
 }
 
@@ -160,7 +160,7 @@ function isNegative({ flag }: Setting): boolean {
 }
 
 /** Flags outside the table of settings. They describe a whole service. */
-function createOptions(surroundings: FlagWorld): readonly Option[] {
+function createOptions(surroundings: FlagContext): readonly Option[] {
   return [
     new Option(
       '--mode <mode>',
@@ -179,7 +179,7 @@ function envFileOption(): Option {
 
 function gathering(
   { parse, expand = (item) => [item] }: Pick<ListSetting, 'parse' | 'expand'>,
-  surroundings: FlagWorld,
+  surroundings: FlagContext,
 ): (text: string, before?: unknown[]) => unknown[] {
   return (text, before = []) => {
     const item = parse(text, surroundings)
@@ -196,7 +196,7 @@ function attributeOf(flag: string): string {
   return new Option(`--${flag}`).attributeName()
 }
 
-function parsed({ flag, parse }: ValueSetting, text: string, surroundings: FlagWorld): unknown {
+function parsed({ flag, parse }: ValueSetting, text: string, surroundings: FlagContext): unknown {
   try {
     return parse(text, surroundings)
   } catch (error) {

@@ -23,7 +23,7 @@ import {
   asMemory,
   asName,
   asText,
-  type FlagWorld,
+  type FlagContext,
   ofPair,
   type Pair,
   type Setting,
@@ -309,7 +309,7 @@ function inGroup(group: string, members: readonly Setting[]): readonly Setting[]
 }
 
 /** Parses `KEY=VALUE`. `KEY` alone takes the shell's value, and yields undefined if the variable is not set. */
-function variable(text: string, { env }: FlagWorld): Pair | undefined {
+function variable(text: string, { env }: FlagContext): Pair | undefined {
   const equals = text.indexOf('=')
   if (equals >= 0) return [text.slice(0, equals), text.slice(equals + 1)]
   const value = env[text]

@@ -4,19 +4,19 @@ import { retryClassOf } from '../../../base/retry.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, DockerError, unsupported } from '../errors.js'
-import { type ApiWorld, type Route, route, stream } from '../route.js'
+import { type DockerApiDeps, type Route, route, stream } from '../route.js'
 import { type ContainerFinder, unlessGone } from './finder.js'
 
 /** A shorter time costs the leader more reads. A longer time delays the answer. */
 const pollMs = 250
 
-export function endRoutes(world: ApiWorld, finder: ContainerFinder): readonly Route[] {
+export function endRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {
   return [
     route('POST /containers/{id}/wait', async (request) => {
       const condition = request.query.text('condition') || 'not-running'
       if (!['not-running', 'next-exit', 'removed'].includes(condition)) throw badRequest(`invalid condition: "${condition}"`)
       const { task } = await finder.find(request)
-      return stream('application/json', endOf(world, task, condition, request.signal))
+      return stream('application/json', endOf(deps, task, condition, request.signal))
     }),
     route('DELETE /containers/{id}', async (request) => {
       const { id, task, service } = await finder.find(request)
@@ -27,7 +27,12 @@ export function endRoutes(world: ApiWorld, finder: ContainerFinder): readonly Ro
   ]
 }
 
-async function* endOf({ cluster, clock }: ApiWorld, task: Task, condition: string, signal: AbortSignal): AsyncGenerator<string> {
+async function* endOf(
+  { cluster, clock }: DockerApiDeps,
+  task: Task,
+  condition: string,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
   let last = task
   while (condition === 'removed' || !isTerminal(last.observed)) {
     await pause(clock, pollMs, signal)

@@ -6,7 +6,7 @@ import { hasReason } from '../../../model/tasks/task-status.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import type { DockerEvent, ObjectChange } from '../event-json.js'
-import type { ApiWorld } from '../route.js'
+import type { DockerApiDeps } from '../route.js'
 import { toDocker } from '../service-spec/translate.js'
 import { shownServicesOf } from '../services/shown-services.js'
 import { containerOf, labelsOf } from './identity.js'
@@ -44,7 +44,7 @@ export function healthChangeOf(was: Task | undefined, now: Task, { isChecked = f
 }
 
 /** Returns a function for one stream, which must get the changes of services too. */
-export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: Date) => Promise<readonly DockerEvent[]> {
+export function containerEventsOf(deps: DockerApiDeps): (change: ObjectChange, at: Date) => Promise<readonly DockerEvent[]> {
   const services = new Map<string, Service | undefined>()
   const keep = (id: string, service: Service | undefined): void => {
     services.delete(id)
@@ -59,7 +59,7 @@ export function containerEventsOf(world: ApiWorld): (change: ObjectChange, at: D
     const [was, now] = [change.was as Task | undefined, change.type === 'set' ? (object as Task) : undefined]
     const actions = [...actionsOf(was, now)]
     if (actions.length === 0 && !(now && healthChangeOf(was, now, { isChecked: true }))) return []
-    if (!services.has(task.service)) keep(task.service, (await shownServicesOf(world).find(task.service))?.service)
+    if (!services.has(task.service)) keep(task.service, (await shownServicesOf(deps).find(task.service))?.service)
     const service = services.get(task.service)
     const shown = service && { service, spec: toDocker(service), previous: undefined, networks: [] }
     const container = containerOf({ ...task, serviceName: service?.name ?? task.serviceName }, shown)

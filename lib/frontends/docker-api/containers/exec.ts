@@ -6,7 +6,7 @@ import { isSkeinError, messageOf } from '../../../base/errors.js'
 import type { TerminalSize } from '../../../model/tasks/task-io.js'
 import { boolean, integer, listOf, type Read, string, struct } from '../decode.js'
 import { badRequest, DockerError, rpcError, unsupported } from '../errors.js'
-import { type ApiWorld, empty, hijack, json, type Route, route } from '../route.js'
+import { type DockerApiDeps, empty, hijack, json, type Route, route } from '../route.js'
 import { type Exec, ExecBook, type ExecSpec } from './exec-book.js'
 import type { ContainerFinder } from './finder.js'
 import { contentTypeOf, framed } from './frames.js'
@@ -37,13 +37,13 @@ interface Attached {
   write(stream: 'stdout' | 'stderr', data: Uint8Array): Promise<void>
 }
 
-export function execRoutes(world: ApiWorld, finder: ContainerFinder): readonly Route[] {
+export function execRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {
   const book = new ExecBook()
   return [
     route('POST /containers/{id}/exec', async (request) => {
       const body = await request.body(createBody)
       // The cluster refuses the start in any case, but Docker's command line does not print the reason of that refusal.
-      if (!(await world.rights()).seesValues)
+      if (!(await deps.rights()).seesValues)
         throw rpcError('PermissionDenied', 'a command in a task needs the role deployer, which the key of this socket lacks')
       const spec = specOf(await finder.find(request), body)
       return json({ Id: book.add(spec, sizeOf(body.ConsoleSize) ?? firstSize).id }, 201)
@@ -58,7 +58,7 @@ export function execRoutes(world: ApiWorld, finder: ContainerFinder): readonly R
         )
       exec.size = sizeOf(ConsoleSize) ?? exec.size
       const client = deferred<Attached | undefined>()
-      const { ended } = await start(world, exec, client.promise, Detach ? world.stopping : signal)
+      const { ended } = await start(deps, exec, client.promise, Detach ? deps.stopping : signal)
       if (Detach) {
         client.resolve(undefined)
         return empty()
@@ -115,7 +115,7 @@ function sizeOf([rows = 0, columns = 0]: readonly number[] = []): TerminalSize |
  * @param client Resolves with undefined for a detached command.
  */
 async function start(
-  { cluster }: ApiWorld,
+  { cluster }: DockerApiDeps,
   exec: Exec,
   client: Promise<Attached | undefined>,
   signal: AbortSignal,

@@ -1,25 +1,25 @@
 /** Reads the cluster's tasks as containers. */
 import { isSkeinError } from '../../../base/errors.js'
 import { DockerError } from '../errors.js'
-import type { ApiRequest, ApiWorld } from '../route.js'
+import type { ApiRequest, DockerApiDeps } from '../route.js'
 import { shownServicesOf } from '../services/shown-services.js'
 import { listTasks } from '../services/tasks.js'
 import { meant } from './choose.js'
 import { type Container, containerOf } from './identity.js'
 
 export class ContainerFinder {
-  readonly #world: ApiWorld
+  readonly #deps: DockerApiDeps
   /** The task ids of the last list, by container id. Tools inspect each container of a list, which must not cost a list each. */
   #listed = new Map<string, string>()
 
-  constructor(world: ApiWorld) {
-    this.#world = world
+  constructor(deps: DockerApiDeps) {
+    this.#deps = deps
   }
 
   all(): Promise<readonly Container[]> {
-    const world = this.#world
-    return world.reads.get('containers', async () => {
-      const [tasks, services] = await Promise.all([listTasks(world), shownServicesOf(world).list()])
+    const deps = this.#deps
+    return deps.reads.get('containers', async () => {
+      const [tasks, services] = await Promise.all([listTasks(deps), shownServicesOf(deps).list()])
       const byId = new Map(services.map((shown) => [shown.service.id, shown]))
       const containers = tasks.flatMap((task) => containerOf(task, byId.get(task.service)) ?? [])
       this.#listed = new Map(containers.flatMap(({ id, task }) => [id, id.slice(0, 12)].map((key) => [key, task.id])))
@@ -31,8 +31,8 @@ export class ContainerFinder {
   async find({ ref, call }: Pick<ApiRequest, 'ref' | 'call'>): Promise<Container> {
     const listed = this.#listed.get(ref)
     if (listed === undefined) return meant(await this.all(), ref)
-    const task = await this.#world.cluster.tasks.get(listed, call).catch(unlessGone)
-    const container = task && containerOf(task, await shownServicesOf(this.#world).find(task.service))
+    const task = await this.#deps.cluster.tasks.get(listed, call).catch(unlessGone)
+    const container = task && containerOf(task, await shownServicesOf(this.#deps).find(task.service))
     if (container === undefined) throw new DockerError(404, `No such container: ${ref}`)
     return container
   }

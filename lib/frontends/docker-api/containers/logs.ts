@@ -4,7 +4,7 @@ import { pause } from '../../../base/pause.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import type { LogLine } from '../../../protocol/contract/insight/logs.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import { type Answer, type ApiRequest, type ApiWorld, type Route, route, stream } from '../route.js'
+import { type Answer, type ApiRequest, type DockerApiDeps, type Route, route, stream } from '../route.js'
 import { shownServicesOf } from '../services/shown-services.js'
 import { dockerTaskId } from '../services/task-id.js'
 import { findTask } from '../services/tasks.js'
@@ -26,13 +26,13 @@ interface Source {
   detailsOf(line: LogLine): string | undefined | Promise<string | undefined>
 }
 
-export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Route[] {
-  const { tasks, services } = world.cluster
+export function logRoutes(deps: DockerApiDeps, finder: ContainerFinder): readonly Route[] {
+  const { tasks, services } = deps.cluster
   return [
     route('GET /containers/{id}/logs', async (request) => {
       const ask = logAskOf(request.query)
       const { task, template } = await finder.find(request)
-      const lines = linesOfTask(world, task, ask, request.signal)
+      const lines = linesOfTask(deps, task, ask, request.signal)
       return answer(request, {
         ask,
         lines,
@@ -42,10 +42,10 @@ export function logRoutes(world: ApiWorld, finder: ContainerFinder): readonly Ro
     }),
     route('GET /tasks/{id}/logs', async (request) => {
       const ask = logAskOf(request.query)
-      const task = await findTask(world, request.ref)
-      const shown = await shownServicesOf(world).find(task.service)
+      const task = await findTask(deps, request.ref)
+      const shown = await shownServicesOf(deps).find(task.service)
       const isRaw = (containerOf(task, shown)?.template ?? shown?.service.spec.task)?.container?.tty ?? false
-      const lines = linesOfTask(world, task, ask, request.signal)
+      const lines = linesOfTask(deps, task, ask, request.signal)
       return answer(request, { ask, lines, isRaw, detailsOf: (line) => (isAbout(task, line) ? detailsOf(task) : undefined) })
     }),
     route('GET /services/{id}/logs', async (request) => {
@@ -100,7 +100,12 @@ function answer({ signal, minor }: ApiRequest, { ask, lines, isRaw, detailsOf }:
 }
 
 /** Docker ends a followed log with its container, and skein never does. */
-async function* linesOfTask({ cluster, clock }: ApiWorld, task: Task, ask: LogAsk, signal: AbortSignal): AsyncGenerator<LogLine> {
+async function* linesOfTask(
+  { cluster, clock }: DockerApiDeps,
+  task: Task,
+  ask: LogAsk,
+  signal: AbortSignal,
+): AsyncGenerator<LogLine> {
   const { options, until } = ask
   const isPast = (): boolean => until !== undefined && clock.wallMs() > until.getTime()
   if (!options.follow || isTerminal(task.observed) || isPast())

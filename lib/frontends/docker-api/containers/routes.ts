@@ -1,7 +1,7 @@
 /** Shows the tasks of all nodes as the containers of one engine. */
 
 import { badRequest } from '../errors.js'
-import { type ApiWorld, json, type Route, route } from '../route.js'
+import { type DockerApiDeps, json, type Route, route } from '../route.js'
 import { chosen, terms } from './choose.js'
 import { endRoutes } from './ends.js'
 import { execRoutes } from './exec.js'
@@ -10,9 +10,9 @@ import { logRoutes } from './logs.js'
 import { detailsOf, summaryOf } from './present.js'
 import { statsRoute } from './stats.js'
 
-export function containerRoutes(world: ApiWorld): readonly Route[] {
-  const { cluster, clock, reads, addresses } = world
-  const finder = new ContainerFinder(world)
+export function containerRoutes(deps: DockerApiDeps): readonly Route[] {
+  const { cluster, clock, reads, addresses } = deps
+  const finder = new ContainerFinder(deps)
   const networkIds = async (): Promise<ReadonlyMap<string, string>> =>
     new Map((await reads.get('networks', () => cluster.networks.list())).items.map(({ name, id }) => [name, id]))
   return [
@@ -30,9 +30,9 @@ export function containerRoutes(world: ApiWorld): readonly Route[] {
       const addressOf = await addresses.of([container.task])
       return json(detailsOf(container, { address: addressOf(container.task), networks }))
     }),
-    statsRoute(world, finder),
-    ...endRoutes(world, finder),
-    ...execRoutes(world, finder),
-    ...logRoutes(world, finder),
+    statsRoute(deps, finder),
+    ...endRoutes(deps, finder),
+    ...execRoutes(deps, finder),
+    ...logRoutes(deps, finder),
   ]
 }

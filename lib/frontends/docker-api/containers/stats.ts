@@ -4,7 +4,7 @@ import { limited } from '../../../base/async/limited.js'
 import { isSkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import type { UnitStats } from '../../../model/tasks/task-io.js'
-import { type ApiWorld, json, type Route, route, stream } from '../route.js'
+import { type DockerApiDeps, json, type Route, route, stream } from '../route.js'
 import type { ContainerFinder } from './finder.js'
 import type { Container } from './identity.js'
 
@@ -20,7 +20,7 @@ interface Sample {
   readonly elapsedNanos: number
 }
 
-export function statsRoute({ cluster, clock, reads }: ApiWorld, finder: ContainerFinder): Route {
+export function statsRoute({ cluster, clock, reads }: DockerApiDeps, finder: ContainerFinder): Route {
   const inTurn = limited(measurementsMax)
   return route('GET /containers/{id}/stats', async (request) => {
     const { query, signal } = request

@@ -8,7 +8,7 @@ import { releaseVersion } from '../../../base/version.js'
 import { DockerError, dockerErrorOf } from '../errors.js'
 import { apiMinor } from '../meta.js'
 import { withoutValues } from '../rights.js'
-import type { Answer, ApiWorld, Route } from '../route.js'
+import type { Answer, DockerApiDeps, Route } from '../route.js'
 import { Bodies } from './body.js'
 import { routerOf } from './router.js'
 
@@ -22,7 +22,7 @@ const ownHeaders = new Map([
   ['Server', `skein/${releaseVersion}`],
 ])
 
-export function answerRequests(server: Server, world: ApiWorld, routes: readonly Route[]): void {
+export function answerRequests(server: Server, deps: DockerApiDeps, routes: readonly Route[]): void {
   const find = routerOf(routes)
   const bodies = new Bodies()
 
@@ -45,7 +45,7 @@ export function answerRequests(server: Server, world: ApiWorld, routes: readonly
         body: async (reader) => reader(await bodies.json(request, bodySource), ''),
       })
       if (answer.type === 'whole') {
-        const hides = answer.json !== undefined && !(await world.rights()).seesValues
+        const hides = answer.json !== undefined && !(await deps.rights()).seesValues
         sendWhole(response, answer, hides)
       } else if (answer.type === 'hijack' && upgraded) await sendRaw(request, upgraded, answer)
       else await sendStream(response, answer, signal)
@@ -53,7 +53,7 @@ export function answerRequests(server: Server, world: ApiWorld, routes: readonly
       if (signal.aborted) return
       const { status, message } = dockerErrorOf(error)
       if (!response.headersSent) return sendWhole(response, { type: 'whole', status, json: { message } }, false)
-      world.logger.warn({}, `${request.method} ${request.url?.split('?')[0]} broke off: ${messageOf(error)}`)
+      deps.logger.warn({}, `${request.method} ${request.url?.split('?')[0]} broke off: ${messageOf(error)}`)
       response.destroy()
     } finally {
       // The rest of a refused body is dropped as it arrives, so that the client gets to read the refusal.
@@ -71,7 +71,7 @@ export function answerRequests(server: Server, world: ApiWorld, routes: readonly
     try {
       await run(socket, socket)
     } catch (error) {
-      if (!socket.destroyed) world.logger.warn({}, `a raw stream broke off: ${messageOf(error)}`)
+      if (!socket.destroyed) deps.logger.warn({}, `a raw stream broke off: ${messageOf(error)}`)
     }
     finish(request, socket)
   }

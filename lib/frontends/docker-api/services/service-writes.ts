@@ -19,7 +19,7 @@ import { outOfSequence, rpcError } from '../errors.js'
 import { withSentGenerations } from '../generations.js'
 import { templateWarnings } from '../payloads.js'
 import { storeLogin } from '../registry-auth.js'
-import type { ApiRequest, ApiWorld } from '../route.js'
+import type { ApiRequest, DockerApiDeps } from '../route.js'
 import { noteOf } from '../service-spec/note.js'
 import { platformWarnings, withNodeNames } from '../service-spec/placement.js'
 import {
@@ -38,29 +38,29 @@ type Warnings = readonly string[]
 
 const dockerModes = { replicated: 'Replicated', global: 'Global', 'replicated-job': 'ReplicatedJob', 'global-job': 'GlobalJob' }
 
-export async function createService(world: ApiWorld, request: ApiRequest): Promise<{ id: string; warnings: Warnings }> {
-  const { sent, isRouted } = await readSent(world, request)
+export async function createService(deps: DockerApiDeps, request: ApiRequest): Promise<{ id: string; warnings: Warnings }> {
+  const { sent, isRouted } = await readSent(deps, request)
   const { spec, warnings } = await prepare(
-    world,
+    deps,
     request,
     sent,
     toSkein({ Name: `service_${randomBytes(4).toString('hex')}`, ...sent }, undefined, { isRouted }),
   )
-  const created = await world.cluster.services
+  const created = await deps.cluster.services
     .create(spec, asDeploy(request, spec))
-    .catch((error: unknown) => inSwarmWords(world, error))
+    .catch((error: unknown) => inSwarmWords(deps, error))
   return { id: created.id, warnings: [...warnings, ...(created.warnings ?? [])] }
 }
 
-export async function updateService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
-  const { services } = world.cluster
-  const { sent, isEcho, isRouted } = await readSent(world, request)
-  const was = await unchangedService(world, request)
+export async function updateService(deps: DockerApiDeps, request: ApiRequest): Promise<Warnings> {
+  const { services } = deps.cluster
+  const { sent, isEcho, isRouted } = await readSent(deps, request)
+  const was = await unchangedService(deps, request)
   if ((sent.Name ?? was.name) !== was.name) throw rpcError('Unimplemented', 'renaming services is not supported')
   const translation = toSkein({ Name: was.name, ...sent }, was, { isEcho, isRouted, mustWrite: hasMisleadingStatus(was) })
   const [mode = 'Replicated'] = Object.keys(sent.Mode ?? {})
   if (mode !== dockerModes[modeName(was.spec.mode)]) throw rpcError('Unimplemented', 'service mode change is not allowed')
-  const { spec, warnings } = await prepare(world, request, sent, translation, was.spec)
+  const { spec, warnings } = await prepare(deps, request, sent, translation, was.spec)
   const ofPromises = isEcho ? [] : promiseWarnings(was.spec, spec)
   const isForced = sent.TaskTemplate?.ForceUpdate !== (noteOf(was.spec).sent.TaskTemplate?.ForceUpdate ?? 0)
   // An echo does not ask for another of skein's own builds, which may be the one that was rolled back.
@@ -73,7 +73,7 @@ export async function updateService(world: ApiWorld, request: ApiRequest): Promi
   }
   const now = await services
     .replace(was.id, readsTag ? withImageAsSent(spec, sent) : spec, was.version, options)
-    .catch((error: unknown) => inSwarmWords(world, error))
+    .catch((error: unknown) => inSwarmWords(deps, error))
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
   const ofStop = now.stopped && !isForced ? [`${now.name} stays stopped; start it with skein service start ${now.name}`] : []
@@ -92,9 +92,9 @@ function jobWarnings(was: Service, { name, job, specVersion }: Service): Warning
 }
 
 /** Swarm undoes the last write, whatever that has changed. skein's own rollback would go to the last good version. */
-export async function rollBackService(world: ApiWorld, request: ApiRequest): Promise<Warnings> {
-  const { services } = world.cluster
-  const was = await unchangedService(world, request)
+export async function rollBackService(deps: DockerApiDeps, request: ApiRequest): Promise<Warnings> {
+  const { services } = deps.cluster
+  const was = await unchangedService(deps, request)
   const { id, spec, previous } = was
   if (previous === undefined || !hasPrevious(was))
     throw rpcError('FailedPrecondition', `service ${id} does not have a previous spec`)
@@ -119,7 +119,7 @@ function asDeploy({ call }: ApiRequest, { labels }: ServiceSpec) {
   return withFence(call, stack === undefined ? undefined : { stack, kind: 'socket' })
 }
 
-async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: ApiRequest): Promise<Service> {
+async function unchangedService({ cluster }: DockerApiDeps, { ref, query, call }: ApiRequest): Promise<Service> {
   const version = query.version('service')
   const service = await cluster.services.get(ref, call)
   if (service.version !== version) throw outOfSequence()
@@ -130,7 +130,7 @@ async function unchangedService({ cluster }: ApiWorld, { ref, query, call }: Api
 const readRuntime = struct({ TaskTemplate: struct({ Runtime: string }) })
 
 async function readSent(
-  { cluster }: ApiWorld,
+  { cluster }: DockerApiDeps,
   { body, call }: ApiRequest,
 ): Promise<{ sent: DockerSpec; isEcho: boolean; isRouted: boolean }> {
   const given = await body((value) => value)
@@ -155,18 +155,18 @@ function withImageAsSent(spec: ServiceSpec, sent: DockerSpec): ServiceSpec {
 
 /** Completes a translation with what depends on the cluster, and stores the registry's login, which the write needs. */
 async function prepare(
-  world: ApiWorld,
+  deps: DockerApiDeps,
   request: ApiRequest,
   sent: DockerSpec,
   translation: Translation,
   was?: ServiceSpec,
 ): Promise<Translation> {
   const { Constraints, Platforms } = sent.TaskTemplate?.Placement ?? {}
-  const nodes = (Constraints ?? Platforms) ? (await world.reads.get('nodes', () => world.cluster.nodes.list())).items : []
+  const nodes = (Constraints ?? Platforms) ? (await deps.reads.get('nodes', () => deps.cluster.nodes.list())).items : []
   const spec = withNodeNames(translation.spec, was, nodes)
-  const ofStack = await checkInStack(world, spec, was)
-  const ofTemplates = await templateWarnings(world, request, spec, was)
-  const ofLogin = await storeLogin(world, request, spec)
+  const ofStack = await checkInStack(deps, spec, was)
+  const ofTemplates = await templateWarnings(deps, request, spec, was)
+  const ofLogin = await storeLogin(deps, request, spec)
   return {
     spec,
     warnings: [...translation.warnings, ...platformWarnings(sent, spec, nodes), ...ofStack, ...ofTemplates, ...ofLogin],
@@ -174,7 +174,11 @@ async function prepare(
 }
 
 /** Reads the stack's services only for a write that can concern them. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-async function checkInStack({ cluster, reads }: ApiWorld, spec: ServiceSpec, was: ServiceSpec | undefined): Promise<Warnings> {
+async function checkInStack(
+  { cluster, reads }: DockerApiDeps,
+  spec: ServiceSpec,
+  was: ServiceSpec | undefined,
+): Promise<Warnings> {
   const name = (was ?? spec).labels?.[stackLabel]
   const hasNewBind = spec.task.mounts !== was?.task.mounts && spec.task.mounts?.some(({ type }) => type === 'bind')
   const isConcerned = name !== undefined && (hasNewBind || changedRouteLabels(was, spec).length > 0)
@@ -184,7 +188,7 @@ async function checkInStack({ cluster, reads }: ApiWorld, spec: ServiceSpec, was
   return [...splitFolderWarnings(spec, stack), ...unroutedWarnings(was, spec, stack)]
 }
 
-async function inSwarmWords({ cluster }: ApiWorld, error: unknown): Promise<never> {
+async function inSwarmWords({ cluster }: DockerApiDeps, error: unknown): Promise<never> {
   if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && ['secret', 'config'].includes(error.detail.kind))
     throw rpcError('InvalidArgument', `${error.detail.kind} not found: ${error.detail.ref}`)
   if (!isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE')) throw error

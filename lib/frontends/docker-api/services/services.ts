@@ -1,15 +1,15 @@
 /** `/services`, except their logs. */
 import { modeName } from '../../../model/spec/mode.js'
 import { badRequest } from '../errors.js'
-import { type ApiWorld, empty, json, type Route, route } from '../route.js'
+import { type DockerApiDeps, empty, json, type Route, route } from '../route.js'
 import { presentService, type ShownService } from './present-service.js'
 import { createService, rollBackService, updateService } from './service-writes.js'
 import { shownServicesOf } from './shown-services.js'
 
-export function serviceRoutes(world: ApiWorld): readonly Route[] {
-  const services = shownServicesOf(world)
+export function serviceRoutes(deps: DockerApiDeps): readonly Route[] {
+  const services = shownServicesOf(deps)
   const present = async (found: readonly ShownService[], options: { insertDefaults?: boolean; status?: boolean }) => {
-    const addressOf = await world.addresses.of(
+    const addressOf = await deps.addresses.of(
       found.flatMap(({ service, spec }) => (spec.EndpointSpec?.Mode === 'dnsrr' ? [] : service)),
     )
     return found.map((shown) => presentService(shown, options, addressOf(shown.service)))
@@ -28,7 +28,7 @@ export function serviceRoutes(world: ApiWorld): readonly Route[] {
       return json(await present(found, { status: query.flag('status') }))
     }),
     route('POST /services/create', async (request) => {
-      const { id, warnings } = await createService(world, request)
+      const { id, warnings } = await createService(deps, request)
       return json({ ID: id, Warnings: warnings.length === 0 ? undefined : warnings }, 201)
     }),
     route('GET /services/{id}', async ({ ref, query }) => {
@@ -39,11 +39,11 @@ export function serviceRoutes(world: ApiWorld): readonly Route[] {
     route('POST /services/{id}/update', async (request) => {
       const rollback = request.query.text('rollback')
       if (!['', 'none', 'previous'].includes(rollback)) throw badRequest(`unrecognized rollback option ${rollback}`)
-      const warnings = await (rollback === 'previous' ? rollBackService : updateService)(world, request)
+      const warnings = await (rollback === 'previous' ? rollBackService : updateService)(deps, request)
       return json({ Warnings: warnings.length === 0 ? null : warnings })
     }),
     route('DELETE /services/{id}', async ({ ref, call }) => {
-      await world.cluster.services.remove(ref, call)
+      await deps.cluster.services.remove(ref, call)
       return empty()
     }),
   ]

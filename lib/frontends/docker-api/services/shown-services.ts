@@ -2,7 +2,7 @@
 import { isSkeinError } from '../../../base/errors.js'
 import { defaultNetwork } from '../../../model/traffic/network.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import type { ApiWorld } from '../route.js'
+import type { DockerApiDeps } from '../route.js'
 import { type Directory, withIds } from '../service-spec/references.js'
 import { toDocker } from '../service-spec/translate.js'
 import { AwaitedUpdates } from './awaited-updates.js'
@@ -13,27 +13,27 @@ const keptMax = 5_000
 
 type Translated = Omit<ShownService, 'service'>
 
-const ofWorlds = new WeakMap<ApiWorld, ShownServices>()
+const byDeps = new WeakMap<DockerApiDeps, ShownServices>()
 
 /** All nouns of one server share the translations. */
-export function shownServicesOf(world: ApiWorld): ShownServices {
-  const shown = ofWorlds.get(world) ?? new ShownServices(world)
-  ofWorlds.set(world, shown)
+export function shownServicesOf(deps: DockerApiDeps): ShownServices {
+  const shown = byDeps.get(deps) ?? new ShownServices(deps)
+  byDeps.set(deps, shown)
   return shown
 }
 
 class ShownServices {
   readonly awaited = new AwaitedUpdates()
-  readonly #world: ApiWorld
+  readonly #deps: DockerApiDeps
   readonly #byId = new Map<string, Translated & { readonly state: string }>()
 
-  constructor(world: ApiWorld) {
-    this.#world = world
+  constructor(deps: DockerApiDeps) {
+    this.#deps = deps
   }
 
   /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_AMBIGUOUS */
   async get(ref: string): Promise<ShownService> {
-    const { reads, cluster } = this.#world
+    const { reads, cluster } = this.#deps
     const [shown] = await this.#translated([await reads.get(`service ${ref}`, () => cluster.services.get(ref))])
     return shown as ShownService
   }
@@ -47,7 +47,7 @@ class ShownServices {
   }
 
   async list(fits: (service: Service) => boolean = () => true): Promise<readonly ShownService[]> {
-    const { reads, cluster } = this.#world
+    const { reads, cluster } = this.#deps
     const { items } = await reads.get('services', () => cluster.services.list())
     const ids = new Set(items.map(({ id }) => id))
     for (const id of this.#byId.keys()) if (!ids.has(id)) this.#byId.delete(id)
@@ -80,7 +80,7 @@ class ShownServices {
 
   /** An object cannot be removed while a service uses it, so its id holds for the whole version. */
   async #directoryFor(services: readonly Service[]): Promise<Directory> {
-    const { reads, cluster, rights } = this.#world
+    const { reads, cluster, rights } = this.#deps
     const tasks = services.flatMap(({ spec, previous = spec }) => [spec.task, previous.task])
     const wantsSecrets = tasks.some((task) => task.secrets) && (await rights()).seesValues
     const [networks, secrets, configs] = await Promise.all([

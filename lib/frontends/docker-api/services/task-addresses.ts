@@ -10,7 +10,7 @@ import type { Logger } from '../../../base/logger.js'
 import { pause } from '../../../base/pause.js'
 import type { TaskAddresses as Answer, Task, Tasks } from '../../../protocol/contract/tasks.js'
 
-export interface AddressWorld {
+export interface TaskAddressDeps {
   readonly cluster: { readonly tasks: Pick<Tasks, 'addresses'> }
   readonly clock: Clock
   readonly logger: Pick<Logger, 'warn'>
@@ -31,20 +31,20 @@ const renewMs = 5_000
 const idsPerCall = 10_000
 
 export class TaskAddresses {
-  readonly #world: AddressWorld
+  readonly #deps: TaskAddressDeps
   readonly #inTurn = limited(1)
   /** By id. Undefined for an owner that got none. */
   readonly #known = new Map<string, string | undefined>()
   #isRenewing = false
   #obstacle: string | undefined
 
-  constructor(world: AddressWorld) {
-    this.#world = world
+  constructor(deps: TaskAddressDeps) {
+    this.#deps = deps
   }
 
   /** Gets the missing addresses of services and running tasks, and returns the look-up. Never rejects: a failure is a warning. */
   async of(owners: readonly Owner[]): Promise<(owner: Owner) => string | undefined> {
-    const isDue = ({ observed = 'running' }: Owner): boolean => observed === 'running' && this.#world.node !== undefined
+    const isDue = ({ observed = 'running' }: Owner): boolean => observed === 'running' && this.#deps.node !== undefined
     const missing = () => owners.flatMap((owner) => (isDue(owner) && !this.#known.has(owner.id) ? owner.id : []))
     if (missing().length > 0) await this.#inTurn(() => this.#learn(missing()))
     return (owner) => (isDue(owner) ? this.#known.get(owner.id) : undefined)
@@ -61,7 +61,7 @@ export class TaskAddresses {
   }
 
   async #renewWhileUsed(): Promise<void> {
-    const { clock, stopping } = this.#world
+    const { clock, stopping } = this.#deps
     this.#isRenewing = true
     while (this.#known.size > 0) {
       await pause(clock, renewMs, stopping)
@@ -85,7 +85,7 @@ export class TaskAddresses {
   }
 
   #ask(ids: readonly string[]): Promise<Answer> {
-    const { cluster, stopping: signal, node = '' } = this.#world
+    const { cluster, stopping: signal, node = '' } = this.#deps
     return cluster.tasks
       .addresses(node, ids, { signal })
       .catch((error: unknown) => ({ addresses: {}, obstacle: messageOf(error) }))
@@ -93,8 +93,8 @@ export class TaskAddresses {
 
   /** Clients poll, so the same reason is logged only once in a row. */
   #warn(obstacle: string): void {
-    if (obstacle !== this.#obstacle && !this.#world.stopping.aborted)
-      this.#world.logger.warn({}, `running tasks get no address, so Traefik and Prometheus cannot reach them: ${obstacle}`)
+    if (obstacle !== this.#obstacle && !this.#deps.stopping.aborted)
+      this.#deps.logger.warn({}, `running tasks get no address, so Traefik and Prometheus cannot reach them: ${obstacle}`)
     this.#obstacle = obstacle
   }
 }

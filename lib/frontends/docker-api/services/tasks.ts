@@ -4,16 +4,16 @@ import { modeName } from '../../../model/spec/mode.js'
 import { isTerminal, parseTaskId, taskStates } from '../../../model/tasks/task.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
 import { badRequest, notFound } from '../errors.js'
-import { type ApiWorld, json, type Route, route } from '../route.js'
+import { type DockerApiDeps, json, type Route, route } from '../route.js'
 import { desiredStateOf, dockerTaskName, presentTask } from './present-task.js'
 import { shownServicesOf } from './shown-services.js'
 import { dockerTaskId, ownTaskId } from './task-id.js'
 
 const terms = ['id', 'name', 'service', 'node', 'label', 'desired-state', '_up-to-date', 'runtime'] as const
 
-export function taskRoutes(world: ApiWorld): readonly Route[] {
-  const { cluster } = world
-  const services = shownServicesOf(world)
+export function taskRoutes(deps: DockerApiDeps): readonly Route[] {
+  const { cluster } = deps
+  const services = shownServicesOf(deps)
   return [
     route('GET /tasks', async ({ query, call }) => {
       const filters = query.filters(terms)
@@ -21,7 +21,7 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
       if (unknown !== undefined) throw badRequest(`Invalid desired-state filter: '${unknown}'`)
       const nodes = await Promise.all(filters.values('node').map(async (ref) => (await cluster.nodes.get(ref, call)).id))
       const refs = filters.values('service')
-      const lists = await Promise.all((refs.length === 0 ? [undefined] : refs).map((ref) => listTasks(world, ref)))
+      const lists = await Promise.all((refs.length === 0 ? [undefined] : refs).map((ref) => listTasks(deps, ref)))
       const tasks = [...new Map(lists.flat().map((task) => [task.id, task])).values()]
       // The services are read last, so that they show every rollback that the tasks do.
       const named = await (refs.length === 0 ? services.list() : Promise.all(refs.map((ref) => services.get(ref))))
@@ -45,12 +45,12 @@ export function taskRoutes(world: ApiWorld): readonly Route[] {
         )
       }
       const found = tasks.filter(fits)
-      const addressOf = await world.addresses.of(found)
+      const addressOf = await deps.addresses.of(found)
       return json(found.map((task) => presentTask(task, byId.get(task.service), addressOf(task))))
     }),
     route('GET /tasks/{id}', async ({ ref }) => {
-      const task = await findTask(world, ref)
-      const addressOf = await world.addresses.of([task])
+      const task = await findTask(deps, ref)
+      const addressOf = await deps.addresses.of([task])
       return json(presentTask(task, await services.find(task.service), addressOf(task)))
     }),
   ]
@@ -61,7 +61,7 @@ function awaitsNode({ current, node, observed }: Task): boolean {
 }
 
 /** @param service A name or an id. Default: all services. */
-export async function listTasks({ cluster, reads }: ApiWorld, service?: string): Promise<readonly Task[]> {
+export async function listTasks({ cluster, reads }: DockerApiDeps, service?: string): Promise<readonly Task[]> {
   const key = service === undefined ? 'tasks' : `tasks ${service}`
   return (await reads.get(key, () => cluster.tasks.list(service === undefined ? {} : { service }))).items
 }
@@ -70,13 +70,13 @@ export async function listTasks({ cluster, reads }: ApiWorld, service?: string):
  * Finds a task by Docker's id, by the start of that id, by its name `web.1.ID`, or by skein's id.
  * @throws {DockerError} 404, or 400 if several tasks fit
  */
-export async function findTask(world: ApiWorld, ref: string): Promise<Task> {
+export async function findTask(deps: DockerApiDeps, ref: string): Promise<Task> {
   const id = parseTaskId(ref) === undefined ? ownTaskId(ref.slice(ref.lastIndexOf('.') + 1)) : ref
   if (id !== undefined)
-    return await world.cluster.tasks.get(id).catch((error: unknown) => {
+    return await deps.cluster.tasks.get(id).catch((error: unknown) => {
       throw isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') ? notFound('task', ref) : error
     })
-  const found = /^[0-9a-z]+$/.test(ref) ? (await listTasks(world)).filter((task) => dockerTaskId(task).startsWith(ref)) : []
+  const found = /^[0-9a-z]+$/.test(ref) ? (await listTasks(deps)).filter((task) => dockerTaskId(task).startsWith(ref)) : []
   if (found.length > 1) throw badRequest(`task ${ref} is ambiguous (${found.length} matches found)`)
   if (found[0] === undefined) throw notFound('task', ref)
   return found[0]

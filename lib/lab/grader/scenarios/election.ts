@@ -68,7 +68,7 @@ export const electionScenarios: readonly Scenario[] = [
     name: 'the leader is cut off, and returns',
     play(d) {
       d.install(1)
-      d.settle(d.allBut(1).slice(-d.world.judge.majority))
+      d.settle(d.allBut(1).slice(-d.sim.judge.majority))
     },
   },
   {
@@ -86,7 +86,7 @@ export const electionScenarios: readonly Scenario[] = [
     name: 'a server grants one vote after another, some of them twice',
     play(d) {
       const { a, b } = d.cast
-      const { options } = d.world
+      const { options } = d.sim
       const [own] = d.round % 4 >= 2 ? addressedTo(d.campaign(b), [a]) : []
       for (let done = 0; done < momentsPerTimeout; done++) {
         const [request] = addressedTo(campaignPast(d, a, b), [b])
@@ -120,7 +120,7 @@ export const electionScenarios: readonly Scenario[] = [
       for (const request of addressedTo(first, voters)) d.exchange(request)
       // The leader may step down at any of these moments (thesis §6.2), and soon campaigns again.
       for (let done = 0; done < 4 * loyalTimeouts; done++) {
-        d.wait(a, Math.ceil(d.world.options.timeoutMs / 4))
+        d.wait(a, Math.ceil(d.sim.options.timeoutMs / 4))
         for (const request of second) d.exchange(request)
       }
       d.sound(b)
@@ -137,7 +137,7 @@ export const electionScenarios: readonly Scenario[] = [
       const [first] = [d.campaign(a), d.campaign(voters[0])]
       for (const request of first) d.exchange(request)
       d.install(a)
-      for (const { name } of addressedTo(d.world.messages, [a]).slice(0, 24)) d.act({ kind: 'disturb', message: name })
+      for (const { name } of addressedTo(d.sim.messages, [a]).slice(0, 24)) d.act({ kind: 'disturb', message: name })
     },
   },
 ]

@@ -61,7 +61,7 @@ export const persistenceScenarios: readonly Scenario[] = [
         const replies = d.requests(a, voters).flatMap((request) => d.deliver(request))
         for (const reply of replies) d.deliver(reply, reply === replies.at(-1) ? 'apply' : undefined)
       }
-      if (d.world.commits.latest.number === 0) d.wake(a)
+      if (d.sim.commits.latest.number === 0) d.wake(a)
       d.restart(a)
       d.elect(a, [b, ...d.all.slice(4)])
     },
@@ -100,7 +100,7 @@ export const persistenceScenarios: readonly Scenario[] = [
 
 /** The follower crashes after each reply, until it has acknowledged the latest command. */
 function replicateWithCrashes(d: Director, leader: number, follower: number): void {
-  for (let attempt = 0; attempt < 12 && !d.has(follower, leader, d.world.commands); attempt++) {
+  for (let attempt = 0; attempt < 12 && !d.has(follower, leader, d.sim.commands); attempt++) {
     const [request] = d.requests(leader, [follower])
     if (request === undefined) d.wake(leader)
     else d.exchange(request, 'reply')

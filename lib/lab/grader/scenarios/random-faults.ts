@@ -12,9 +12,9 @@ export function randomFaults(stage: Stage): Scenario {
   return {
     name: 'random faults',
     play(d) {
-      const { world, random } = d
+      const { sim, random } = d
       const anyServer = (): number => pick(random, d.all) as number
-      const leader = (): number => world.judge.leaderAmong(d.all)?.id ?? anyServer()
+      const leader = (): number => sim.judge.leaderAmong(d.all)?.id ?? anyServer()
       const mostlyLeader = (): number => (d.chance(0.8) ? leader() : anyServer())
       const someBut = (id: number): number[] => d.allBut(id).filter(() => d.chance(0.6))
       const heartbeat = (id: number): void => d.heartbeat(id, someBut(id))
@@ -36,7 +36,7 @@ export function randomFaults(stage: Stage): Scenario {
         ['election', has('replication') ? 1 : 3, (id) => act('wake', id)],
         ['election', 2, () => heartbeat(mostlyLeader())],
         ['election', 4, () => deliverSome(() => d.pending().slice(-12))],
-        ['election', 3, () => deliverSome(() => world.messages.slice(d.chance(0.5) ? -40 : 0))],
+        ['election', 3, () => deliverSome(() => sim.messages.slice(d.chance(0.5) ? -40 : 0))],
         ['replication', 4, () => act('submit', mostlyLeader())],
         ['replication', 4, () => commitWith(d, leader())],
         ['persistence', 2, (id) => (d.chance(0.3) ? d.examine(id) : d.restart(id))],

@@ -11,7 +11,7 @@ export function keepDelivering(d: Director, request: Message | undefined): void 
   if (request === undefined) return
   for (let done = 0; done < momentsPerTimeout; done++) {
     d.deliver(request)
-    d.wait(request.to, momentMs(d.world.options))
+    d.wait(request.to, momentMs(d.sim.options))
   }
 }
 
@@ -21,13 +21,13 @@ export function learnFromReply(d: Director, id: number, ahead: number): void {
   if (request === undefined) return
   d.exchange(request)
   if (d.round % 4 >= 2) d.redeliver(id, ({ rpc }) => rpc.term <= request.rpc.term)
-  d.wait(id, 2 * d.world.options.timeoutMs)
+  d.wait(id, 2 * d.sim.options.timeoutMs)
   d.campaign(id)
 }
 
 /** `id` campaigns until its term is past that of `other`. Returns its last requests for votes. */
 export function campaignPast(d: Director, id: number, other: number): Message[] {
-  const { judge } = d.world
+  const { judge } = d.sim
   let requests = d.campaign(id)
   for (let attempt = 0; attempt < 12 && judge.of(id).term <= judge.of(other).term; attempt++) requests = d.campaign(id)
   return requests
@@ -41,6 +41,6 @@ export function refuseNewerCandidate(d: Director): void {
   d.forgetLeader(d.allBut(a))
   const early = d.campaign(b)
   d.commit(a, voters)
-  for (const voter of voters) d.wait(voter, loyalTimeouts * d.world.options.timeoutMs)
+  for (const voter of voters) d.wait(voter, loyalTimeouts * d.sim.options.timeoutMs)
   for (const request of addressedTo([...early, ...campaignPast(d, b, voters[0])], voters)) d.deliver(request)
 }

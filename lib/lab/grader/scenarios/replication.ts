@@ -13,7 +13,7 @@ export const replicationScenarios: readonly Scenario[] = [
     play(d) {
       const { a, voters } = d.cast
       d.install(a)
-      const from = d.world.messages.length
+      const from = d.sim.messages.length
       if (d.round % 4 < 2) d.commit(a, voters, d.some(2, 4))
       else {
         d.submit(a, 3)
@@ -21,7 +21,7 @@ export const replicationScenarios: readonly Scenario[] = [
       }
       d.sound(a)
       for (const voter of voters) {
-        const old = d.world.messages.slice(from).filter(({ to, deliveries }) => to === voter && deliveries > 0)
+        const old = d.sim.messages.slice(from).filter(({ to, deliveries }) => to === voter && deliveries > 0)
         const request = d.round < 4 ? old.find(({ rpc }) => rpc.lastIndex > rpc.index) : pick(d.random, old)
         if (request !== undefined && d.round % 4 < 2) d.deliver(request)
       }
@@ -39,7 +39,7 @@ export const replicationScenarios: readonly Scenario[] = [
       const late = d.requests(a, voters).flatMap((request) => d.deliver(request))
       d.submit(a, 4)
       if (d.round > 1) d.wake(a)
-      for (const reply of [...late, ...late]) if (d.world.findings.mistake === undefined) d.deliver(reply)
+      for (const reply of [...late, ...late]) if (d.sim.findings.mistake === undefined) d.deliver(reply)
       d.sound(a)
       d.elect(voters[0], d.allBut(a))
     },
@@ -51,7 +51,7 @@ export const replicationScenarios: readonly Scenario[] = [
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 2))
       // A pre-vote would stop the candidate after the commit. So the last rounds let it pass its pre-vote before.
-      if (d.round >= 10) for (const voter of voters) d.wait(voter, loyalTimeouts * d.world.options.timeoutMs)
+      if (d.round >= 10) for (const voter of voters) d.wait(voter, loyalTimeouts * d.sim.options.timeoutMs)
       const early = d.round >= 8 ? addressedTo(d.campaign(b), voters) : []
       d.commit(a, voters)
       d.sound(a)
@@ -82,7 +82,7 @@ export const replicationScenarios: readonly Scenario[] = [
       const { a, b, voters } = d.cast
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 1))
-      const first = d.world.commands + 1
+      const first = d.sim.commands + 1
       d.submit(a, backlogs[d.round] ?? d.some(1, 4))
       d.elect(b, voters)
       d.submit(b)
@@ -97,15 +97,14 @@ export const replicationScenarios: readonly Scenario[] = [
     size: 5,
     play(d) {
       d.install(1)
-      const from = d.world.messages.length
+      const from = d.sim.messages.length
       d.commit(1, [2], d.some(4, 6))
-      const stale = d.world.messages.slice(from).filter((message) => message.from === 2 && message.isAccepting)
+      const stale = d.sim.messages.slice(from).filter((message) => message.from === 2 && message.isAccepting)
       d.elect(3, [4, 5])
       d.commit(3, [1])
       d.elect(1, [4, 5])
       d.commit(1, [4], d.some(1, 4))
-      for (const reply of d.round % 3 === 2 ? stale.reverse() : stale)
-        if (d.world.findings.mistake === undefined) d.deliver(reply)
+      for (const reply of d.round % 3 === 2 ? stale.reverse() : stale) if (d.sim.findings.mistake === undefined) d.deliver(reply)
       d.sound(1)
       d.elect(3, [2, 5])
     },
@@ -117,7 +116,7 @@ export const replicationScenarios: readonly Scenario[] = [
       d.install(a)
       d.commit(a, d.allBut(a), d.some(0, 2))
       d.wake(a)
-      const sent = addressedTo(d.world.messages, [b]).filter(({ rpc, replyTo }) => rpc.kind === 'appendEntries' && !replyTo)
+      const sent = addressedTo(d.sim.messages, [b]).filter(({ rpc, replyTo }) => rpc.kind === 'appendEntries' && !replyTo)
       // A follower may treat a heartbeat and a request with entries differently.
       const earlier = sent.findLast(({ rpc }) => (d.round % 3 === 1 ? rpc.lastIndex > rpc.index : rpc.lastIndex === rpc.index))
       d.submit(a, d.some(2, 8))
@@ -127,7 +126,7 @@ export const replicationScenarios: readonly Scenario[] = [
       const request = addressedTo(d.wake(b), [a]).at(-1)
       if (request !== undefined && earlier !== undefined && d.round % 3 < 2) {
         d.act({ kind: 'deliver', message: request.name, entriesOf: earlier.name })
-        d.wait(a, Math.ceil(d.world.options.timeoutMs / 2)) // it may apply entries from a timer
+        d.wait(a, Math.ceil(d.sim.options.timeoutMs / 2)) // it may apply entries from a timer
       }
       d.flow(b, [a], { only: ({ from }) => from === b })
     },

@@ -11,7 +11,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       const { a, b, voters } = d.cast
       leaveBehind(d, d.round % 6 === 5 ? 24 : d.some(1, 3))
       d.commit(a, [b])
-      const old = d.world.messages.filter(isSnapshotRequest)
+      const old = d.sim.messages.filter(isSnapshotRequest)
       d.commit(a, [b, ...voters.slice(1)], d.some(1, 2))
       if (d.round % 4 < 3) d.announceCommit(a, [b])
       if (d.round > 1 && d.chance(0.5)) d.snapshot(b)
@@ -29,7 +29,7 @@ export const snapshotScenarios: readonly Scenario[] = [
       d.wake(a)
       const slow = d.requests(a, [b])
       d.replicate(a, voters)
-      if (d.world.commits.latest.number < d.world.commands) d.wake(a)
+      if (d.sim.commits.latest.number < d.sim.commands) d.wake(a)
       d.snapshot(a)
       const late = d.wake(a).filter(isSnapshotRequest)
       d.loseAll()
@@ -229,6 +229,6 @@ function leaveBehind(d: Director, commands: number): void {
   d.snapshot(a)
   // A leader that raises nextIndex as it sends (thesis §10.2.2) needs a refusal to learn that `b` is behind.
   for (const request of heartbeats)
-    if (request.rpc.kind === 'appendEntries' && request.rpc.index > d.world.judge.of(b).promisedIndex) d.exchange(request)
+    if (request.rpc.kind === 'appendEntries' && request.rpc.index > d.sim.judge.of(b).promisedIndex) d.exchange(request)
   d.loseAll()
 }

@@ -1,6 +1,6 @@
 import type { RaftId, RawNode } from '../../core/index.js'
 
-export interface StuckDiskWorld {
+export interface StuckDiskDeps {
   /** How long one write may take before the leader transfers leadership. */
   readonly patienceMs: number
   /** Start time of the write in flight; undefined when idle. */
@@ -16,15 +16,15 @@ export interface StuckDiskWorld {
  * commit without the leader.
  */
 export class StuckDisk {
-  readonly #world: StuckDiskWorld
+  readonly #deps: StuckDiskDeps
   #yieldedMs = Number.NEGATIVE_INFINITY
 
-  constructor(world: StuckDiskWorld) {
-    this.#world = world
+  constructor(deps: StuckDiskDeps) {
+    this.#deps = deps
   }
 
   look(nowMs: number): void {
-    const { patienceMs, writingSinceMs, heirs, node } = this.#world
+    const { patienceMs, writingSinceMs, heirs, node } = this.#deps
     const sinceMs = writingSinceMs()
     if (sinceMs === undefined || nowMs - Math.max(sinceMs, this.#yieldedMs) < patienceMs) return
     const { raftState, progress } = node.status()

@@ -4,10 +4,10 @@ import { settlesWithin } from '../../../base/pause.js'
 import { parseTaskId } from '../../../model/tasks/task.js'
 import type { NodeTraffic } from '../../../model/tasks/usage.js'
 import type { TaskUsageRow } from '../../../protocol/contract/peers/usage-rows.js'
-import { TaskMeter, type TaskMeterWorld } from './task-meter.js'
+import { TaskMeter, type TaskMeterDeps } from './task-meter.js'
 import { type UsageTables, UsageWriter } from './usage-writer.js'
 
-export interface NodeMeterWorld extends TaskMeterWorld, UsageTables {
+export interface NodeMeterDeps extends TaskMeterDeps, UsageTables {
   readonly clock: Clock
   traffic(): NodeTraffic
 }
@@ -18,19 +18,19 @@ const roundMs = 2_000
 const readingMs = 250
 
 export class NodeMeter {
-  readonly #world: NodeMeterWorld
+  readonly #deps: NodeMeterDeps
   readonly #tasks: TaskMeter
   readonly #writer: UsageWriter
   #cancel: (() => void) | undefined
 
-  constructor(world: NodeMeterWorld) {
-    this.#world = world
-    this.#tasks = new TaskMeter(world)
-    this.#writer = new UsageWriter(world)
+  constructor(deps: NodeMeterDeps) {
+    this.#deps = deps
+    this.#tasks = new TaskMeter(deps)
+    this.#writer = new UsageWriter(deps)
   }
 
   start(): void {
-    this.#cancel = this.#world.clock.every(roundMs, () => void this.#round())
+    this.#cancel = this.#deps.clock.every(roundMs, () => void this.#round())
   }
 
   stop(): void {
@@ -41,22 +41,22 @@ export class NodeMeter {
   /** Call when a proxy has reported, so that a change of the load does not wait for a round. */
   publish(): void {
     if (this.#cancel === undefined) return
-    const [rows, { byId, isBlind }] = [this.#tasks.rows(), this.#world.traffic()]
+    const [rows, { byId, isBlind }] = [this.#tasks.rows(), this.#deps.traffic()]
     for (const [id, traffic] of byId) if (parseTaskId(id) === undefined) rows.set(id, { ...rows.get(id), traffic })
-    this.#writer.write(rows, isBlind, this.#world.clock.now())
+    this.#writer.write(rows, isBlind, this.#deps.clock.now())
   }
 
   /** The figures of the services' tasks on this node, and the traffic that this node passes to their tasks anywhere. */
   tasks(services: readonly string[]): readonly TaskUsageRow[] {
     const wanted = new Set(services)
     const rows = new Map(this.#tasks.tasks(wanted).map((row) => [row.id, row]))
-    for (const [id, traffic] of this.#world.traffic().byId)
+    for (const [id, traffic] of this.#deps.traffic().byId)
       if (wanted.has(parseTaskId(id)?.service ?? '')) rows.set(id, { ...rows.get(id), id, traffic })
     return [...rows.values()]
   }
 
   async #round(): Promise<void> {
-    await settlesWithin(this.#tasks.measure(), this.#world.clock, readingMs)
+    await settlesWithin(this.#tasks.measure(), this.#deps.clock, readingMs)
     this.publish()
   }
 }

@@ -12,7 +12,7 @@ import { readGauge } from './read-gauge.js'
 
 export type MeteredTask = Pick<TaskRunner, 'task' | 'unit' | 'report' | 'isStopping'>
 
-export interface TaskMeterWorld {
+export interface TaskMeterDeps {
   readonly clock: Pick<Clock, 'now'>
   runners(): Iterable<MeteredTask>
   gaugeOf(service: string): GaugeSource | undefined
@@ -35,25 +35,25 @@ interface Entry {
 const driverMs = 120_000
 
 export class TaskMeter {
-  readonly #world: TaskMeterWorld
+  readonly #deps: TaskMeterDeps
   #entries = new Map<string, Entry>()
 
-  constructor(world: TaskMeterWorld) {
-    this.#world = world
+  constructor(deps: TaskMeterDeps) {
+    this.#deps = deps
   }
 
   /** Begins a reading of each task that has none under way. Never rejects. */
   async measure(): Promise<void> {
     const entries = new Map<string, Entry>()
     const readings: Promise<void>[] = []
-    for (const runner of this.#world.runners()) {
+    for (const runner of this.#deps.runners()) {
       const { report, unit } = runner
       if (unit === undefined || (report.state !== 'starting' && report.state !== 'running')) continue
       const entry = this.#entries.get(report.id) ?? { service: runner.task.service, isReady: false, resources: {}, gauge: {} }
       entries.set(report.id, entry)
       entry.isReady = report.state === 'running' && !isUnready(report) && !runner.isStopping
       if (unit.usage !== undefined) readings.push(this.#readResources(entry, unit))
-      const source = entry.isReady ? this.#world.gaugeOf(entry.service) : undefined
+      const source = entry.isReady ? this.#deps.gaugeOf(entry.service) : undefined
       if (source === undefined) entry.gauge = {}
       else if (!entry.isReadingGauge) readings.push(readInto(entry, source, runner, unit))
     }
@@ -84,7 +84,7 @@ export class TaskMeter {
   }
 
   async #readResources(entry: Entry, unit: Unit): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     if (entry.askedAtMs !== undefined) {
       if (clock.now() - entry.askedAtMs > driverMs) entry.resources = {}
       return

@@ -169,8 +169,8 @@ export class DockerDriver {
       return { dir, release }
     }
     const setPaused = (container: string, isPaused: boolean) => this.#pauses.set(this.#engine, container, isPaused)
-    const world = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused, retained: this.retained }
-    this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(world))
+    const deps = { engine: this.#engine, node, dir, host, cluster, nodeName, reserve, setPaused, retained: this.retained }
+    this.#transfers ??= import('./data/docker-data.js').then(({ DockerData }) => new DockerData(deps))
     return this.#transfers
   }
 

@@ -6,7 +6,7 @@ import { deferred } from '../../../base/async/deferred.js'
 import { missingText } from '../../../model/legacy-text/markers.js'
 import type { StampedLines } from './output.js'
 
-export interface FollowerWorld {
+export interface FollowerDeps {
   /** The first request has no `since`. */
   open(since: Date | undefined): AsyncIterable<StampedLines>
   /** False once the container is being removed. */
@@ -23,13 +23,13 @@ const backlogBytes = 64 * 1024
 const frameBytes = 39
 
 export class Follower {
-  readonly #world: FollowerWorld
+  readonly #deps: FollowerDeps
   readonly #ended = deferred()
   /** The bytes received since a line last arrived on time. */
   #lateBytes = 0
 
-  constructor(world: FollowerWorld) {
-    this.#world = world
+  constructor(deps: FollowerDeps) {
+    this.#deps = deps
   }
 
   get isBehind(): boolean {
@@ -51,7 +51,7 @@ export class Follower {
 
   /** Yields the lines after `since`. Returns the time from which to ask again, or undefined at the end of the log. */
   async *#request(since: Date | undefined): AsyncGenerator<StampedLines, Date | undefined> {
-    const { open, canOpen, wallMs } = this.#world
+    const { open, canOpen, wallMs } = this.#deps
     const openedMs = wallMs()
     let last: { readonly at: Date; readonly receivedMs: number } | undefined
     let isJoined = since === undefined

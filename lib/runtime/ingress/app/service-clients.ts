@@ -16,7 +16,7 @@ import { fetchDispatcher } from './fetch-dispatcher.js'
 import { serviceAgent } from './service-agent.js'
 import { connectToAny, ServicePool } from './service-pool.js'
 
-export interface ClientsWorld {
+export interface ServiceClientsDeps {
   readonly catalog: Catalog
   readonly clock: Clock
   readonly random: Random
@@ -33,18 +33,18 @@ export interface ClientsWorld {
 
 export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
   readonly pool: ServicePool
-  readonly #world: ClientsWorld
+  readonly #deps: ServiceClientsDeps
   readonly #balancer: Balancer
   #agent: Agent | undefined
 
-  constructor(world: ClientsWorld) {
-    this.#world = world
-    this.#balancer = new Balancer(world.catalog, world.random)
-    this.pool = new ServicePool({ ...world, balancer: this.#balancer })
+  constructor(deps: ServiceClientsDeps) {
+    this.#deps = deps
+    this.#balancer = new Balancer(deps.catalog, deps.random)
+    this.pool = new ServicePool({ ...deps, balancer: this.#balancer })
   }
 
   pick(name: string): Endpoint | undefined {
-    const { listed, clock } = this.#world
+    const { listed, clock } = this.#deps
     const service = this.#routeOf(name)
     if (service === undefined) return this.#eligible(listed(name))[0]
     const known = listed(service.id)
@@ -52,7 +52,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
     const task = this.#balancer.pick({ service: service.id, balance: 'round-robin' }, clock.now(), ineligible)
     // Gossip may report a new task before the catalog does.
     if (task === undefined)
-      return this.#eligible(known.filter((each) => this.#world.catalog.task(each.task)?.state === 'starting'))[0]
+      return this.#eligible(known.filter((each) => this.#deps.catalog.task(each.task)?.state === 'starting'))[0]
     if (this.#balancer.silentNodes.has(task.node)) return undefined
     return known.find((each) => each.task === task.id) ?? endpointOf(service, task)
   }
@@ -71,7 +71,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
       const words = `service ${name} declares no TCP port${port === undefined ? '' : ` named ${port}`}; give the port's number`
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'port' })
     }
-    return { host: '127.0.0.1', port: await this.#world.openAddress({ service: service.name, portName: port }) }
+    return { host: '127.0.0.1', port: await this.#deps.openAddress({ service: service.name, portName: port }) }
   }
 
   agent(): Agent {
@@ -86,7 +86,7 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
   #routeOf(name: string): CatalogService | undefined {
     if (typeof name !== 'string' || name === '')
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'service: expected the name or id of a service', { option: 'service' })
-    const { catalog, silentNodes, refresh } = this.#world
+    const { catalog, silentNodes, refresh } = this.#deps
     refresh?.()
     this.#balancer.silentNodes = silentNodes()
     const service = catalog.named(name) ?? catalog.service(name)
@@ -101,14 +101,14 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
       const port = (isMain ? portByName(service, undefined) : undefined) ?? portByNumber(service, 'tcp', number)
       return this.pool.take(destinationAt(service, port), service.wakeTimeoutMs)
     }
-    const listed = this.#world.listed(host)
+    const listed = this.#deps.listed(host)
     return listed.length === 0 ? undefined : connectToAny(this.#eligible(listed).flatMap((each) => addressOf(each, number) ?? []))
   }
 
   /** Begins at a random endpoint. */
   #eligible(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const eligible = endpoints.filter((each) => each.eligible)
-    const start = Math.floor(this.#world.random() * eligible.length)
+    const start = Math.floor(this.#deps.random() * eligible.length)
     return [...eligible.slice(start), ...eligible.slice(0, start)]
   }
 }

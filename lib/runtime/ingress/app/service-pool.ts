@@ -7,7 +7,7 @@ import type { Balancer } from '../../discovery/index.js'
 import type { Destination } from '../destination.js'
 import { type Gateway, type GatewayReply, lineOf, readLine } from '../gateway-protocol.js'
 
-export interface PoolWorld {
+export interface PoolDeps {
   readonly balancer: Balancer
   readonly clock: Clock
   openGateway(): Promise<Gateway>
@@ -34,7 +34,7 @@ const attemptMs = 1_500
 const countMs = 100
 
 export class ServicePool {
-  readonly #world: PoolWorld
+  readonly #deps: PoolDeps
   readonly #open = new Set<Connection>()
   readonly #idle = new Map<string, Set<Connection>>()
   /** For each connection that is being opened, the tasks that have left meanwhile. */
@@ -42,13 +42,13 @@ export class ServicePool {
   #uncounted = new Map<string, number>()
   #isStopping = false
 
-  constructor(world: PoolWorld) {
-    this.#world = world
+  constructor(deps: PoolDeps) {
+    this.#deps = deps
   }
 
   /** The socket returns to the pool when it emits `free`, as with Node's own agent. @throws {Error} if no task accepts */
   async take(to: Destination, wakeMs?: number): Promise<Socket> {
-    const { balancer, clock } = this.#world
+    const { balancer, clock } = this.#deps
     const preferred = balancer.pick(to, clock.now())?.id
     const idle = [...(this.#idle.get(keyOf(preferred, to)) ?? [])].findLast(({ socket }) => socket.writable)
     const connection = idle ?? (await this.#connect(to, preferred, wakeMs))
@@ -60,7 +60,7 @@ export class ServicePool {
 
   /** Closes the idle connections to a task at once, and the busy connections after their response. */
   leave(task: string): void {
-    const { balancer, clock } = this.#world
+    const { balancer, clock } = this.#deps
     balancer.avoid(task, clock.now() + avoidMs)
     for (const left of this.#opening) left.add(task)
     for (const connection of this.#open) if (connection.task === task) retire(connection)
@@ -73,15 +73,15 @@ export class ServicePool {
 
   #count(task: string): void {
     if (this.#uncounted.size === 0)
-      this.#world.clock.after(countMs, () => {
-        if (!this.#isStopping) this.#world.countRequests(this.#uncounted)
+      this.#deps.clock.after(countMs, () => {
+        if (!this.#isStopping) this.#deps.countRequests(this.#uncounted)
         this.#uncounted = new Map()
       })
     this.#uncounted.set(task, (this.#uncounted.get(task) ?? 0) + 1)
   }
 
   async #connect(to: Destination, preferred: string | undefined, wakeMs: number | undefined): Promise<Connection> {
-    const { balancer, clock, openGateway } = this.#world
+    const { balancer, clock, openGateway } = this.#deps
     const { port, token } = await openGateway()
     const socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', ignore)
     const left = new Set<string>()
@@ -107,7 +107,7 @@ export class ServicePool {
     socket.on('timeout', () => connection.isBusy || socket.destroy())
     socket.on('free', () => {
       this.#setBusy(connection, 'idle')
-      if (this.#isStopping || !connection.isReusable || !socket.writable || !this.#world.balancer.isOffered(task))
+      if (this.#isStopping || !connection.isReusable || !socket.writable || !this.#deps.balancer.isOffered(task))
         return retire(connection)
       this.#idle.set(key, (this.#idle.get(key) ?? new Set<Connection>()).add(connection))
       socket.setTimeout(idleMs).unref()
@@ -122,7 +122,7 @@ export class ServicePool {
 
   #setBusy(connection: Connection, state: 'busy' | 'idle'): void {
     const isBusy = state === 'busy'
-    if (isBusy !== connection.isBusy) this.#world.balancer.count(connection.task, isBusy ? 1 : -1)
+    if (isBusy !== connection.isBusy) this.#deps.balancer.count(connection.task, isBusy ? 1 : -1)
     connection.isBusy = isBusy
   }
 

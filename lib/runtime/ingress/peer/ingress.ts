@@ -27,14 +27,14 @@ import { SocketDir } from '../socket-dir.js'
 import { buildOf, type StartedProxy, startProxy } from '../start-proxy.js'
 import { type Ticket, Tickets } from '../tickets.js'
 import { AccessLogs } from './access-logs.js'
-import { type NamesWorld, NodeNames } from './node-names.js'
+import { NodeNames, type NodeNamesDeps } from './node-names.js'
 import { ProxyTraffic } from './proxy-traffic.js'
 import { takeOver } from './take-over.js'
 import { portInUse, TaskPorts } from './task-ports.js'
 import { UntrustedProxies } from './untrusted-proxies.js'
 import { watchProxy } from './watchdog.js'
 
-export interface IngressWorld extends Pick<NamesWorld, 'listed'> {
+export interface IngressDeps extends Pick<NodeNamesDeps, 'listed'> {
   readonly identity: ProxyIdentity
   /** The peer's directory. */
   readonly dir: string | undefined
@@ -75,7 +75,7 @@ export class Ingress implements TaskTraffic {
   readonly catalog = new Catalog()
   readonly names: NodeNames
   readonly traffic = new ProxyTraffic((pid) => [...this.#started].some((proxy) => (proxy.pid ?? process.pid) === pid))
-  readonly #world: IngressWorld
+  readonly #deps: IngressDeps
   readonly #ports: TaskPorts
   readonly #tickets: Tickets
   readonly #accessLogs: AccessLogs
@@ -101,12 +101,12 @@ export class Ingress implements TaskTraffic {
   #areMembersDue = false
   #unobserve: (() => void) | undefined
 
-  constructor(world: IngressWorld) {
-    this.#world = world
-    this.#accessLogs = new AccessLogs(world.accessLogDir)
-    this.#ports = new TaskPorts(world.identity.name, world.random, world.clock)
+  constructor(deps: IngressDeps) {
+    this.#deps = deps
+    this.#accessLogs = new AccessLogs(deps.accessLogDir)
+    this.#ports = new TaskPorts(deps.identity.name, deps.random, deps.clock)
     this.names = new NodeNames({
-      ...world,
+      ...deps,
       catalog: this.catalog,
       ports: this.#ports,
       call: this.call,
@@ -114,9 +114,9 @@ export class Ingress implements TaskTraffic {
       silentNodes: () => (this.#silentNodes ??= this.#otherNodes().silentNodes),
     })
     this.#tickets = new Tickets({
-      pool: world.pool,
-      clock: world.clock,
-      trustedNetwork: world.options.trustedNetwork,
+      pool: deps.pool,
+      clock: deps.clock,
+      trustedNetwork: deps.options.trustedNetwork,
       admit: (node, ticket, socket) => void this.call('acceptTunnel', node, ticket, socket).catch(() => socket.destroy()),
     })
   }
@@ -128,7 +128,7 @@ export class Ingress implements TaskTraffic {
 
   /** Takes charge of the proxies that an earlier peer has left. Call nothing else meanwhile. */
   async start(): Promise<void> {
-    const { dir, identity, membership, options } = this.#world
+    const { dir, identity, membership, options } = this.#deps
     const build = options.keepTasks ? buildOf(identity) : undefined
     if (dir !== undefined && build !== undefined) this.#kept = { dir, build }
     const sockets = dir === undefined ? undefined : SocketDir.open(dir)
@@ -158,7 +158,7 @@ export class Ingress implements TaskTraffic {
   readonly #send = <Name extends keyof NodeProxy>(method: Name, ...args: Parameters<NodeProxy[Name]>): void => {
     for (const proxy of this.#started)
       proxy.call(method, ...(args as never)).catch((error: unknown) => {
-        this.#world.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
+        this.#deps.options.logger.debug({ method, error: messageOf(error) }, 'could not update the proxy')
       })
   }
 
@@ -184,7 +184,7 @@ export class Ingress implements TaskTraffic {
 
   open(task: AssignedTask, unit: Unit): void {
     this.names.hold(task)
-    if (isContainer(task.spec) && this.#world.dir !== undefined) SocketDir.prepare(this.#world.dir)
+    if (isContainer(task.spec) && this.#deps.dir !== undefined) SocketDir.prepare(this.#deps.dir)
     if (!isReachable(task.spec)) return
     this.#ports.claim(task)
     const local = { ...localTaskOf(task, unit), drainMs: this.catalog.service(task.service)?.drainMs }
@@ -272,7 +272,7 @@ export class Ingress implements TaskTraffic {
 
   /** Lets the proxy outlive a peer without `keepTasks` that must leave its containers. Call this before `announceStop`. */
   async keepProxy(): Promise<void> {
-    const [{ dir, identity }, proxy] = [this.#world, this.#proxy]
+    const [{ dir, identity }, proxy] = [this.#deps, this.#proxy]
     if (this.#kept !== undefined || dir === undefined || proxy === undefined) return
     const build = buildOf(identity)
     if (build === undefined || !(await this.#atMost(checkMs, proxy.call('countContainers')))) return
@@ -285,7 +285,7 @@ export class Ingress implements TaskTraffic {
     this.#isStopping = true
     if (this.#started.size === 0) return
     if (!this.#isKeeping) this.#send('stopListening')
-    void pause(this.#world.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
+    void pause(this.#deps.clock, Math.min(timeoutMs, this.#longestDrainMs), this.#overdue.signal).then(() =>
       this.#overdue.abort(),
     )
   }
@@ -307,11 +307,11 @@ export class Ingress implements TaskTraffic {
   }
 
   get #isKeeping(): boolean {
-    return this.#kept !== undefined && this.#world.keepsContainers()
+    return this.#kept !== undefined && this.#deps.keepsContainers()
   }
 
   async #adopt(sockets: SocketDir): Promise<void> {
-    const { identity } = this.#world
+    const { identity } = this.#deps
     let current: FoundProxy | undefined
     for (const proxy of await findProxies(sockets, (pid) => this.#peerCalls(() => pid === this.#proxy?.pid))) {
       const { cluster, node, isRetired } = proxy.greeting
@@ -350,7 +350,7 @@ export class Ingress implements TaskTraffic {
 
   /** Resolves with false if the new proxy cannot start. The old one then stays in charge. */
   async #replace(old: StartedProxy, sockets: SocketDir): Promise<boolean> {
-    const { logger } = this.#world.options
+    const { logger } = this.#deps.options
     const next = this.#spawn()
     if ((await this.#atMost(takeOverMs, next.call('isRetired'))) === undefined) {
       logger.warn({}, 'the proxy of this build does not start, so the earlier proxy keeps running')
@@ -381,7 +381,7 @@ export class Ingress implements TaskTraffic {
   }
 
   #needsProxyFor({ ports }: LocalTask): boolean {
-    return this.#world.address() === '' || this.#undiallable !== undefined || ports.some(({ isProxied }) => isProxied)
+    return this.#deps.address() === '' || this.#undiallable !== undefined || ports.some(({ isProxied }) => isProxied)
   }
 
   #startProxy(): void {
@@ -395,7 +395,7 @@ export class Ingress implements TaskTraffic {
 
   #spawn(): StartedProxy {
     const peer = this.#peerCalls(() => proxy === this.#proxy)
-    const proxy: StartedProxy = startProxy(this.#world.identity, peer, { isKept: this.#kept !== undefined })
+    const proxy: StartedProxy = startProxy(this.#deps.identity, peer, { isKept: this.#kept !== undefined })
     this.#watch(proxy, { isStarting: true })
     return proxy
   }
@@ -410,7 +410,7 @@ export class Ingress implements TaskTraffic {
     )
     // The peer may have ended the proxy as unused meanwhile, which is no failure.
     if (why !== undefined && proxy === this.#proxy)
-      this.#world.options.logger.warn({ why }, 'the proxy will not outlive this peer')
+      this.#deps.options.logger.warn({ why }, 'the proxy will not outlive this peer')
   }
 
   #watch(proxy: StartedProxy, { isStarting = false } = {}): void {
@@ -424,12 +424,12 @@ export class Ingress implements TaskTraffic {
     const reported = (closed: readonly ClosedPort[] | undefined): void => {
       if (proxy === this.#proxy) this.#closedPorts = closed
     }
-    watchProxy(proxy, this.#world.clock, kill, reported, { isStarting })
+    watchProxy(proxy, this.#deps.clock, kill, reported, { isStarting })
   }
 
   #sendState(): void {
-    this.#send('setHttpPorts', this.#world.options.httpPorts)
-    this.#send('setTrustedProxies', this.#world.options.trustedProxies)
+    this.#send('setHttpPorts', this.#deps.options.httpPorts)
+    this.#send('setTrustedProxies', this.#deps.options.trustedProxies)
     this.#sendMembers()
     for (const [id, task] of this.#tasks) this.#send('setTask', id, task)
     for (const challenge of this.#challenges.values()) this.#send('answerLeader', challenge)
@@ -448,12 +448,12 @@ export class Ingress implements TaskTraffic {
           if (proxy === undefined || proxy.pid !== undefined) handle.close() // another process has its own copy
         }
       },
-      warn: (fields, message) => this.#world.options.logger.warn(fields, message),
+      warn: (fields, message) => this.#deps.options.logger.warn(fields, message),
       taskLeft: (task) => this.names.taskLeft(task),
-      wake: (service) => this.#world.wake(service),
+      wake: (service) => this.#deps.wake(service),
       storeAccessRecords: (records) => this.#accessLogs.append(records),
-      reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#world.clock.now()),
-      sawUntrustedProxy: (proxy) => this.untrustedProxies.take(proxy, this.#world.clock.now()),
+      reportTraffic: (pid, byId) => this.traffic.take(pid, byId, this.#deps.clock.now()),
+      sawUntrustedProxy: (proxy) => this.untrustedProxies.take(proxy, this.#deps.clock.now()),
       report: (metrics) => {
         if (isCurrent()) this.#metrics = metrics // a retired proxy may still be finishing its connections
       },
@@ -466,8 +466,8 @@ export class Ingress implements TaskTraffic {
     if (proxy !== this.#proxy) return
     this.#proxy = undefined
     this.#closedPorts = [{ name: everyPort, why: "its proxy has exited; the peer's log says why", isIntended: false }]
-    this.#world.options.logger.warn({ why }, 'the proxy exited unexpectedly and is being restarted')
-    await pause(this.#world.clock, restartMs, this.#overdue.signal)
+    this.#deps.options.logger.warn({ why }, 'the proxy exited unexpectedly and is being restarted')
+    await pause(this.#deps.clock, restartMs, this.#overdue.signal)
     this.#startProxy()
   }
 
@@ -488,7 +488,7 @@ export class Ingress implements TaskTraffic {
     this.#silentNodes = undefined
     if (this.#proxy === undefined || this.#areMembersDue) return
     this.#areMembersDue = true
-    await pause(this.#world.clock, membersMs, this.#overdue.signal)
+    await pause(this.#deps.clock, membersMs, this.#overdue.signal)
     this.#areMembersDue = false
     this.#sendMembers()
   }
@@ -498,7 +498,7 @@ export class Ingress implements TaskTraffic {
   }
 
   #otherNodes(): OtherNodes {
-    const { identity, address, membership, options } = this.#world
+    const { identity, address, membership, options } = this.#deps
     const self = { id: identity.node, address: address(), undiallable: this.#undiallable }
     return otherNodesOf(self, membership.members(), options.publishAddress)
   }
@@ -510,7 +510,7 @@ export class Ingress implements TaskTraffic {
     try {
       return await Promise.race([
         answer.catch(() => undefined),
-        pause(this.#world.clock, timeoutMs, aborted).then(() => undefined),
+        pause(this.#deps.clock, timeoutMs, aborted).then(() => undefined),
       ])
     } finally {
       over.abort()

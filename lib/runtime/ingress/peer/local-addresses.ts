@@ -18,7 +18,7 @@ interface Held {
   readonly variables: Map<string, ServiceVariable>
 }
 
-export interface AddressesWorld {
+export interface AddressesDeps {
   readonly catalog: Catalog
   readonly ports: Pick<TaskPorts, 'free' | 'release'>
   readonly clock: Clock
@@ -31,7 +31,7 @@ export interface AddressesWorld {
 const settleMs = { quiet: 300, most: 5_000 }
 
 export class LocalAddresses {
-  readonly #world: AddressesWorld
+  readonly #deps: AddressesDeps
   /** By local port. */
   readonly #held = new Map<number, Held>()
   /** The same, by service and port name. */
@@ -45,12 +45,12 @@ export class LocalAddresses {
   >()
   readonly #inTurn = limited(1)
 
-  constructor(world: AddressesWorld) {
-    this.#world = world
-    world.catalog.observe(({ services, removed, isComplete }) => {
+  constructor(deps: AddressesDeps) {
+    this.#deps = deps
+    deps.catalog.observe(({ services, removed, isComplete }) => {
       for (const id of removed) this.#appeared.delete(id)
       // A new session brings all services at once, which is no sign of a deploy.
-      const atMs = isComplete ? Number.NEGATIVE_INFINITY : world.clock.now()
+      const atMs = isComplete ? Number.NEGATIVE_INFINITY : deps.clock.now()
       for (const { id, namespace, stack, ports } of services)
         if (stack !== undefined && ports.length > 0 && !this.#appeared.has(id)) this.#appeared.set(id, { namespace, stack, atMs })
     })
@@ -63,7 +63,7 @@ export class LocalAddresses {
   /** A container with its own address cannot reach the node's loopback, and uses DNS instead. */
   async variablesOf({ id, serviceName, spec }: AssignedTask, signal: AbortSignal): Promise<readonly ServiceVariable[]> {
     if (hasOwnAddress(spec)) return []
-    const { catalog } = this.#world
+    const { catalog } = this.#deps
     const services = () => catalog.services().filter(({ namespace }) => namespace === spec.namespace)
     await this.#settled(spec.namespace, stackOf(serviceName, services()), signal)
     const variables: ServiceVariable[] = []
@@ -83,7 +83,7 @@ export class LocalAddresses {
     return this.#inTurn(async () => {
       const address = { ...inNamespace(namespace), service, portName }
       const name = nameOf(address)
-      const localPort = this.#byName.get(name)?.address.localPort ?? (await this.#world.ports.free(name))
+      const localPort = this.#byName.get(name)?.address.localPort ?? (await this.#deps.ports.free(name))
       this.hold(user, [{ ...address, localPort }])
       return localPort
     })
@@ -113,14 +113,14 @@ export class LocalAddresses {
       const name = nameOf(held.address)
       this.#held.delete(held.address.localPort)
       if (this.#byName.get(name) === held) this.#byName.delete(name)
-      this.#world.ports.release(name)
+      this.#deps.ports.release(name)
     }
     this.#byUser.delete(user)
     return this.#held.size < before
   }
 
   async #settled(namespace: string | undefined, stack: string | undefined, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#world
+    const { clock } = this.#deps
     const untilMs = clock.now() + settleMs.most
     while (stack !== undefined && !signal.aborted) {
       const grownMs = Math.max(

@@ -5,12 +5,12 @@ import type { ServiceVariable } from '../../../model/traffic/catalog.js'
 import type { AssignedTask } from '../../../protocol/contract/peers/session.js'
 import type { TaskNames } from '../../agent/index.js'
 import type { NamedContainer } from '../../drivers/container-names.js'
-import { type ClientsWorld, ServiceClients } from '../app/service-clients.js'
+import { ServiceClients, type ServiceClientsDeps } from '../app/service-clients.js'
 import type { Call } from '../channel.js'
 import type { NodeProxy, ProxyState } from '../proxy/node-proxy.js'
-import { type AddressesWorld, LocalAddresses } from './local-addresses.js'
+import { type AddressesDeps, LocalAddresses } from './local-addresses.js'
 
-export interface NamesWorld extends AddressesWorld, Omit<ClientsWorld, 'openGateway' | 'openAddress' | 'countRequests'> {
+export interface NodeNamesDeps extends AddressesDeps, Omit<ServiceClientsDeps, 'openGateway' | 'openAddress' | 'countRequests'> {
   /** Calls the proxy, and starts it if none runs. */
   readonly call: Call<NodeProxy>
   /** Resolves with undefined if the call fails or takes too long. */
@@ -24,30 +24,30 @@ const earlierPeer = 'earlier peer'
 
 export class NodeNames implements TaskNames {
   readonly clients: ServiceClients
-  readonly clientsWorld: ClientsWorld
+  readonly clientsDeps: ServiceClientsDeps
   /** Closes the app's connections to a task. A peer in a thread replaces this. */
   taskLeft = (task: string): void => this.clients.pool.leave(task)
-  readonly #world: NamesWorld
+  readonly #deps: NodeNamesDeps
   readonly #addresses: LocalAddresses
   readonly #containers = new Map<string, NamedContainer>()
   /** The containers of a kept proxy that their driver has not reported since. */
   readonly #unconfirmed = new Set<string>()
   #hasRunContainers = false
 
-  constructor(world: NamesWorld) {
-    this.#world = world
-    this.#addresses = new LocalAddresses(world)
-    this.clientsWorld = {
-      ...world,
-      openGateway: () => world.call('openGateway'),
-      countRequests: (byTask) => void world.call('countRequests', byTask).catch(() => undefined), // the peer stops
+  constructor(deps: NodeNamesDeps) {
+    this.#deps = deps
+    this.#addresses = new LocalAddresses(deps)
+    this.clientsDeps = {
+      ...deps,
+      openGateway: () => deps.call('openGateway'),
+      countRequests: (byTask) => void deps.call('countRequests', byTask).catch(() => undefined), // the peer stops
       openAddress: async (address) => {
         const port = await this.#addresses.take('app', address)
-        await world.call('setAddresses', this.#addresses.all())
+        await deps.call('setAddresses', this.#addresses.all())
         return port
       },
     }
-    this.clients = new ServiceClients(this.clientsWorld)
+    this.clients = new ServiceClients(this.clientsDeps)
   }
 
   /** A node that has run containers keeps its proxy. Otherwise each job and each new service would wait for a process to start. */
@@ -76,7 +76,7 @@ export class NodeNames implements TaskNames {
     this.#unconfirmed.delete(task)
     if (container !== undefined) this.#containers.set(task, container)
     else if (!this.#containers.delete(task)) return
-    const { call, atMost } = this.#world
+    const { call, atMost } = this.#deps
     this.#hasRunContainers = true
     const failure = await atMost(
       answerMs,
@@ -104,11 +104,11 @@ export class NodeNames implements TaskNames {
   /** Gives a new proxy the whole state. */
   resend(): void {
     // The proxy tries again by itself, and warns.
-    for (const [task, container] of this.#containers) this.#world.call('setContainer', task, container).catch(() => undefined)
+    for (const [task, container] of this.#containers) this.#deps.call('setContainer', task, container).catch(() => undefined)
     if (this.#addresses.all().length > 0) void this.#sendAddresses()
   }
 
   async #sendAddresses(signal?: AbortSignal): Promise<void> {
-    await this.#world.atMost(answerMs, this.#world.call('setAddresses', this.#addresses.all()), signal)
+    await this.#deps.atMost(answerMs, this.#deps.call('setAddresses', this.#addresses.all()), signal)
   }
 }

@@ -22,7 +22,7 @@ export interface Connected {
   readonly stream: Duplex
 }
 
-export interface DialerWorld {
+export interface DialerDeps {
   readonly node: string
   readonly catalog: Catalog
   readonly balancer: Balancer
@@ -49,13 +49,13 @@ export class Dialer {
   readonly holds = new Holds()
   readonly traffic = new TrafficCounter(performance.now())
   readonly canaries: CanaryCounter
-  readonly #world: DialerWorld
+  readonly #deps: DialerDeps
   readonly #observers = new Set<(task: string) => void>()
 
-  constructor(world: DialerWorld) {
-    this.#world = world
-    this.canaries = new CanaryCounter(world.catalog, randomUUID())
-    world.catalog.observe(({ tasks, removed }) => {
+  constructor(deps: DialerDeps) {
+    this.#deps = deps
+    this.canaries = new CanaryCounter(deps.catalog, randomUUID())
+    deps.catalog.observe(({ tasks, removed }) => {
       for (const id of [...removed, ...tasks.filter(({ state }) => state !== 'ready').map((task) => task.id)]) this.#notify(id)
     })
   }
@@ -66,7 +66,7 @@ export class Dialer {
    * @throws {Error} with the last reason, if no task accepts within `holdMs`, or the time that the service has to wake
    */
   async dial(to: Destination, client?: { readonly destroyed: boolean }): Promise<Connected> {
-    const { catalog, counters, sleepers } = this.#world
+    const { catalog, counters, sleepers } = this.#deps
     if (!to.isRepeat) this.traffic.arrived(to.service)
     if (this.holds.has(to.service)) {
       counters.add('held')
@@ -118,7 +118,7 @@ export class Dialer {
 
   /** One attempt at one task. The balancer avoids a task that fails, but does not count this connection as load. */
   open({ id, node, address }: Located, { service, port, carries = 'tcp', isSibling }: Destination): Promise<Duplex> {
-    const { node: self, local, tunnels, balancer, sleepers } = this.#world
+    const { node: self, local, tunnels, balancer, sleepers } = this.#deps
     const beganMs = performance.now()
     const request = { task: id, port, carries, isLastResort: balancer.isAvoided(id, beganMs), ...(isSibling && { isSibling }) }
     const attempt = new Promise<Duplex>((resolve, reject) => {
@@ -163,13 +163,13 @@ export class Dialer {
 
   /** Takes a notice from the task's own node. */
   notice(task: string, notice: Exclude<Notice, 'closeStreams'>): void {
-    if (notice === 'draining') this.#world.balancer.withdraw(task)
-    else this.#world.balancer.avoid(task, performance.now() + unhealthyMs)
+    if (notice === 'draining') this.#deps.balancer.withdraw(task)
+    else this.#deps.balancer.avoid(task, performance.now() + unhealthyMs)
     this.#notify(task)
   }
 
   #pick(to: Destination, nowMs: number, tried: ReadonlySet<string> | undefined): Located | undefined {
-    const { node, catalog, balancer, local } = this.#world
+    const { node, catalog, balancer, local } = this.#deps
     if (to.task === undefined) {
       const choice = to.prefersLocal ? { ...to, near: node } : to
       return balancer.pick(tried === undefined ? choice : { ...choice, after: [...tried][0] }, nowMs, tried)
@@ -179,7 +179,7 @@ export class Dialer {
   }
 
   async #openCounted(task: Located, to: Destination): Promise<Duplex> {
-    const { balancer } = this.#world
+    const { balancer } = this.#deps
     const uncount = (): void => balancer.count(task.id, -1)
     balancer.count(task.id, 1)
     try {

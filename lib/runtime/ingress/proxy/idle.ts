@@ -2,14 +2,14 @@
 import type { DirectConnections } from './drains.js'
 import type { Sleepers } from './sleepers.js'
 
-interface IdleWorld {
+interface IdleDeps {
   readonly sleepers: Pick<Sleepers, 'idleMs' | 'noteUse'>
   readonly local: { readonly all: ReadonlyMap<string, { readonly service: string }>; idleMs(service: string): number }
 }
 
 /** A direct connection counts too. It stays open when its service is given `min: 0` later, and passes no proxy. */
 export async function idleMsOf(
-  { sleepers, local }: IdleWorld,
+  { sleepers, local }: IdleDeps,
   direct: Pick<DirectConnections, 'directActivityOf'>,
   services: readonly string[],
 ): Promise<readonly number[]> {

@@ -36,7 +36,7 @@ export interface SharedPort {
   readonly status: ListenerStatus
 }
 
-export interface ListenersWorld {
+export interface ListenersDeps {
   readonly cluster: string
   readonly nodeName: string
   readonly counters: Counters
@@ -54,15 +54,15 @@ export class Listeners {
   readonly clients = new OpenConnections<Socket>()
   /** Whether a client of a wanted port meant to reach something else. Such a client is reset. */
   isStray: (client: Socket) => boolean = () => false
-  readonly #world: ListenersWorld
+  readonly #deps: ListenersDeps
   readonly #byOwner = new Map<string, Map<string, PortListener>>()
   #isAllowed: (port: Wanted) => boolean = () => true
   #isFrozen = false
   readonly #wanted = new Map<string, readonly Wanted[]>()
   #isSuspended: (port: Wanted) => boolean = () => false
 
-  constructor(world: ListenersWorld) {
-    this.#world = world
+  constructor(deps: ListenersDeps) {
+    this.#deps = deps
   }
 
   /** Sets all ports of one owner. Closing a port leaves its TCP connections open. */
@@ -79,7 +79,7 @@ export class Listeners {
       listeners.delete(key)
     }
     for (const [key, port] of wanted) {
-      const listener = listeners.get(key) ?? new PortListener(port, this.#world, this).start()
+      const listener = listeners.get(key) ?? new PortListener(port, this.#deps, this).start()
       listener.wanted = port
       listeners.set(key, listener)
     }
@@ -102,7 +102,7 @@ export class Listeners {
   /** Counts a new client of any port. Returns false if the node is full and has reset the client. */
   admit(client: Socket): boolean {
     const isFull = this.clients.size >= clientsMax
-    this.#world.counters.add(isFull ? 'refused' : 'connections')
+    this.#deps.counters.add(isFull ? 'refused' : 'connections')
     this.clients.add(client.on('error', ignore), client)
     if (isFull) reset(client)
     return !isFull
@@ -143,16 +143,16 @@ export class Listeners {
 
 class PortListener {
   wanted: Wanted
-  readonly #world: ListenersWorld
+  readonly #deps: ListenersDeps
   readonly #all: Listeners
   readonly #closing = new AbortController()
   readonly #settled = deferred()
   #status: ListenerStatus = { state: 'closed' }
   #failures = 0
 
-  constructor(wanted: Wanted, world: ListenersWorld, all: Listeners) {
+  constructor(wanted: Wanted, deps: ListenersDeps, all: Listeners) {
     this.wanted = wanted
-    this.#world = world
+    this.#deps = deps
     this.#all = all
   }
 
@@ -177,9 +177,9 @@ class PortListener {
 
   async #run(): Promise<void> {
     const { signal } = this.#closing
-    const lock = new PortLock(this.#world.cluster, formatClaim(this.wanted))
+    const lock = new PortLock(this.#deps.cluster, formatClaim(this.wanted))
     while (!signal.aborted) {
-      const isInherited = this.#world.sockets.isInherited(this.wanted)
+      const isInherited = this.#deps.sockets.isInherited(this.wanted)
       if (isInherited && this.wanted.isShared) void lock.holdWhenFree(signal)
       const release = this.wanted.isShared && !isInherited ? await lock.take() : ignore
       try {
@@ -194,9 +194,9 @@ class PortListener {
   }
 
   async #listen(signal: AbortSignal): Promise<void> {
-    const bound = await this.#world.sockets.open(this.wanted)
+    const bound = await this.#deps.sockets.open(this.wanted)
     // A failed accept or send costs one client, not the port.
-    bound.on('error', () => this.#world.counters.add('socket_errors'))
+    bound.on('error', () => this.#deps.counters.add('socket_errors'))
     if ('send' in bound) this.wanted.onSocket?.(bound)
     else bound.on('connection', (client) => this.#all.admit(client) && this.#serve(client))
     this.#settle({ state: 'listening' })
@@ -210,8 +210,8 @@ class PortListener {
   }
 
   #fail(error: unknown): void {
-    const why = describeBindError(this.wanted, this.#world.nodeName, error)
-    if (this.#status.state !== 'failed') this.#world.warn(why)
+    const why = describeBindError(this.wanted, this.#deps.nodeName, error)
+    if (this.#status.state !== 'failed') this.#deps.warn(why)
     this.#settle({ state: 'failed', why, code: (error as NodeJS.ErrnoException).code })
   }
 

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { type ErrorCode, type ErrorDetail, SkeinError } from '../../../../lib/base/errors.js'
 import { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
+import type { ControlDeps } from '../../../../lib/control/manager/api/deps.js'
 import type { FeatureHandlers } from '../../../../lib/control/manager/api/handler-table.js'
-import type { ControlWorld } from '../../../../lib/control/manager/api/world.js'
 import { writerOf } from '../../../../lib/control/manager/api/writer.js'
 import { kvHandlers } from '../../../../lib/features/kv/handlers.js'
 import { ManualClock } from '../../../../lib/lab/testing/manual-clock.js'
@@ -31,7 +31,7 @@ function follower(
 ) {
   let nowMs = 0
   let asked = 0
-  const world = {
+  const deps = {
     clock: { now: () => nowMs, every: () => () => undefined },
     leaderWaitMs,
     store: { view: () => ({ key: () => ({ value: Buffer.from('old'), version: 3 }) }) },
@@ -51,7 +51,7 @@ function follower(
       })
     },
   }
-  return serverOf(world)
+  return serverOf(deps)
 }
 
 t.test('a follower waits for a slow leader until the caller’s deadline', async (t) => {
@@ -109,7 +109,7 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
   const clock = new ManualClock()
   let leader = 'm2'
   const asked: string[] = []
-  const world = {
+  const deps = {
     clock,
     leaderWaitMs: 60_000,
     status: () => ({ node: 'm1', quorum: { voters: 3, reachable: 2 } }),
@@ -125,7 +125,7 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
       return new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))
     },
   }
-  const answer = serverOf(world).call('kv.put', put, { ...head, deadlineMs: 60_000 })
+  const answer = serverOf(deps).call('kv.put', put, { ...head, deadlineMs: 60_000 })
   clock.advance(1_000)
   t.same(asked, ['m2 r-1'], 'the call waits while the leader is unchanged')
   leader = 'm3'
@@ -137,7 +137,7 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
 
 t.test('a leaderless manager that reaches a majority does not report missing managers', async (t) => {
   const refusal = (reachable: number): Promise<unknown> => {
-    const world = {
+    const deps = {
       clock: new ManualClock(),
       leaderWaitMs: 0,
       status: () => ({ node: 'm1', quorum: { voters: 3, reachable } }),
@@ -147,7 +147,7 @@ t.test('a leaderless manager that reaches a majority does not report missing man
       isStopped: () => false,
       leaderNode: () => undefined,
     }
-    return serverOf(world).call('kv.put', put, head)
+    return serverOf(deps).call('kv.put', put, head)
   }
   await t.rejects(refusal(1), {
     code: 'ERR_SKEIN_NO_QUORUM',
@@ -163,7 +163,7 @@ t.test('over a link a watch ends once there was no leader for a few elections, a
   const clock = new ManualClock()
   let leader: string | undefined = 'm2'
   const watchers = new Watchers(clock, 5)
-  const world = {
+  const deps = {
     clock,
     leaderWaitMs,
     leading: () => false,
@@ -171,7 +171,7 @@ t.test('over a link a watch ends once there was no leader for a few elections, a
     leaderNode: () => leader,
     store: { watch: (o: WatchOptions) => watchers.watch(o) },
   }
-  const server = serverOf(world)
+  const server = serverOf(deps)
   const stop = new AbortController()
   const watch = server.streamWhileLed('watch', {}, stop.signal)[Symbol.asyncIterator]()
   t.match(await watch.next(), { value: { type: 'mark', version: 5 } })
@@ -201,7 +201,7 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
   const clock = new ManualClock()
   let leader: string | undefined
   const watchers = new Watchers(clock, 5)
-  const world = {
+  const deps = {
     clock,
     leaderWaitMs,
     leading: () => false,
@@ -210,7 +210,7 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
     store: { watch: (o: WatchOptions) => watchers.watch(o) },
   }
   const stop = new AbortController()
-  const watch = serverOf(world).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()
+  const watch = serverOf(deps).stream('watch', {}, stop.signal)[Symbol.asyncIterator]()
   t.match(await watch.next(), { value: { type: 'mark' } }, 'where it begins')
   let marks = 0
   const next = watch.next().then(() => marks++)
@@ -231,6 +231,6 @@ t.test('a local watch stays open without a leader but sends no marks', async (t)
 })
 
 function serverOf(fake: object): ControlServer {
-  const world = fake as ControlWorld
-  return new ControlServer(world, kvHandlers(world.store, writerOf(world.store)) as FeatureHandlers)
+  const deps = fake as ControlDeps
+  return new ControlServer(deps, kvHandlers(deps.store, writerOf(deps.store)) as FeatureHandlers)
 }

@@ -2,7 +2,7 @@ import t from 'tap'
 import { channels } from '../../../../lib/base/wire/channels.js'
 import { encode } from '../../../../lib/base/wire/codec.js'
 import { ControlServer } from '../../../../lib/control/manager/api/control-server.js'
-import type { ControlWorld } from '../../../../lib/control/manager/api/world.js'
+import type { ControlDeps } from '../../../../lib/control/manager/api/deps.js'
 import { nodesBytesMax, nodesMax } from '../../../../lib/model/nodes/node.js'
 import type { Result } from '../../../../lib/protocol/contract/control.js'
 import type { Op } from '../../../../lib/protocol/store/command.js'
@@ -35,7 +35,7 @@ t.test('the largest possible node list fits in one message', async (t) => {
   }
   const { nodesBytes } = store.view() as Tables
   t.ok(nodesBytes <= nodesBytesMax && nodesBytes > nodesBytesMax * 0.99, `${nodesBytes} bytes are said`)
-  const world = {
+  const deps = {
     store,
     status: () => ({ quorum: { voters: 1, reachable: 1 } }),
     quorum: () => ({ voters: 1, reachable: 1 }),
@@ -55,7 +55,7 @@ t.test('the largest possible node list fits in one message', async (t) => {
       clockAheadMs: -86_400_000,
     }),
   }
-  const server = new ControlServer(world as unknown as ControlWorld, {} as never)
+  const server = new ControlServer(deps as unknown as ControlDeps, {} as never)
   const list: Result<'nodes.list'> = await server.carryOut('nodes.list', {}, { requestId: 'r', deadlineMs: 1_000 })
   t.equal(list.items.length, nodesMax)
   t.same(list.items[0]?.load, { cpu: 0.123, memoryFreeBytes: large, lagMs: 1.234 }, 'a long list omits the health of workers')

@@ -6,7 +6,7 @@ import { found, node, openHarness, service } from '../../../protocol/store/harne
 
 const [zebra, apple, mango] = ['aaa000000001', 'bbb000000002', 'ccc000000003']
 
-async function world() {
+async function setUp() {
   const harness = await openHarness()
   await harness.submit(
     found,
@@ -32,7 +32,7 @@ function pages(view: View, filter: Parameters<typeof pageOfTasks>[1], size: numb
 }
 
 t.test('pages of any size give every task once, by the names of services, newest attempt first', async (t) => {
-  const { view } = await world()
+  const { view } = await setUp()
   for (const size of [1, 2, 3, 7, 100]) {
     t.same(pages(view, {}, size), inOrder)
     t.same(pages(view, { service: 'zebra' }, size), inOrder.slice(4))
@@ -40,14 +40,14 @@ t.test('pages of any size give every task once, by the names of services, newest
 })
 
 t.test('removing a task between two pages skips no other task', async (t) => {
-  const { view, store, submit } = await world()
+  const { view, store, submit } = await setUp()
   const first = pageOfTasks(view, {}, '', 2)
   await submit({ op: 'tasks.remove', tasks: first.tasks.map(({ handle }) => handle) })
   t.same(pageOfTasks(store.view(), {}, first.next ?? '', 100).tasks.map(taskId), inOrder.slice(2))
 })
 
 t.test('tasks of a removed service are found by its id or name until they are forgotten', async (t) => {
-  const { view, submit } = await world()
+  const { view, submit } = await setUp()
   const handles = [...view.tasksOfService(zebra)].map(({ handle }) => handle)
   await submit({ op: 'service.remove', id: zebra })
   for (const ref of [zebra, 'zebra']) t.same(pages(view, { service: ref }, 2), inOrder.slice(4))

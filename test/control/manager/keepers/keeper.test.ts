@@ -11,11 +11,11 @@ import type { Change } from '../../../../lib/protocol/store/watch/changes.js'
 function setUp() {
   const [clock, listeners] = [new ManualClock(), new Set<ChangeListener>()]
   const onChange = (listener: ChangeListener) => listeners.add(listener) && (() => listeners.delete(listener))
-  const world = { clock, logger: silentLogger, store: { view: () => ({}), onChange } as never }
+  const deps = { clock, logger: silentLogger, store: { view: () => ({}), onChange } as never }
   const turn = () => new Promise((resolve) => setImmediate(resolve))
   const rounds: number[] = []
   return {
-    world,
+    deps,
     clock,
     listeners,
     rounds,
@@ -24,7 +24,7 @@ function setUp() {
         rounds.push(clock.now() / 1_000)
         return spec.round?.(given)
       }
-      const loop = keeper(world, { name: 'test', wakeOn: ['node'], ...spec, round })
+      const loop = keeper(deps, { name: 'test', wakeOn: ['node'], ...spec, round })
       loop.start()
       return loop
     },
@@ -139,12 +139,12 @@ t.test('a wakeOn that throws does not reach the store, and costs no round', asyn
 })
 
 t.test('a keeper that cannot be made or started stops no other, and is tried again', async (t) => {
-  const { world, pass, listeners } = setUp()
+  const { deps, pass, listeners } = setUp()
   const ran: string[] = []
   let isBroken = true
   const named = (name: string, more?: Partial<KeeperSpec>) =>
-    keeper(world, { name, wakeOn: [], round: () => void ran.push(name), ...more })
-  const group = new KeeperGroup(world, [
+    keeper(deps, { name, wakeOn: [], round: () => void ran.push(name), ...more })
+  const group = new KeeperGroup(deps, [
     () => named('start', { subscribe: () => (isBroken ? fail() : []) }),
     () => (isBroken ? fail() : named('making')),
     () => named('good'),

@@ -8,7 +8,7 @@ import type { Store } from '../../../../lib/protocol/store/index.js'
 type Follow = Parameters<Store['onChange']>[0]
 
 /** A keeper with a fake record of when rotation is due. `fail` makes the next rotations fail. */
-function world() {
+function setUp() {
   const clock = new ManualClock()
   const rotations: number[] = []
   const followers = new Set<Follow>()
@@ -44,7 +44,7 @@ function world() {
 }
 
 t.test('a leader makes the first keys at once, and the next every twelve hours', async (t) => {
-  const { keeper, rotations, pass, turn, clock, followers } = world()
+  const { keeper, rotations, pass, turn, clock, followers } = setUp()
   keeper.start()
   await turn()
   t.same(rotations, [0])
@@ -58,7 +58,7 @@ t.test('a leader makes the first keys at once, and the next every twelve hours',
 })
 
 t.test('setting the wall clock back does not postpone a rotation', async (t) => {
-  const { keeper, rotations, pass, turn, state, clock, changed } = world()
+  const { keeper, rotations, pass, turn, state, clock, changed } = setUp()
   state.dueAtMs = rotationPeriodMs
   keeper.start()
   await turn()
@@ -76,7 +76,7 @@ t.test('setting the wall clock back does not postpone a rotation', async (t) => 
 })
 
 t.test('a new leader keeps the existing keys, and waits if there is no cluster record', async (t) => {
-  const { keeper, rotations, state, pass, changed, turn } = world()
+  const { keeper, rotations, state, pass, changed, turn } = setUp()
   Object.assign(state, { isFounded: false, dueAtMs: 5_000 })
   keeper.start()
   await turn()
@@ -89,7 +89,7 @@ t.test('a new leader keeps the existing keys, and waits if there is no cluster r
 })
 
 t.test('a failed rotation is retried once', async (t) => {
-  const { keeper, rotations, state, pass, changed, turn } = world()
+  const { keeper, rotations, state, pass, changed, turn } = setUp()
   state.failures = 2
   keeper.start()
   await turn()

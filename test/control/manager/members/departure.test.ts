@@ -1,7 +1,7 @@
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { silentLogger } from '../../../../lib/base/logger.js'
-import { type DepartureWorld, handOver } from '../../../../lib/control/manager/members/departure.js'
+import { type DepartureDeps, handOver } from '../../../../lib/control/manager/members/departure.js'
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
@@ -12,7 +12,7 @@ function leader() {
   const listeners = new Set<() => void>()
   const names = ['a', 'b', 'c']
   const voters = [1, 2, 3]
-  const world = {
+  const deps = {
     node: 'a',
     logger: silentLogger,
     features: () => ({ all: [] }),
@@ -40,18 +40,18 @@ function leader() {
       },
     },
     store: { view: () => ({ nodes: () => names.map((id, at) => ({ id, role: 'manager', state: 'ready', raftId: at + 1 })) }) },
-  } as unknown as DepartureWorld
+  } as unknown as DepartureDeps
   const leave = async (node: string): Promise<void> => {
     left.add(node)
     for (const listener of [...listeners]) listener()
     await settled()
   }
-  return { world, tried, leave, listeners }
+  return { deps, tried, leave, listeners }
 }
 
 t.test('a leader neither waits for nor transfers to a manager that is also leaving', async (t) => {
   const all = leader()
-  const done = handOver(all.world)
+  const done = handOver(all.deps)
   t.strictSame(all.tried, [2])
   await all.leave('b')
   t.strictSame(all.tried, [2, 3])
@@ -61,6 +61,6 @@ t.test('a leader neither waits for nor transfers to a manager that is also leavi
   const last = leader()
   await last.leave('b')
   await last.leave('c')
-  await handOver(last.world)
+  await handOver(last.deps)
   t.strictSame(last.tried, [])
 })

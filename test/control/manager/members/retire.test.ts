@@ -4,7 +4,7 @@ import { found, openHarness } from '../../../protocol/store/harness.js'
 
 const node = { id: 'node00000002', name: 'm2' }
 
-async function world() {
+async function setUp() {
   const { store, clock, submit } = await openHarness()
   const blank = { role: 'manager', availability: 'active', labels: {}, address: 'a:1' } as const
   await submit(found)
@@ -15,7 +15,7 @@ async function world() {
 }
 
 t.test('retire resolves once the manager has left Raft', async (t) => {
-  const { store, submit, retiring } = await world()
+  const { store, submit, retiring } = await setUp()
   let isOver = false
   const over = retire(retiring, node, { deadlineMs: 1_000 }).then(() => {
     isOver = true
@@ -28,7 +28,7 @@ t.test('retire resolves once the manager has left Raft', async (t) => {
 })
 
 t.test('retire stops waiting at the deadline, on loss of leadership and on abort', async (t) => {
-  const { clock, leadership, retiring } = await world()
+  const { clock, leadership, retiring } = await setUp()
   const late = retire(retiring, node, { deadlineMs: 1_000 })
   const caller = new AbortController()
   const left = retire(retiring, node, { deadlineMs: 5_000, signal: caller.signal })

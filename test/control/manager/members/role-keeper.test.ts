@@ -1,16 +1,16 @@
 import t from 'tap'
 import { deferred } from '../../../../lib/base/async/deferred.js'
 import { SkeinError } from '../../../../lib/base/errors.js'
-import { type RoleKeeperWorld, roleKeeper } from '../../../../lib/control/manager/members/role-keeper.js'
+import { type RoleControllerDeps, roleKeeper } from '../../../../lib/control/manager/members/role-keeper.js'
 import type { ChangeListener } from '../../../../lib/protocol/store/index.js'
 import type { Change } from '../../../../lib/protocol/store/watch/changes.js'
 import { changeConf } from '../../../../lib/raft/core/membership.js'
 import type { ConfChange, ConfState } from '../../../../lib/raft/index.js'
 import type { WaitOptions } from '../../../../lib/raft/runner/index.js'
-import { fakeClock } from '../../../frontends/cli/fake-world.js'
+import { fakeClock } from '../../../frontends/cli/fake-deps.js'
 
 /** A fake Raft configuration and manager records, shared by successive leaders. */
-class SharedWorld {
+class SharedCluster {
   conf: ConfState
   readonly wanted: number[]
   /** The outcome of the next change: it commits, or the leader dies before or after the commit. */
@@ -29,7 +29,7 @@ class SharedWorld {
     const settled = deferred()
     const nodes = () => this.wanted.map((raftId) => ({ id: `n${raftId}`, role: 'manager', raftId }))
     const progress = () => new Map(this.conf.voters.map((id) => [id, { match: 10, recentActive: true }]))
-    const world = {
+    const deps = {
       clock,
       store: {
         view: () => ({ nodes }),
@@ -51,7 +51,7 @@ class SharedWorld {
       votes: 'all',
       logger: { debug: () => settled.resolve() },
     }
-    return { keeper: roleKeeper(world as unknown as RoleKeeperWorld), settled: settled.promise, change: () => change() }
+    return { keeper: roleKeeper(deps as unknown as RoleControllerDeps), settled: settled.promise, change: () => change() }
   }
 
   async #change(change: ConfChange): Promise<ConfState> {
@@ -69,7 +69,7 @@ for (const fate of ['lost before', 'lost after'] as const) {
   t.test(
     `a manager's record is gone and the leader dies, its change of raft ${fate}: the next leader finishes, once`,
     async (t) => {
-      const shared = new SharedWorld([1, 2, 3], [1, 2])
+      const shared = new SharedCluster([1, 2, 3], [1, 2])
       shared.fate = fate
       const first = shared.lead(1)
       first.keeper.start()
@@ -93,7 +93,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
   let conf: ConfState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
   const nodes = () =>
     [1, 2, 3].map((raftId) => ({ id: `n${raftId}`, role: 'manager', raftId, becoming: raftId === 3 ? 'worker' : undefined }))
-  const world = {
+  const deps = {
     clock,
     store: {
       view: () => ({ nodes }),
@@ -115,8 +115,8 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
     },
     votes: 'all',
     logger: { debug: () => undefined },
-  } as unknown as RoleKeeperWorld
-  const keeper = roleKeeper(world)
+  } as unknown as RoleControllerDeps
+  const keeper = roleKeeper(deps)
   keeper.start()
   for (let second = 0; second < 60; second++) {
     clock.advance(1_000)
@@ -131,7 +131,7 @@ t.test('a slow removal is proposed once and recorded as soon as it commits', asy
 })
 
 t.test('stopping the keeper ends its wait for a pending removal', async (t) => {
-  const shared = new SharedWorld([1, 2, 3], [1, 2])
+  const shared = new SharedCluster([1, 2, 3], [1, 2])
   const waits = deferred<AbortSignal | undefined>()
   const { keeper } = shared.lead(1, (_change, { signal } = {}) => {
     waits.resolve(signal)
@@ -145,7 +145,7 @@ t.test('stopping the keeper ends its wait for a pending removal', async (t) => {
 })
 
 t.test('a change that arrives during an idle step triggers another step', async (t) => {
-  const shared = new SharedWorld([1, 2], [1, 2])
+  const shared = new SharedCluster([1, 2], [1, 2])
   const { keeper, change } = shared.lead(1)
   keeper.start()
   // In this turn the step has finished, but its promise has not resolved yet.

@@ -12,12 +12,12 @@ import { emptyCatalog } from '../../../../lib/model/traffic/catalog.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { Balancer, CanaryCounter, Catalog } from '../../../../lib/runtime/discovery/index.js'
 import { runPlanner } from '../run-planner.js'
-import { World } from './world.js'
+import { RolloutSimulation } from './simulation.js'
 
 const routes = [{ host: 'web.test' }]
 
-function worldWith(canary: CanaryPolicy, { order = 'start-first', mode = { replicas: 3 } }: Options = {}): World {
-  return new World({ mode, routes, update: { order, canary } }, { level: 5 })
+function simWith(canary: CanaryPolicy, { order = 'start-first', mode = { replicas: 3 } }: Options = {}): RolloutSimulation {
+  return new RolloutSimulation({ mode, routes, update: { order, canary } }, { level: 5 })
 }
 
 interface Options {
@@ -25,10 +25,10 @@ interface Options {
   readonly mode?: 'global' | { readonly replicas: number }
 }
 
-const versions = ({ serving }: World): string => serving.toSorted().join(' ')
-const stateOf = ({ tables, web }: World) => presentService(tables, web).rollout?.canary?.state
+const versions = ({ serving }: RolloutSimulation): string => serving.toSorted().join(' ')
+const stateOf = ({ tables, web }: RolloutSimulation) => presentService(tables, web).rollout?.canary?.state
 
-function catalogOf({ tables }: World): Catalog {
+function catalogOf({ tables }: RolloutSimulation): Catalog {
   const [source, catalog] = [new CatalogSource(), new Catalog()]
   source.begin(tables)
   catalog.apply(source.reader()() ?? emptyCatalog)
@@ -36,22 +36,22 @@ function catalogOf({ tables }: World): Catalog {
 }
 
 /** By version, how many of 1,000 requests a proxy would send to it. */
-function sharesOf(world: World, balance?: 'source' | 'round-robin'): Record<string, number> {
-  const balancer = new Balancer(catalogOf(world), seededRandom(1))
+function sharesOf(sim: RolloutSimulation, balance?: 'source' | 'round-robin'): Record<string, number> {
+  const balancer = new Balancer(catalogOf(sim), seededRandom(1))
   const shares: Record<string, number> = {}
   for (let at = 0; at < 1_000; at++) {
-    const task = world.tables.taskById(balancer.pick({ service: world.id, balance, source: `10.0.${at}` }, 0)?.id ?? '')
-    const version = (task && world.tables.spec(world.id, task.specVersion)?.task.command[0]) ?? 'nobody'
+    const task = sim.tables.taskById(balancer.pick({ service: sim.id, balance, source: `10.0.${at}` }, 0)?.id ?? '')
+    const version = (task && sim.tables.spec(sim.id, task.specVersion)?.task.command[0]) ?? 'nobody'
     shares[version] = (shares[version] ?? 0) + 1
   }
   return shares
 }
 
-function judge(world: World, requests: number, errors: number, askedAtMs = world.nowMs): World {
-  const traffic = { period: periodOf(world.web), askedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
-  const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), world.tables, world.nowMs)
-  if (ops.length > 0) world.apply(...decide(world.tables, ops))
-  return world
+function judge(sim: RolloutSimulation, requests: number, errors: number, askedAtMs = sim.nowMs): RolloutSimulation {
+  const traffic = { period: periodOf(sim.web), askedAtMs, canary: { requests, errors }, old: { requests: 500, errors: 5 } }
+  const { ops } = runPlanner((view, nowMs) => planServices(view, nowMs, undefined, () => traffic), sim.tables, sim.nowMs)
+  if (ops.length > 0) sim.apply(...decide(sim.tables, ops))
+  return sim
 }
 
 t.test('a canary fails on errors that are unlikely by chance, or on its rate from 50 requests on', async (t) => {
@@ -84,9 +84,9 @@ t.test('one error of the old version excuses no canary', async (t) => {
 })
 
 t.test('requests that hang hold a promotion back until they are answered', async (t) => {
-  const world = worldWith({ promote: 10_000 }).deploy('v2').run(8_000)
-  const counter = new CanaryCounter(catalogOf(world), 'proxy')
-  const ends = world.running(world.id).map((task) => counter.sent(taskId(task)))
+  const sim = simWith({ promote: 10_000 }).deploy('v2').run(8_000)
+  const counter = new CanaryCounter(catalogOf(sim), 'proxy')
+  const ends = sim.running(sim.id).map((task) => counter.sent(taskId(task)))
   t.equal(trafficDoubt(counter.reports()[0]!, 0.05), 'the canary has not answered 1 of 1 requests')
   for (const end of ends) end?.()
   t.equal(trafficDoubt(counter.reports()[0]!, 0.05), undefined)
@@ -111,40 +111,42 @@ t.test('a manual canary gets its share for any time, and its promotion completes
     ['start-first', 'global', 'v1 v1 v1 v2'],
     ['stop-first', 'global', 'v1 v1 v2'],
   ] as const) {
-    const world = worldWith({ percent: 10 }, { order, mode })
-    t.equal(versions(world), 'v1 v1 v1', 'a first deploy has no canary')
-    t.same([versions(world.deploy('v2').run()), stateOf(world)], [during, 'waiting'])
-    t.same(sharesOf(world), { v1: 900, v2: 100 })
-    t.ok(Math.abs((sharesOf(world, 'source').v2 ?? 0) - 100) < 40)
-    world.apply(...promotionOps(world.web))
-    t.same([versions(world.run()), world.rollout.phase], ['v2 v2 v2', 'completed'])
+    const sim = simWith({ percent: 10 }, { order, mode })
+    t.equal(versions(sim), 'v1 v1 v1', 'a first deploy has no canary')
+    t.same([versions(sim.deploy('v2').run()), stateOf(sim)], [during, 'waiting'])
+    t.same(sharesOf(sim), { v1: 900, v2: 100 })
+    t.ok(Math.abs((sharesOf(sim, 'source').v2 ?? 0) - 100) < 40)
+    sim.apply(...promotionOps(sim.web))
+    t.same([versions(sim.run()), sim.rollout.phase], ['v2 v2 v2', 'completed'])
   }
 })
 
 t.test('blue/green gives the new version nothing, also when an old task crashes and after an abort', async (t) => {
-  const world = worldWith({ percent: 0, replicas: 'all' }).deploy('v2').run()
-  const updates = world.running(world.id).filter(({ specVersion }) => specVersion === 1)
-  world.apply({
+  const sim = simWith({ percent: 0, replicas: 'all' }).deploy('v2').run()
+  const updates = sim.running(sim.id).filter(({ specVersion }) => specVersion === 1)
+  sim.apply({
     op: 'tasks.observe',
     updates: updates.map(({ handle }) => ({ task: handle, state: 'failed', message: 'killed' })),
   })
-  t.same(sharesOf(world), { nobody: 1_000 })
-  t.same([versions(world.run()), sharesOf(world)], ['v1 v1 v1 v2 v2 v2', { v1: 1_000 }])
-  world.apply(...decide(world.tables, [requestedAbort(world.tables, world.web)]))
-  t.same(sharesOf(world), { v1: 1_000 })
-  t.same([versions(world.run()), world.rollout.phase], ['v1 v1 v1', 'rolled-back'])
-  t.throws(() => promotionOps(world.web), /no canary to promote: its update was rolled back \(aborted on request\)/)
+  t.same(sharesOf(sim), { nobody: 1_000 })
+  t.same([versions(sim.run()), sharesOf(sim)], ['v1 v1 v1 v2 v2 v2', { v1: 1_000 }])
+  sim.apply(...decide(sim.tables, [requestedAbort(sim.tables, sim.web)]))
+  t.same(sharesOf(sim), { v1: 1_000 })
+  t.same([versions(sim.run()), sim.rollout.phase], ['v1 v1 v1', 'rolled-back'])
+  t.throws(() => promotionOps(sim.web), /no canary to promote: its update was rolled back \(aborted on request\)/)
 })
 
 t.test('an aborted canary gets no requests if further deploys come before its task is gone', async (t) => {
   const aborted = (level: number) => {
-    const world = new World({ replicas: 3, routes, update: { canary: { percent: 10 } } }, { level }).deploy('v2').run(20_000)
-    world.apply(...decide(world.tables, [requestedAbort(world.tables, world.web)]))
-    return world
+    const sim = new RolloutSimulation({ replicas: 3, routes, update: { canary: { percent: 10 } } }, { level })
+      .deploy('v2')
+      .run(20_000)
+    sim.apply(...decide(sim.tables, [requestedAbort(sim.tables, sim.web)]))
+    return sim
   }
   for (const shape of [{}, { update: {} }]) {
-    const world = aborted(8)
-    for (const version of ['v3', 'v4']) t.same(sharesOf(world.deploy(version, shape)), { v1: 1_000 }, version)
+    const sim = aborted(8)
+    for (const version of ['v3', 'v4']) t.same(sharesOf(sim.deploy(version, shape)), { v1: 1_000 }, version)
   }
   t.same(sharesOf(aborted(8).deploy('v2')), { v1: 900, v2: 100 }, 'the same canary gets its share again')
   const wanted = aborted(8).deploy('v2', { update: {} })
@@ -155,32 +157,32 @@ t.test('an aborted canary gets no requests if further deploys come before its ta
 })
 
 t.test('failed requests roll a canary back, with the numbers', async (t) => {
-  const world = judge(worldWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
+  const sim = judge(simWith({ percent: 10 }).deploy('v2').run(20_000), 60, 20).run()
   const failure =
     'the canary failed 20 of 60 requests (33.33%), above maxErrorRate 5%; the old version failed 5 of 500 requests (1%)'
-  t.has(world.rollout, { phase: 'rolled-back', rollback: { failure } })
-  t.equal(versions(world), 'v1 v1 v1')
+  t.has(sim.rollout, { phase: 'rolled-back', rollback: { failure } })
+  t.equal(versions(sim), 'v1 v1 v1')
 })
 
 t.test('a timed canary is promoted only on counts from after its time, and says if they are too few', async (t) => {
-  const world = worldWith({ promote: 30_000 }).deploy('v2').run(20_000)
-  const earlyMs = world.nowMs
-  t.equal(stateOf(judge(world, 10, 0)), 'watching')
-  t.equal(stateOf(judge(world.run(20_000), 10, 0, earlyMs)), 'watching')
-  t.equal(stateOf(judge(world, 10, 0)), 'promoted')
-  t.match(presentService(world.run().tables, world.web).rollout, {
+  const sim = simWith({ promote: 30_000 }).deploy('v2').run(20_000)
+  const earlyMs = sim.nowMs
+  t.equal(stateOf(judge(sim, 10, 0)), 'watching')
+  t.equal(stateOf(judge(sim.run(20_000), 10, 0, earlyMs)), 'watching')
+  t.equal(stateOf(judge(sim, 10, 0)), 'promoted')
+  t.match(presentService(sim.run().tables, sim.web).rollout, {
     phase: 'completed',
     reason: /too few requests.* 10 of the 50/,
   })
 })
 
 t.test('errors that leave doubt hold a promotion back until more requests decide, or the deadline does', async (t) => {
-  const doubted = () => judge(worldWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
+  const doubted = () => judge(simWith({ promote: 10_000 }).deploy('v2').run(20_000), 2, 2)
   t.match(doubted().rollout.reason, 'failed 2 of 2 requests (100%), and needs more requests')
   t.equal(stateOf(judge(doubted(), 40, 2)), 'promoted')
-  const world = doubted()
-  world.nowMs += 60_000
-  t.match(judge(world, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
+  const sim = doubted()
+  sim.nowMs += 60_000
+  t.match(judge(sim, 2, 2).run().rollout, { phase: 'rolled-back', rollback: { failure: /failed 2 of 2/ } })
 })
 
 t.test('a second deploy, a scale and a drain keep the canary to its size', async (t) => {
@@ -188,18 +190,14 @@ t.test('a second deploy, a scale and a drain keep the canary to its size', async
     ['start-first', 'v1 v1 v1'],
     ['stop-first', 'v1 v1'],
   ] as const) {
-    const world = worldWith({ percent: 50 }, { order }).deploy('v2').run().deploy('v3')
-    t.same(sharesOf(world), { v1: 1_000 }, 'the superseded canary leaves the traffic at once')
-    t.equal(versions(world.run()), `${old} v3`)
-    t.equal(versions(world.deploy('v3', { mode: { replicas: 5 } }).run()), `${old} v1 v1 v3`)
-    const canary = world.running(world.id).find(({ specVersion }) => specVersion > 1)
-    world.drain(world.tables.node(canary?.node ?? '')?.name ?? '').run()
-    t.same([versions(world), stateOf(world)], [`${old} v1 v1 v3`, 'waiting'])
-    t.same(
-      [versions(world.deploy('v1').run()), world.rollout.phase],
-      ['v1 v1 v1', 'completed'],
-      'the good version needs no canary',
-    )
+    const sim = simWith({ percent: 50 }, { order }).deploy('v2').run().deploy('v3')
+    t.same(sharesOf(sim), { v1: 1_000 }, 'the superseded canary leaves the traffic at once')
+    t.equal(versions(sim.run()), `${old} v3`)
+    t.equal(versions(sim.deploy('v3', { mode: { replicas: 5 } }).run()), `${old} v1 v1 v3`)
+    const canary = sim.running(sim.id).find(({ specVersion }) => specVersion > 1)
+    sim.drain(sim.tables.node(canary?.node ?? '')?.name ?? '').run()
+    t.same([versions(sim), stateOf(sim)], [`${old} v1 v1 v3`, 'waiting'])
+    t.same([versions(sim.deploy('v1').run()), sim.rollout.phase], ['v1 v1 v1', 'completed'], 'the good version needs no canary')
   }
 })
 
@@ -212,55 +210,55 @@ t.test(
         ['unready', /web.1 on n. was not ready within 60 s \(update.progressDeadlineMs\): no database/],
         ['wavers', /no progress for 60 s: web.1 on n. is not ready: no database/],
       ] as const) {
-        const world = new World({ mode: { replicas: 3 }, routes, update: canary }, { level: 5 })
-        const before = world.running(world.id).map(taskId)
-        if (command !== 'crashes') t.same(sharesOf(world.deploy(command).run(10_000)), { v1: 1_000 })
-        t.match(world.deploy(command).run(70_000).rollout, { phase: 'rolled-back', rollback: { failure: reason } })
-        t.same(world.running(world.id).map(taskId), before)
+        const sim = new RolloutSimulation({ mode: { replicas: 3 }, routes, update: canary }, { level: 5 })
+        const before = sim.running(sim.id).map(taskId)
+        if (command !== 'crashes') t.same(sharesOf(sim.deploy(command).run(10_000)), { v1: 1_000 })
+        t.match(sim.deploy(command).run(70_000).rollout, { phase: 'rolled-back', rollback: { failure: reason } })
+        t.same(sim.running(sim.id).map(taskId), before)
       }
   },
 )
 
 t.test("a database's outage replaces no task, and holds up no rollback", async (t) => {
-  const world = new World({ mode: { replicas: 3 }, routes }, { level: 5 })
-  const tasks = world.running(world.id)
-  world.apply({
+  const sim = new RolloutSimulation({ mode: { replicas: 3 }, routes }, { level: 5 })
+  const tasks = sim.running(sim.id)
+  sim.apply({
     op: 'tasks.observe',
     updates: tasks.map(({ handle }) => ({ task: handle, state: 'running', message: 'not ready: no database' })),
   })
-  t.same(sharesOf(world.run()), { nobody: 1_000 })
-  t.equal(world.deploy('unready').run().rollout.phase, 'rolled-back')
-  t.same(world.running(world.id).map(taskId), tasks.map(taskId))
+  t.same(sharesOf(sim.run()), { nobody: 1_000 })
+  t.equal(sim.deploy('unready').run().rollout.phase, 'rolled-back')
+  t.same(sim.running(sim.id).map(taskId), tasks.map(taskId))
 })
 
 t.test('a canary in a container stays while its peer restarts, and is replaced if the peer stays away', async (t) => {
   const shape = { mode: { replicas: 2 }, routes, task: { image: 'shop', driver: 'docker' }, update: { canary: {} } }
-  const world = new World(shape, { level: 5, drivers: ['docker'] }).deploy('v2').run()
-  const canaries = () => world.tasks(world.id).filter((task) => task.specVersion > 1 && isServing(task))
+  const sim = new RolloutSimulation(shape, { level: 5, drivers: ['docker'] }).deploy('v2').run()
+  const canaries = () => sim.tasks(sim.id).filter((task) => task.specVersion > 1 && isServing(task))
   const before = canaries()
-  world.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: 'stopped; its containers keep running' })
-  world.run(2_000)
+  sim.apply({ op: 'node.status', id: before[0]?.node ?? '', state: 'down', message: 'stopped; its containers keep running' })
+  sim.run(2_000)
   t.same(canaries().map(taskId), before.map(taskId))
-  world.run()
+  sim.run()
   t.equal(canaries().length, 1)
   t.not(canaries()[0]?.node, before[0]?.node)
 })
 
 t.test('a proxy counts by version, and begins again with the next deploy', async (t) => {
-  const world = worldWith({}).deploy('v2').run()
-  const catalog = catalogOf(world)
+  const sim = simWith({}).deploy('v2').run()
+  const catalog = catalogOf(sim)
   const counter = new CanaryCounter(catalog, 'one')
-  for (const { id } of catalog.ready(world.id)) for (const status of [200, 404, 504]) counter.answered(id, { status })
-  counter.refused(catalog.ready(world.id).find(({ canary }) => canary)?.id ?? '')
+  for (const { id } of catalog.ready(sim.id)) for (const status of [200, 404, 504]) counter.answered(id, { status })
+  counter.refused(catalog.ready(sim.id).find(({ canary }) => canary)?.id ?? '')
   t.has(counter.reports(), [{ canary: { requests: 4, errors: 2 }, old: { requests: 9, errors: 3 } }])
-  catalog.apply(catalogOf(world.deploy('v3')).snapshot())
+  catalog.apply(catalogOf(sim.deploy('v3')).snapshot())
   t.same(counter.reports(), [])
 })
 
 t.test('a request that fails without a 5xx status is an error too', async (t) => {
-  const world = worldWith({}).deploy('v2').run()
-  const catalog = catalogOf(world)
-  const task = catalog.ready(world.id).find(({ canary }) => canary)?.id ?? ''
+  const sim = simWith({}).deploy('v2').run()
+  const catalog = catalogOf(sim)
+  const task = catalog.ready(sim.id).find(({ canary }) => canary)?.id ?? ''
   for (const [outcome, counted] of [
     [
       { status: 200, isBrokenOff: true },
@@ -317,17 +315,13 @@ t.test('a stop-first canary with the fix replaces the slot that a broken version
       [1, 'v3'],
       [3, 'v1 v1 v3'],
     ] as const) {
-      const world = new World({ mode: { replicas }, routes, update: plain }, { level: 5 })
-      world.deploy(broken).run(5_000).deploy('v3', { update: withCanary }).run()
-      t.strictSame(
-        [stateOf(world), versions(world), world.leastServing],
-        ['waiting', expected, replicas - 1],
-        `${broken}, ${replicas}`,
-      )
+      const sim = new RolloutSimulation({ mode: { replicas }, routes, update: plain }, { level: 5 })
+      sim.deploy(broken).run(5_000).deploy('v3', { update: withCanary }).run()
+      t.strictSame([stateOf(sim), versions(sim), sim.leastServing], ['waiting', expected, replicas - 1], `${broken}, ${replicas}`)
     }
   const shape = { mode: { replicas: 1 }, routes, restart: { delayMs: 3_600_000 }, update: { ...withCanary, monitorMs: 1_000 } }
-  const world = new World(shape, { level: 5, first: 'crashes' })
-  t.equal(versions(world), '')
-  world.deploy('v2').run()
-  t.strictSame([stateOf(world), versions(world)], ['waiting', 'v2'], 'a version that was good, and crashes now')
+  const sim = new RolloutSimulation(shape, { level: 5, first: 'crashes' })
+  t.equal(versions(sim), '')
+  sim.deploy('v2').run()
+  t.strictSame([stateOf(sim), versions(sim)], ['waiting', 'v2'], 'a version that was good, and crashes now')
 })

@@ -2,16 +2,16 @@ import t from 'tap'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { specOf } from '../bench-cluster.js'
-import { running, served, World } from './world.js'
+import { RolloutSimulation, running, served } from './simulation.js'
 
 const shape = { ...served, replicas: 3, drainMs: 600_000 }
 const options = { level: 7, first: 'streams' }
 
 t.test('open streams delay neither the next replica nor the replacement of a crashed task', async (t) => {
-  const world = new World(shape, options).deploy('v2').run(20_000)
-  t.strictSame([world.rollout.phase, world.serving, world.mostStarted], ['completed', ['v2', 'v2', 'v2'], 6])
-  world.observe(world.running(world.id)[0] as Task, 'failed')
-  t.equal(world.run(10_000).serving.length, 3)
+  const sim = new RolloutSimulation(shape, options).deploy('v2').run(20_000)
+  t.strictSame([sim.rollout.phase, sim.serving, sim.mostStarted], ['completed', ['v2', 'v2', 'v2'], 6])
+  sim.observe(sim.running(sim.id)[0] as Task, 'failed')
+  t.equal(sim.run(10_000).serving.length, 3)
 })
 
 t.test('with stop-first or a host port, a draining task keeps its slot', async (t) => {
@@ -19,32 +19,32 @@ t.test('with stop-first or a host port, a draining task keeps its slot', async (
     { update: { order: 'stop-first' } },
     { update: { order: 'start-first' }, ports: [{ published: 8080, mode: 'host' }] },
   ] as const) {
-    const world = new World({ ...shape, ...more }, { ...options, nodes: 6 }).deploy('v2').run(300_000)
-    t.equal(world.serving.filter((command) => command === 'streams').length, 2)
+    const sim = new RolloutSimulation({ ...shape, ...more }, { ...options, nodes: 6 }).deploy('v2').run(300_000)
+    t.equal(sim.serving.filter((command) => command === 'streams').length, 2)
   }
 })
 
 t.test('a rollout waits for the capacity of a draining task, and stops no serving task for it', async (t) => {
   const task = { resources: { reserve: { cpus: 1 } } }
-  const world = new World({ ...shape, task }, { ...options, nodes: 4, cpus: 1 }).deploy('v2').run(2_000_000)
-  t.strictSame([world.rollout.phase, world.leastServing, world.mostStarted], ['completed', 3, 4])
+  const sim = new RolloutSimulation({ ...shape, task }, { ...options, nodes: 4, cpus: 1 }).deploy('v2').run(2_000_000)
+  t.strictSame([sim.rollout.phase, sim.leastServing, sim.mostStarted], ['completed', 3, 4])
 })
 
 t.test("a tenant's draining tasks keep their slots beyond twice its quota", async (t) => {
-  const world = new World({ replicas: 0 }, options)
+  const sim = new RolloutSimulation({ replicas: 0 }, options)
   const id = 'app000000000'
   const specAt = (version: number) => specOf('app', running('streams', { ...shape, task: { env: { VERSION: String(version) } } }))
-  world.apply({
+  sim.apply({
     op: 'namespace.create',
     id: 'shop00000000',
     name: 'shop',
     labels: {},
     settings: { allow: ['process'], ports: ['1-65535'], quota: { tasks: 3 } },
   })
-  world.apply(...decide(world.tables, [{ op: 'service.create', id, namespace: 'shop', spec: specAt(1) }]))
+  sim.apply(...decide(sim.tables, [{ op: 'service.create', id, namespace: 'shop', spec: specAt(1) }]))
   const counts = [2, 3, 4, 5].map((version) => {
-    world.run(10_000).apply(...decide(world.tables, [{ op: 'service.update', id, spec: specAt(version) }]))
-    return world
+    sim.run(10_000).apply(...decide(sim.tables, [{ op: 'service.update', id, spec: specAt(version) }]))
+    return sim
       .run(30_000)
       .tasks(id)
       .filter(({ observed }) => observed === 'running').length

@@ -2,24 +2,25 @@ import t from 'tap'
 import { dryRun, dryRunDrain } from '../../../../lib/control/orchestrator/index.js'
 import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import type { ServicePlan } from '../../../../lib/model/tasks/service-plan.js'
-import { served, World } from './world.js'
+import { RolloutSimulation, served } from './simulation.js'
 
-function plans({ tables, nowMs }: World, specs: readonly ServiceSpec[], missing: 'refuse' | 'assume' = 'refuse') {
+function plans({ tables, nowMs }: RolloutSimulation, specs: readonly ServiceSpec[], missing: 'refuse' | 'assume' = 'refuse') {
   const work = dryRun(tables.rows(), specs, { version: tables.version, nowMs, missing })
   for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
 }
 
-const plan = (world: World, ...change: Parameters<World['specFor']>) => plans(world, [world.specFor(...change)])[0] as ServicePlan
+const plan = (sim: RolloutSimulation, ...change: Parameters<RolloutSimulation['specFor']>) =>
+  plans(sim, [sim.specFor(...change)])[0] as ServicePlan
 const lines = ({ steps }: ServicePlan) =>
   steps.map(({ wave, action, task, from, to, order }) => [wave, action, task, from, to, order].filter(Boolean).join(' '))
 
 t.test('a plan changes nothing, and says what the rollout then does', async (t) => {
-  const world = new World({ replicas: 3, ...served })
-  const before = [...world.tables.rows()]
+  const sim = new RolloutSimulation({ replicas: 3, ...served })
+  const before = [...sim.tables.rows()]
   const change = { replicas: 4, task: { env: { TOKEN: 'hidden' } }, placement: { constraints: ['node.hostname != host-n3'] } }
-  const made = plan(world, 'v2', change)
-  t.strictSame([...world.tables.rows()], before)
-  t.match(made, { action: 'update', version: world.web.version, leastRunning: 3, isCut: false, unplaced: undefined })
+  const made = plan(sim, 'v2', change)
+  t.strictSame([...sim.tables.rows()], before)
+  t.match(made, { action: 'update', version: sim.web.version, leastRunning: 3, isCut: false, unplaced: undefined })
   t.strictSame(made.changes, [
     { path: 'mode.replicas', type: 'changed', from: 3, to: 4 },
     { path: 'task.command', type: 'changed', from: ['v1'], to: ['v2'] },
@@ -32,42 +33,42 @@ t.test('a plan changes nothing, and says what the rollout then does', async (t) 
     '3 replace web.2 n2 n2 start-first',
     '3 move web.3 n3 n2 start-first',
   ])
-  const nodes = world
+  const nodes = sim
     .deploy('v2', change)
     .run()
-    .running(world.id)
-    .map(({ node }) => world.tables.node(node ?? '')?.name)
+    .running(sim.id)
+    .map(({ node }) => sim.tables.node(node ?? '')?.name)
   t.strictSame(
     nodes,
     made.steps.toSorted((a, b) => a.slot - b.slot).map(({ to }) => to),
   )
-  t.match(plan(world, 'v2', change), { action: 'none', steps: { length: 0 }, changes: { length: 0 } })
+  t.match(plan(sim, 'v2', change), { action: 'none', steps: { length: 0 }, changes: { length: 0 } })
 })
 
 t.test('the plan of a drain says where each task goes, and which tasks no other node can take', async (t) => {
-  const drainPlan = ({ tables, nowMs }: World) => {
+  const drainPlan = ({ tables, nowMs }: RolloutSimulation) => {
     const work = dryRunDrain(tables.rows(), tables.nodeByName('n1')!, { version: tables.version, nowMs, missing: 'refuse' })
     for (let next = work.next(); ; next = work.next()) if (next.done) return next.value
   }
-  const world = new World({ replicas: 2, ...served })
-  const before = [...world.tables.rows()]
+  const sim = new RolloutSimulation({ replicas: 2, ...served })
+  const before = [...sim.tables.rows()]
   const moved = { action: 'move', task: 'web.1', from: 'n1', to: 'n3', order: 'start-first' }
-  t.match(drainPlan(world), {
+  t.match(drainPlan(sim), {
     length: 1,
     0: { name: 'web', steps: { length: 1, 0: moved }, leastRunning: 2, unplaced: undefined },
   })
-  t.strictSame([...world.tables.rows()], before)
-  const [pinned] = drainPlan(new World({ replicas: 1, placement: { constraints: ['node.hostname == host-n1'] } }))
+  t.strictSame([...sim.tables.rows()], before)
+  const [pinned] = drainPlan(new RolloutSimulation({ replicas: 1, placement: { constraints: ['node.hostname == host-n1'] } }))
   t.match(pinned, { steps: [{ action: 'stop', from: 'n1' }], leastRunning: 0, unplaced: { count: 1, why: /constraint/ } })
 })
 
 t.test('a plan shows stops and interruptions', async (t) => {
-  const made = plan(new World({ replicas: 2 }), 'v2', { replicas: 1 })
+  const made = plan(new RolloutSimulation({ replicas: 2 }), 'v2', { replicas: 1 })
   t.strictSame([lines(made), made.leastRunning], [['1 stop web.2 n2', '1 replace web.1 n1 n1 stop-first'], 0])
 })
 
 t.test('a plan names what cannot be placed, and one change that makes room', async (t) => {
-  const world = new World({ replicas: 2 }).drain('n3').run()
+  const sim = new RolloutSimulation({ replicas: 2 }).drain('n3').run()
   const cpus = (cpus: number) => ({ task: { resources: { reserve: { cpus } } } })
   for (const [shape, count, remedy] of [
     [
@@ -81,19 +82,19 @@ t.test('a plan names what cannot be placed, and one change that makes room', asy
     [{ replicas: 3, ports: [{ target: 80, mode: 'host' }] }, 1, /activate node n3$/],
     [{ task: { driver: 'wasm' } }, 2, /add a node with the driver 'wasm'/],
   ] as const)
-    t.match(plan(world, 'v2', shape).unplaced, { count, why: /no suitable node/, remedy }, String(remedy))
+    t.match(plan(sim, 'v2', shape).unplaced, { count, why: /no suitable node/, remedy }, String(remedy))
 })
 
 t.test('the services of a stack compete for room, and may need what does not exist yet', async (t) => {
   const task = { command: ['x'], secrets: ['key'], networks: ['back'], resources: { reserve: { cpus: 8 } } }
   const specs = ['a', 'b'].map((name) => ({ name, task, mode: { replicas: 2 } }))
-  t.match(plans(new World({}), specs, 'assume'), [
+  t.match(plans(new RolloutSimulation({}), specs, 'assume'), [
     { action: 'create', version: 0, unplaced: undefined },
     { unplaced: { count: 1 } },
   ])
-  t.throws(() => plans(new World({}), specs), { code: 'ERR_SKEIN_NOT_FOUND' })
+  t.throws(() => plans(new RolloutSimulation({}), specs), { code: 'ERR_SKEIN_NOT_FOUND' })
 })
 
 t.test('a long plan is cut', async (t) => {
-  t.match(plan(new World({}), 'v1', { replicas: 1_200 }), { isCut: true, steps: { length: 1_000 } })
+  t.match(plan(new RolloutSimulation({}), 'v1', { replicas: 1_200 }), { isCut: true, steps: { length: 1_000 } })
 })

@@ -10,7 +10,7 @@ import { Standings } from '../../../../lib/control/orchestrator/stops/standing.j
 import { resolveServiceSpec } from '../../../../lib/model/spec/resolve-service.js'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { defaultOrder } from '../../../../lib/model/tasks/update-order.js'
-import { served, World } from './world.js'
+import { RolloutSimulation, served } from './simulation.js'
 
 const resolve = (rest: object) => resolveServiceSpec({ name: 'web', task: { command: ['x'] }, ...rest })
 const policy = (rest: object) => policyOfSpec(resolve(rest), resolve(rest).resolved)
@@ -46,8 +46,8 @@ t.test('the limits follow from the policy and the counts', async (t) => {
 })
 
 t.test('a rollback follows the rollback policy of the version that it abandons', async (t) => {
-  const world = new World({ replicas: 4 }).deploy('crashes 4', { rollback: { parallelism: 0 } }).run()
-  t.strictSame([world.rollout.phase, world.leastServing], ['rolled-back', 0])
+  const sim = new RolloutSimulation({ replicas: 4 }).deploy('crashes 4', { rollback: { parallelism: 0 } }).run()
+  t.strictSame([sim.rollout.phase, sim.leastServing], ['rolled-back', 0])
 })
 
 t.test('a field that is out of range or contradictory is named with its accepted form', async (t) => {
@@ -68,13 +68,13 @@ t.test('a field that is out of range or contradictory is named with its accepted
 })
 
 t.test("a rollback that keeps the old tasks does not forget their image's VOLUME", async (t) => {
-  const world = new World({ ...served, task: { image: 'db:1' } }, { level: 7, drivers: ['docker'] })
-  const order = () => new Standings(world.tables, world.web, world.nowMs, instantReports).policy.order
-  world.apply({ op: 'service.imageVolumes', id: world.id, specVersion: 1 })
-  for (const image of ['db:typo', 'db:other-typo']) world.deploy('missing', { task: { image } }).run()
-  t.strictSame([world.rollout.phase, world.running(world.id).map(({ specVersion }) => specVersion)], ['rolled-back', [1]])
-  world.deploy('v2', { task: { image: 'stateless:2' } })
+  const sim = new RolloutSimulation({ ...served, task: { image: 'db:1' } }, { level: 7, drivers: ['docker'] })
+  const order = () => new Standings(sim.tables, sim.web, sim.nowMs, instantReports).policy.order
+  sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
+  for (const image of ['db:typo', 'db:other-typo']) sim.deploy('missing', { task: { image } }).run()
+  t.strictSame([sim.rollout.phase, sim.running(sim.id).map(({ specVersion }) => specVersion)], ['rolled-back', [1]])
+  sim.deploy('v2', { task: { image: 'stateless:2' } })
   t.equal(order(), 'stop-first')
-  world.run().deploy('v3', { task: { image: 'stateless:3' } })
+  sim.run().deploy('v3', { task: { image: 'stateless:3' } })
   t.equal(order(), 'start-first', 'an image without a VOLUME ends that')
 })

@@ -3,16 +3,16 @@ import { presentService } from '../../../../lib/control/manager/api/present/pres
 import { requestedRollback } from '../../../../lib/control/orchestrator/index.js'
 import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
-import { restoreOps, served, stopOps, World } from './world.js'
+import { RolloutSimulation, restoreOps, served, stopOps } from './simulation.js'
 
 const level = 5
-const verdicts = ({ web }: World) => web.kept?.map(({ verdict }) => verdict)
-const phaseOf = ({ tables, web }: World) => presentService(tables, web).rollout?.phase
+const verdicts = ({ web }: RolloutSimulation) => web.kept?.map(({ verdict }) => verdict)
+const phaseOf = ({ tables, web }: RolloutSimulation) => presentService(tables, web).rollout?.phase
 
-const losses: Readonly<Record<string, (world: World, node: string) => void>> = {
-  'a restart': (world, node) => world.apply(...stopOps(world.tables, node)),
-  'a death': (world, node) => world.nodeState(node, 'down'),
-  'a restore': (world) => world.apply(...restoreOps(world.tables, world.id)),
+const losses: Readonly<Record<string, (sim: RolloutSimulation, node: string) => void>> = {
+  'a restart': (sim, node) => sim.apply(...stopOps(sim.tables, node)),
+  'a death': (sim, node) => sim.nodeState(node, 'down'),
+  'a restore': (sim) => sim.apply(...restoreOps(sim.tables, sim.id)),
 }
 
 for (const [loss, lose] of Object.entries(losses)) {
@@ -22,33 +22,33 @@ for (const [loss, lose] of Object.entries(losses)) {
         ['hangs', 'rolled-back'],
         ['v2', 'completed'],
       ] as const) {
-        const world = new World(shape, { nodes: 1, level }).deploy(command).run(1_000)
-        const { id } = world.named('n1')
-        lose(world, id)
-        t.equal(world.run().rollout.phase, 'updating')
-        world.nodeState(id, 'ready')
-        t.strictSame([world.run().rollout.phase, new Set(world.serving)], [phase, new Set([command === 'v2' ? 'v2' : 'v1'])])
+        const sim = new RolloutSimulation(shape, { nodes: 1, level }).deploy(command).run(1_000)
+        const { id } = sim.named('n1')
+        lose(sim, id)
+        t.equal(sim.run().rollout.phase, 'updating')
+        sim.nodeState(id, 'ready')
+        t.strictSame([sim.run().rollout.phase, new Set(sim.serving)], [phase, new Set([command === 'v2' ? 'v2' : 'v1'])])
       }
     }
   })
 }
 
 t.test('the time for which a new leader has not heard of a node proves nothing', async (t) => {
-  const world = new World({}, { nodes: 1, level }).deploy('v2').run(1_000)
-  world.silence = Object.assign(() => 0, { isUnheard: () => true })
-  t.equal(world.run(20_000).rollout.phase, 'updating')
-  world.observe(world.running(world.id)[0] as Task, 'failed', 'the peer restarted')
-  world.silence = () => 0
-  t.strictSame([world.run(2_000).rollout.phase, world.run().rollout.phase], ['updating', 'completed'])
+  const sim = new RolloutSimulation({}, { nodes: 1, level }).deploy('v2').run(1_000)
+  sim.silence = Object.assign(() => 0, { isUnheard: () => true })
+  t.equal(sim.run(20_000).rollout.phase, 'updating')
+  sim.observe(sim.running(sim.id)[0] as Task, 'failed', 'the peer restarted')
+  sim.silence = () => 0
+  t.strictSame([sim.run(2_000).rollout.phase, sim.run().rollout.phase], ['updating', 'completed'])
 })
 
 t.test('a rollout without replicas is pending, and the first tasks decide it', async (t) => {
-  const world = new World({}, { level }).deploy('v1', { replicas: 0 }).run().deploy('v2', { replicas: 0 }).run()
-  t.equal(phaseOf(world), 'pending')
-  world.deploy('hangs', { replicas: 0 }).run()
-  t.strictSame(verdicts(world), ['good', 'unproven'])
-  t.equal(phaseOf(world.deploy('hangs', { replicas: 2 })), 'updating')
-  t.strictSame([phaseOf(world.run()), world.serving], ['rolled-back', ['v1', 'v1']])
+  const sim = new RolloutSimulation({}, { level }).deploy('v1', { replicas: 0 }).run().deploy('v2', { replicas: 0 }).run()
+  t.equal(phaseOf(sim), 'pending')
+  sim.deploy('hangs', { replicas: 0 }).run()
+  t.strictSame(verdicts(sim), ['good', 'unproven'])
+  t.equal(phaseOf(sim.deploy('hangs', { replicas: 2 })), 'updating')
+  t.strictSame([phaseOf(sim.run()), sim.serving], ['rolled-back', ['v1', 'v1']])
 })
 
 t.test('a first version is good only if it has run', async (t) => {
@@ -60,17 +60,21 @@ t.test('a first version is good only if it has run', async (t) => {
     [{ replicas: 0 }, 'v1', 'unproven'],
     [{ placement: { constraints: ['node.labels.a == 1'] } }, 'v1', 'unproven'],
   ] as const)
-    t.strictSame(verdicts(new World(shape, { first, level }).deploy('v2')), [verdict], `${first} ${JSON.stringify(shape)}`)
-  const restored = new World({}, { level })
+    t.strictSame(
+      verdicts(new RolloutSimulation(shape, { first, level }).deploy('v2')),
+      [verdict],
+      `${first} ${JSON.stringify(shape)}`,
+    )
+  const restored = new RolloutSimulation({}, { level })
   restored.apply(...restoreOps(restored.tables, restored.id))
   t.strictSame(verdicts(restored.deploy('v2')), ['good'], 'the proof outlives the tasks')
 })
 
 t.test('a version that is replaced during its trial does not displace the last good version', async (t) => {
-  const world = new World({ replicas: 1 }, { level }).deploy('v2').run(2_000)
-  t.strictSame(world.serving, ['v2'])
-  world.deploy('crashes').run()
-  t.strictSame([verdicts(world), world.serving], [['good', 'unproven', 'failed'], ['v1']])
+  const sim = new RolloutSimulation({ replicas: 1 }, { level }).deploy('v2').run(2_000)
+  t.strictSame(sim.serving, ['v2'])
+  sim.deploy('crashes').run()
+  t.strictSame([verdicts(sim), sim.serving], [['good', 'unproven', 'failed'], ['v1']])
 })
 
 t.test('a paused version is good only once a silent node can no longer hide its crash', async (t) => {
@@ -79,47 +83,53 @@ t.test('a paused version is good only once a silent node can no longer hide its 
     [8, 40_000, 'good'],
     [7, 6_000, 'good'],
   ] as const) {
-    const world = new World({ replicas: 1 }, { level }).deploy('v2').run(1_000).steer('pause').run(pausedMs)
-    t.strictSame(verdicts(world.deploy('v3')), ['good', verdict], `level ${level}, ${pausedMs} ms`)
+    const sim = new RolloutSimulation({ replicas: 1 }, { level }).deploy('v2').run(1_000).steer('pause').run(pausedMs)
+    t.strictSame(verdicts(sim.deploy('v3')), ['good', verdict], `level ${level}, ${pausedMs} ms`)
   }
 })
 
 t.test('below level 5 versions are judged as older managers judge them', async (t) => {
-  const world = new World({ replicas: 0 }, { level: 4 }).deploy('v2')
-  t.strictSame([verdicts(world), new World({}, { level: 4 }).web.provenVersion], [['good'], undefined])
+  const sim = new RolloutSimulation({ replicas: 0 }, { level: 4 }).deploy('v2')
+  t.strictSame([verdicts(sim), new RolloutSimulation({}, { level: 4 }).web.provenVersion], [['good'], undefined])
 })
 
 t.test('a global service whose new constraints suit no node is rolled back', async (t) => {
-  const world = new World({ mode: 'global' }, { level }).deploy('v2', { placement: { constraints: ['node.labels.a == 1'] } })
-  t.strictSame([world.run().rollout.phase, world.serving], ['rolled-back', ['v1', 'v1', 'v1']])
+  const sim = new RolloutSimulation({ mode: 'global' }, { level }).deploy('v2', {
+    placement: { constraints: ['node.labels.a == 1'] },
+  })
+  t.strictSame([sim.run().rollout.phase, sim.serving], ['rolled-back', ['v1', 'v1', 'v1']])
 })
 
 t.test('crash loops that the budget cannot get past end a rollout, also with continue', async (t) => {
   const shape = { replicas: 3, update: { onFailure: 'continue' as const }, availability: { minRunning: 2 } }
-  const world = new World(shape, { level }).deploy('crashes').run(0)
-  world.observe(world.running(world.id)[1] as Task, 'failed')
-  t.match(world.run().rollout, { phase: 'paused', reason: /no progress/ })
+  const sim = new RolloutSimulation(shape, { level }).deploy('crashes').run(0)
+  sim.observe(sim.running(sim.id)[1] as Task, 'failed')
+  t.match(sim.run().rollout, { phase: 'paused', reason: /no progress/ })
 })
 
 t.test('labels and replicas resume no rollout that a failure has paused', async (t) => {
-  const world = new World({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }, { level }).deploy('hangs').run()
-  t.strictSame(world.deploy('hangs', { labels: { a: '1' } }).run().serving, ['v1', 'v1', 'v1'])
-  t.equal(world.deploy('hangs', { replicas: 6 }).run().serving.length, 5)
-  t.equal(world.rollout.phase, 'paused')
+  const sim = new RolloutSimulation({ replicas: 4, update: { parallelism: 1, onFailure: 'pause' } }, { level })
+    .deploy('hangs')
+    .run()
+  t.strictSame(sim.deploy('hangs', { labels: { a: '1' } }).run().serving, ['v1', 'v1', 'v1'])
+  t.equal(sim.deploy('hangs', { replicas: 6 }).run().serving.length, 5)
+  t.equal(sim.rollout.phase, 'paused')
 })
 
 t.test('a plain rollback skips an abandoned version, unless no version was ever good', async (t) => {
-  const back = (world: World) => requestedRollback(world.tables, world.web, undefined)
-  t.match(back(new World({ replicas: 2 }, { level }).deploy('v2').run(1_000).deploy('v3').run()), { rollback: { to: 1 } })
-  t.match(back(new World({ replicas: 0 }, { level }).deploy('v2').deploy('v3')), { rollback: { to: 2 } })
+  const back = (sim: RolloutSimulation) => requestedRollback(sim.tables, sim.web, undefined)
+  t.match(back(new RolloutSimulation({ replicas: 2 }, { level }).deploy('v2').run(1_000).deploy('v3').run()), {
+    rollback: { to: 1 },
+  })
+  t.match(back(new RolloutSimulation({ replicas: 0 }, { level }).deploy('v2').deploy('v3')), { rollback: { to: 2 } })
 })
 
 /** From now on, the leader has no newer report of these nodes. */
-function stall(world: World, nodes = world.nodeIds): World {
-  const { nowMs } = world
+function stall(sim: RolloutSimulation, nodes = sim.nodeIds): RolloutSimulation {
+  const { nowMs } = sim
   const reportedUntilMs = (node: string) => (nodes.includes(node) ? nowMs : Number.POSITIVE_INFINITY)
-  world.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
-  return world
+  sim.silence = Object.assign(() => 0, { reports: { ...instantReports, reportedUntilMs } })
+  return sim
 }
 
 t.test('a monitor period without a report completes no slot, stops no old task and promotes no canary', async (t) => {
@@ -129,24 +139,24 @@ t.test('a monitor period without a report completes no slot, stops no old task a
     [{ replicas: 1, ...served }, ['v1', 'v2']],
     [{ replicas: 2, ...served, update: { canary: { promote: 1_000 } } }, ['v1', 'v2', 'v1']],
   ] as const) {
-    const world = stall(new World(shape, { level: 7 }).deploy('v2').run(1_000)).run(20_000)
-    t.strictSame([world.rollout.phase, world.rollout.done, world.serving], ['updating', 0, serving])
-    t.match(world.rollout.reason, /waits for node n\d to report|starts 1 canary/)
-    world.silence = () => 0
-    t.equal(world.run().rollout.phase, 'completed')
+    const sim = stall(new RolloutSimulation(shape, { level: 7 }).deploy('v2').run(1_000)).run(20_000)
+    t.strictSame([sim.rollout.phase, sim.rollout.done, sim.serving], ['updating', 0, serving])
+    t.match(sim.rollout.reason, /waits for node n\d to report|starts 1 canary/)
+    sim.silence = () => 0
+    t.equal(sim.run().rollout.phase, 'completed')
   }
 })
 
 t.test('without a report, a first version is not proven, and a replaced version is not good', async (t) => {
   t.equal(
-    stall(new World({ replicas: 0 }, { level: 7 }))
+    stall(new RolloutSimulation({ replicas: 0 }, { level: 7 }))
       .deploy('v1', { replicas: 1 })
       .run().web.provenVersion,
     undefined,
   )
   t.strictSame(
     verdicts(
-      stall(new World({}, { level: 7 }))
+      stall(new RolloutSimulation({}, { level: 7 }))
         .deploy('v2')
         .run(20_000)
         .deploy('v3'),
@@ -156,6 +166,6 @@ t.test('without a report, a first version is not proven, and a replaced version 
 })
 
 t.test('a stalled node whose task has passed its monitor period holds up no other slot', async (t) => {
-  const world = new World({ replicas: 2 }, { level: 7 }).deploy('v2').run(7_000)
-  t.equal(stall(world, [world.running(world.id)[0]?.node ?? '']).run().rollout.phase, 'completed')
+  const sim = new RolloutSimulation({ replicas: 2 }, { level: 7 }).deploy('v2').run(7_000)
+  t.equal(stall(sim, [sim.running(sim.id)[0]?.node ?? '']).run().rollout.phase, 'completed')
 })

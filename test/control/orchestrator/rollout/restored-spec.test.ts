@@ -7,25 +7,25 @@ import type { ServiceSpec } from '../../../../lib/model/spec/service.js'
 import { guardWarnings } from '../../../../lib/model/traffic/route-guards.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { packRow, unpackRow } from '../../../../lib/protocol/store/row-codec.js'
-import { World } from './world.js'
+import { RolloutSimulation } from './simulation.js'
 
 type Fields = Partial<ServiceSpec>
 /** A write of these fields, a rollback to a version, or another action. `settle` lets the rollout end. */
 type Step = Fields | number | 'back' | 'abort' | 'settle'
 
-function play(world: World, ...steps: readonly Step[]): World {
+function play(sim: RolloutSimulation, ...steps: readonly Step[]): RolloutSimulation {
   for (const step of steps) {
-    const { tables, id, web } = world
-    if (step === 'settle') world.run()
-    else if (step === 'abort') world.apply(...decide(tables, [requestedAbort(tables, web)]))
+    const { tables, id, web } = sim
+    if (step === 'settle') sim.run()
+    else if (step === 'abort') sim.apply(...decide(tables, [requestedAbort(tables, web)]))
     else if (typeof step === 'object')
-      world.apply(...decide(tables, [{ op: 'service.update', id, spec: { ...web.spec, ...step } }]))
-    else world.apply(...decide(tables, [requestedRollback(tables, web, step === 'back' ? undefined : step)]))
+      sim.apply(...decide(tables, [{ op: 'service.update', id, spec: { ...web.spec, ...step } }]))
+    else sim.apply(...decide(tables, [requestedRollback(tables, web, step === 'back' ? undefined : step)]))
   }
-  return world
+  return sim
 }
 
-const start = (first: Fields, level = 6) => new World(first as never, { level })
+const start = (first: Fields, level = 6) => new RolloutSimulation(first as never, { level })
 const { task } = start({}).web.spec
 const runs = (word: string) => ({ task: { ...task, command: [word] } })
 const [v1, v2, v3, bad] = [runs('v1'), runs('v2'), runs('v3'), runs('crashes')]
@@ -138,38 +138,38 @@ const cases: Readonly<Record<string, readonly [Fields, readonly Step[], Fields]>
 
 for (const [name, [first, steps, expected]] of Object.entries(cases))
   t.test(name, async (t) => {
-    const world = start(first)
-    const { spec } = world.web
-    t.strictSame(play(world, ...steps).web.spec, { ...spec, ...expected })
+    const sim = start(first)
+    const { spec } = sim.web
+    t.strictSame(play(sim, ...steps).web.spec, { ...spec, ...expected })
   })
 
 t.test('a later backup stays', async (t) => {
   const mounts = [{ type: 'volume', source: 'data', target: '/data' }] as const
   const backup = { cron: '0 3 * * *' }
-  const world = play(start({}), { task: { image: 'db:1', mounts } }, { task: { image: 'db:2', mounts } }, { backup }, 2)
-  t.match(world.web.spec, { task: { image: 'db:1' }, backup })
-  t.notOk(play(world, 1).web.spec.backup, 'unless the version has no data')
+  const sim = play(start({}), { task: { image: 'db:1', mounts } }, { task: { image: 'db:2', mounts } }, { backup }, 2)
+  t.match(sim.web.spec, { task: { image: 'db:1' }, backup })
+  t.notOk(play(sim, 1).web.spec.backup, 'unless the version has no data')
 })
 
 t.test('a route that is taken refuses a request, but not a rescue', async (t) => {
-  const world = play(start(two()), { ...bad, ...guarded })
+  const sim = play(start(two()), { ...bad, ...guarded })
   const spec = { name: 'other', task, routes: [{ host: 'b.test' }] }
-  world.apply(...decide(world.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
-  t.throws(() => play(world, 'back'), { message: /cannot be restored.*taken/ })
-  t.strictSame([world.run().serving, world.web.spec.routes], [['v1'], guarded.routes])
+  sim.apply(...decide(sim.tables, [{ op: 'service.create', id: 'other0000000', spec }]))
+  t.throws(() => play(sim, 'back'), { message: /cannot be restored.*taken/ })
+  t.strictSame([sim.run().serving, sim.web.spec.routes], [['v1'], guarded.routes])
 })
 
 t.test('below level 6 nothing new is stored, and guards and the scale stay', async (t) => {
-  const world = play(start(open, 5), v2, { ...guarded, ...others }, 'back')
-  t.notMatch(JSON.stringify(world.web), /lasting|isTracked/)
-  t.strictSame(world.web.spec, { ...start(guarded).web.spec, mode: others.mode })
+  const sim = play(start(open, 5), v2, { ...guarded, ...others }, 'back')
+  t.notMatch(JSON.stringify(sim.web), /lasting|isTracked/)
+  t.strictSame(sim.web.spec, { ...start(guarded).web.spec, mode: others.mode })
 })
 
 t.test('the record stays small, and survives a snapshot', async (t) => {
-  const world = play(start({}), v2)
-  for (let count = 0; count < 50; count++) play(world, { labels: { [`n${count}`]: '' } })
-  t.strictSame(world.web.lasting, [{ path: ['labels', 'n49'], specVersion: 2 }])
-  for (const row of world.tables.rows())
+  const sim = play(start({}), v2)
+  for (let count = 0; count < 50; count++) play(sim, { labels: { [`n${count}`]: '' } })
+  t.strictSame(sim.web.lasting, [{ path: ['labels', 'n49'], specVersion: 2 }])
+  for (const row of sim.tables.rows())
     if (row.kind === 'service') t.strictSame(unpackRow(decode(encode(packRow(row)), 1 << 20), 'row'), row)
 })
 
@@ -195,7 +195,7 @@ t.test('a rollback gives the version, with every later write that made no versio
   const step = fc.tuple(fc.constantFrom('set', 'set', 'deploy', 'back'), fc.integer({ min: 1, max: 7 }), fc.nat(2))
   const property = fc.property(fc.array(step, { maxLength: 20, size: 'max' }), (steps) => {
     let now = [1, 0, 0, 0, 0, 0, 0, 0]
-    const world = start(fieldsOf(now))
+    const sim = start(fieldsOf(now))
     const earlier: number[][] = []
     for (const [action, index, drawn] of steps) {
       const value = index === 7 ? drawn % 2 : drawn
@@ -203,14 +203,14 @@ t.test('a rollback gives the version, with every later write that made no versio
         const to = Math.max(1, earlier.length - (index % 5))
         earlier.push(now)
         now = [...(earlier[to - 1] ?? [])]
-        const { spec } = play(world, to).web
+        const { spec } = play(sim, to).web
         assert.deepEqual(spec, { ...spec, ...fieldsOf(now) })
         continue
       }
       if (action === 'deploy') now = [earlier.push(now) + 1, ...now.slice(1)]
       else if (now[index] !== value) for (const each of earlier) each[index] = value
       now[index] = value
-      play(world, fieldsOf(now))
+      play(sim, fieldsOf(now))
     }
   })
   fc.assert(property, { seed: 1, numRuns: 100 })

@@ -3,10 +3,10 @@ import { parkedText, shutdownProgress } from '../../../../lib/control/orchestrat
 import type { Availability } from '../../../../lib/model/nodes/node.js'
 import type { Task } from '../../../../lib/model/tasks/task.js'
 import type { ServiceShape } from '../bench-cluster.js'
-import { served, stopOps, World } from './world.js'
+import { RolloutSimulation, served, stopOps } from './simulation.js'
 
-class Hosts extends World {
-  constructor(shape: ServiceShape, options: ConstructorParameters<typeof World>[1] = {}) {
+class Hosts extends RolloutSimulation {
+  constructor(shape: ServiceShape, options: ConstructorParameters<typeof RolloutSimulation>[1] = {}) {
     super(shape, { level: 7, ...options })
   }
 
@@ -47,16 +47,16 @@ class Hosts extends World {
 
 t.test('stateless tasks all start elsewhere before they stop', async (t) => {
   for (const shape of [{}, served, { availability: { minRunning: 30 } }]) {
-    const world = new Hosts({ replicas: 30, ...shape })
-    t.ok(world.drainMs() <= 500)
-    t.strictSame([world.places.includes('n1'), world.leastServing], [false, 30])
+    const sim = new Hosts({ replicas: 30, ...shape })
+    t.ok(sim.drainMs() <= 500)
+    t.strictSame([sim.places.includes('n1'), sim.leastServing], [false, 30])
   }
 })
 
 t.test('an explicit stop-first order still keeps two tasks of a slot apart', async (t) => {
-  const world = new Hosts({ update: { order: 'stop-first' } })
-  t.ok(world.drainMs() <= 500)
-  t.strictSame([world.run().places, world.mostStarted], [['n2'], 1])
+  const sim = new Hosts({ update: { order: 'stop-first' } })
+  t.ok(sim.drainMs() <= 500)
+  t.strictSame([sim.run().places, sim.mostStarted], [['n2'], 1])
 })
 
 t.test('only a mount that the task can write keeps it on the host', async (t) => {
@@ -69,54 +69,54 @@ t.test('only a mount that the task can write keeps it on the host', async (t) =>
     [{ type: 'volume' }, 'n1'],
   ] as const
   for (const [mount, place] of cases) {
-    const world = new Hosts({ task: { image: 'app', mounts: [{ ...mount, target: '/data' }] } }, { drivers: ['docker'] })
-    t.strictSame([world.drainMs() > 0, world.run().places], [place !== 'n1', [place]], JSON.stringify(mount))
+    const sim = new Hosts({ task: { image: 'app', mounts: [{ ...mount, target: '/data' }] } }, { drivers: ['docker'] })
+    t.strictSame([sim.drainMs() > 0, sim.run().places], [place !== 'n1', [place]], JSON.stringify(mount))
   }
 })
 
 t.test('the host does not wait for a task that cannot move, which serves to the end and returns', async (t) => {
-  const worlds = {
+  const sims = {
     'one node': new Hosts({}, { nodes: 1 }),
     constraint: new Hosts({ placement: { constraints: ['node.name == n1'] } }),
     'no capacity': new Hosts({ replicas: 3, placement: { maxPerNode: 1 } }),
     global: new Hosts({ mode: 'global' }),
     'all shut down': new Hosts({}).announce('n2').announce('n3'),
   }
-  for (const [name, world] of Object.entries(worlds)) {
-    const before = world.places
-    t.strictSame([world.drainMs(), world.run().places, world.powerOff().boot().places], [0, before, before], name)
+  for (const [name, sim] of Object.entries(sims)) {
+    const before = sim.places
+    t.strictSame([sim.drainMs(), sim.run().places, sim.powerOff().boot().places], [0, before, before], name)
   }
   t.equal(new Hosts({ update: { order: 'stop-first' }, availability: { minRunning: 1 } }).drainMs(), 0, 'a budget')
 })
 
 t.test('the host gives up on a task whose successors keep failing', async (t) => {
-  const world = new Hosts({}, { first: 'missing n2 n3' })
-  t.ok(world.drainMs() < 10_000)
-  t.strictSame(world.places, ['n1'])
+  const sim = new Hosts({}, { first: 'missing n2 n3' })
+  t.ok(sim.drainMs() < 10_000)
+  t.strictSame(sim.places, ['n1'])
 })
 
 t.test('a successor whose own host shuts down starts on a third', async (t) => {
-  const world = new Hosts({}, { first: 'pulls n2' }).announce('n1').run(1_000).announce('n2')
-  t.ok(world.drainMs() <= 1_000)
-  t.strictSame([world.places, world.leastServing], [['n3'], 1])
+  const sim = new Hosts({}, { first: 'pulls n2' }).announce('n1').run(1_000).announce('n2')
+  t.ok(sim.drainMs() <= 1_000)
+  t.strictSame([sim.places, sim.leastServing], [['n3'], 1])
 })
 
 t.test('a rollout goes on, and a move does not wait for an unproven version', async (t) => {
   for (const [version, phase] of Object.entries({ v2: 'completed', hangs: 'rolled-back' })) {
-    const world = new Hosts(served).deploy(version).run(150)
-    t.ok(world.drainMs() <= 2_000)
-    t.strictSame([world.powerOff().rollout.phase, world.leastServing], [phase, 1])
+    const sim = new Hosts(served).deploy(version).run(150)
+    t.ok(sim.drainMs() <= 2_000)
+    t.strictSame([sim.powerOff().rollout.phase, sim.leastServing], [phase, 1])
   }
 })
 
 t.test("a task with an image's VOLUME waits for the boot, unless the node is drained", async (t) => {
   const off = (availability: Availability): Hosts => {
-    const world = new Hosts({}).setTo(availability)
-    world.apply({ op: 'service.imageVolumes', id: world.id, specVersion: 1 })
-    t.strictSame([world.drainMs(), world.run().places, world.powerOff().places], [0, ['n1'], []])
-    return world
+    const sim = new Hosts({}).setTo(availability)
+    sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
+    t.strictSame([sim.drainMs(), sim.run().places, sim.powerOff().places], [0, ['n1'], []])
+    return sim
   }
-  const why = (world: Hosts) => parkedText(world.tables, world.tasks(world.id).at(-1) as Task)
+  const why = (sim: Hosts) => parkedText(sim.tables, sim.tasks(sim.id).at(-1) as Task)
   t.match(why(off('active')), /^waits for n1 to boot.*drain that node/)
   t.strictSame(off('active').boot().places, ['n1'])
   t.strictSame(off('active').drain('n1').run().places, ['n2'])
@@ -127,10 +127,10 @@ t.test("a task with an image's VOLUME waits for the boot, unless the node is dra
 
 t.test('an update spares the last working replica while the host of the other reboots', async (t) => {
   const off = (): Hosts => {
-    const world = new Hosts({ replicas: 2, update: { order: 'stop-first' } })
-    world.apply({ op: 'service.imageVolumes', id: world.id, specVersion: 1 })
-    world.announce('n1').apply(...stopOps(world.tables, world.named('n1').id))
-    return world
+    const sim = new Hosts({ replicas: 2, update: { order: 'stop-first' } })
+    sim.apply({ op: 'service.imageVolumes', id: sim.id, specVersion: 1 })
+    sim.announce('n1').apply(...stopOps(sim.tables, sim.named('n1').id))
+    return sim
   }
   const rebooted = off().deploy('v2').run(30_000)
   t.strictSame(rebooted.serving, ['v1'])

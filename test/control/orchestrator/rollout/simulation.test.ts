@@ -31,7 +31,7 @@ import { brokenInvariants } from '../../../../lib/protocol/store/index.js'
 import { planPlacement } from '../../../scheduler/plan-placement.js'
 import { runPlanner } from '../run-planner.js'
 import { type Loss, Managers } from './managers.js'
-import { nextReport, restoreOps, stopOps, World } from './world.js'
+import { nextReport, RolloutSimulation, restoreOps, stopOps } from './simulation.js'
 
 const plain = {
   replicas: fc.integer({ min: 2, max: 7 }),
@@ -113,7 +113,7 @@ const placing: Planner = (view, nowMs) => [{ ops: planPlacement(view, nowMs).ops
 class Simulation {
   readonly managers: Managers
   readonly #story: Story
-  readonly #world: World
+  readonly #sim: RolloutSimulation
   readonly #loss: () => Loss
   readonly #minRunning: number
   #nowMs: number
@@ -126,7 +126,7 @@ class Simulation {
     this.#story = story
     this.#loss = loss
     this.#minRunning = Math.max(0, (isGlobal ? 3 : replicas) - spare)
-    this.#world = new World(
+    this.#sim = new RolloutSimulation(
       {
         mode: isGlobal ? 'global' : { replicas },
         task: { resources: { reserve: { cpus } } },
@@ -137,12 +137,12 @@ class Simulation {
       },
       { level: story.level },
     )
-    this.#nowMs = this.#world.nowMs
-    this.managers = new Managers(this.#world.tables)
+    this.#nowMs = this.#sim.nowMs
+    this.managers = new Managers(this.#sim.tables)
   }
 
   get service(): Service {
-    return this.managers.tables.service(this.#world.id) as Service
+    return this.managers.tables.service(this.#sim.id) as Service
   }
 
   /** Tasks on nodes that are up. */
@@ -185,8 +185,8 @@ class Simulation {
     switch (act) {
       case 'deploy':
         return [
-          { op: 'service.update', id, spec: this.#world.specFor(command) },
-          ...newDeploy(tables, id, this.#world.specFor(command)),
+          { op: 'service.update', id, spec: this.#sim.specFor(command) },
+          ...newDeploy(tables, id, this.#sim.specFor(command)),
         ]
       case 'scale':
       case 'zero':
@@ -232,7 +232,7 @@ class Simulation {
   }
 
   #commandOf(specVersion: number): string {
-    return this.managers.tables.spec(this.#world.id, specVersion)?.task.command.join(' ') ?? ''
+    return this.managers.tables.spec(this.#sim.id, specVersion)?.task.command.join(' ') ?? ''
   }
 
   #noteRunning(): void {

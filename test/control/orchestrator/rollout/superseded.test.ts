@@ -4,19 +4,19 @@ import { instantReports } from '../../../../lib/model/tasks/reports.js'
 import { type Task, taskId } from '../../../../lib/model/tasks/task.js'
 import { decide } from '../../../../lib/protocol/store/nouns/service/decide.js'
 import { specOf } from '../bench-cluster.js'
-import { running, World } from './world.js'
+import { RolloutSimulation, running } from './simulation.js'
 
-function superseding(command: string): World {
-  const world = new World({ replicas: 1, update: { order: 'stop-first' } }, { level: 9 })
+function superseding(command: string): RolloutSimulation {
+  const sim = new RolloutSimulation({ replicas: 1, update: { order: 'stop-first' } }, { level: 9 })
   for (const [op, version] of [
     ['service.create', 'v1'],
     ['service.update', 'v2'],
   ] as const) {
     const spec = specOf('api', running(version, { replicas: 2, update: { canary: { promote: 'manual' } } }))
-    world.apply(...decide(world.tables, [{ op, id: 'api000000000', spec }]))
-    world.run(60_000)
+    sim.apply(...decide(sim.tables, [{ op, id: 'api000000000', spec }]))
+    sim.run(60_000)
   }
-  return world
+  return sim
     .deploy(command)
     .run(900)
     .deploy('v3', { dependsOn: ['api'] })
@@ -29,14 +29,14 @@ t.test('it waits without a deadline while the unproven version works', async (t)
 })
 
 t.test('it waits without a deadline while the task is unknown', async (t) => {
-  const world = superseding('v2')
-  const gaps = new Map([[taskId(world.running(world.id)[0] as Task), { sinceMs: world.nowMs, why: 'the engine is away' }]])
-  world.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
-  t.match(world.run().rollout, waits)
+  const sim = superseding('v2')
+  const gaps = new Map([[taskId(sim.running(sim.id)[0] as Task), { sinceMs: sim.nowMs, why: 'the engine is away' }]])
+  sim.silence = Object.assign(() => 0, { reports: { ...instantReports, gapsOn: () => gaps } })
+  t.match(sim.run().rollout, waits)
 })
 
 for (const command of ['hangs', 'crashes', 'wavers'])
   t.test(`it rolls back if the unproven version ${command}`, async (t) => {
-    const world = superseding(command).run()
-    t.strictSame([world.rollout.phase, world.serving], ['rolled-back', ['v1']])
+    const sim = superseding(command).run()
+    t.strictSame([sim.rollout.phase, sim.serving], ['rolled-back', ['v1']])
   })

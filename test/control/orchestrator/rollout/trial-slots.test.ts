@@ -1,33 +1,33 @@
 import t from 'tap'
 import { runsGoodProgram } from '../../../../lib/control/orchestrator/program.js'
-import { World } from './world.js'
+import { RolloutSimulation } from './simulation.js'
 
 const shape = { replicas: 2, update: { order: 'stop-first' } } as const
 
 t.test('the slots of a trial are stored from level 9, also for a rollout that began earlier', async (t) => {
-  const world = new World(shape, { level: 8 }).deploy('v2').run(1_000)
-  t.equal(world.rollout.trialSlots, undefined)
-  world.apply({ op: 'cluster.level', level: 9 })
-  t.strictSame(world.run(1).rollout.trialSlots, [1])
-  t.strictSame([world.run().rollout.phase, world.leastServing], ['completed', 1])
+  const sim = new RolloutSimulation(shape, { level: 8 }).deploy('v2').run(1_000)
+  t.equal(sim.rollout.trialSlots, undefined)
+  sim.apply({ op: 'cluster.level', level: 9 })
+  t.strictSame(sim.run(1).rollout.trialSlots, [1])
+  t.strictSame([sim.run().rollout.phase, sim.leastServing], ['completed', 1])
 })
 
 t.test('a scale-down to one replica keeps a good task until the new version has passed', async (t) => {
   for (const command of ['hangs', 'crashes', 'v2']) {
-    const world = new World({ ...shape, replicas: 3 }, { level: 9 }).deploy(command).run(600)
-    world.deploy(command, { replicas: 1 }).run()
-    t.strictSame([world.serving, world.leastServing], [[command === 'v2' ? 'v2' : 'v1'], 1], command)
+    const sim = new RolloutSimulation({ ...shape, replicas: 3 }, { level: 9 }).deploy(command).run(600)
+    sim.deploy(command, { replicas: 1 }).run()
+    t.strictSame([sim.serving, sim.leastServing], [[command === 'v2' ? 'v2' : 'v1'], 1], command)
   }
 })
 
 t.test('a version is good by what it runs, with its environment', async (t) => {
-  const world = new World(shape, { level: 9 })
-  world
+  const sim = new RolloutSimulation(shape, { level: 9 })
+  sim
     .deploy('v1', { task: { env: { A: '1' } } })
     .deploy('v1')
     .deploy('v2')
   t.strictSame(
-    [1, 2, 3, 4].map((version) => runsGoodProgram(world.tables, world.web, version)),
+    [1, 2, 3, 4].map((version) => runsGoodProgram(sim.tables, sim.web, version)),
     [true, false, true, false],
   )
 })

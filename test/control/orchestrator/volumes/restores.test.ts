@@ -5,7 +5,7 @@ import { refOf } from '../../../../lib/control/orchestrator/volumes/plan-copies.
 import { planTransfers } from '../../../../lib/control/orchestrator/volumes/plan-transfers.js'
 import { roomForRestore } from '../../../../lib/control/orchestrator/volumes/restore-room.js'
 import { opsAfterSetback, workOf } from '../../../../lib/control/orchestrator/volumes/work.js'
-import type { World } from '../../../../lib/features/volumes/transfers/begin.js'
+import type { TransferDeps } from '../../../../lib/features/volumes/transfers/begin.js'
 import { routeOf } from '../../../../lib/features/volumes/transfers/places.js'
 import { restorePlan } from '../../../../lib/features/volumes/transfers/restore-plan.js'
 import { lackWithoutUndo, safeguarded } from '../../../../lib/features/volumes/transfers/safeguards.js'
@@ -41,11 +41,11 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const data = new Map(
     Object.entries({ aa: 'old aa', bb: 'old bb', 'skein-copy-c/0': 'copied aa', 'skein-copy-c/1': 'copied bb' }),
   )
-  const world = { store: { view: () => tables }, engines: enginesOver(data, freeMiB) } as unknown as World
+  const deps = { store: { view: () => tables }, engines: enginesOver(data, freeMiB) } as unknown as TransferDeps
   const now = () => tables.transfer('r') as Transfer
   const runs = (): boolean => cluster.tasks(db).some(({ observed }) => observed === 'running')
   const plan = (name: string, more: object = {}) =>
-    restorePlan(world, 'r', tables.spare('c') as Spare, { name, to: undefined, force: true, ...more })
+    restorePlan(deps, 'r', tables.spare('c') as Spare, { name, to: undefined, force: true, ...more })
 
   function settle(): void {
     for (const op of runPlanner(planTransfers, tables, cluster.nowMs).ops) cluster.apply(op)
@@ -79,7 +79,7 @@ function shop({ level = 6, freeMiB = 1_000 } = {}) {
   const begin = async (name: string) => cluster.apply({ op: 'transfer.begin', ...(await plan(name)) })
   const cancel = () => cluster.apply({ op: 'transfer.abandon', id: 'r', as: 'cancelled', reason: '' })
   const fail = (isFinal: boolean, why = 'broken') => cluster.apply(...opsAfterSetback(now(), { why, isFinal, errorsInARow: 9 }))
-  return { world, cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
+  return { deps, cluster, tables, home, keeper, reserve, data, now, runs, plan, begin, cancel, fail, settle, work, playTo }
 }
 
 function enginesOver(data: ReadonlyMap<string, string>, freeMiB: number) {
@@ -208,22 +208,26 @@ t.test("a restore that reads from the copy's node puts the old data back when th
 })
 
 t.test('an upload that the tasks of a sent folder would not see is refused', async (t) => {
-  const { world, cluster, home, data, plan } = shop()
+  const { deps, cluster, home, data, plan } = shop()
   const name = '/skein-files/shop/uploads@app.1'
   cluster.apply({ op: 'spare.upload', id: 'u', name, to: refOf(home) })
   const ofUpload = { ...(await plan('aa')), names: [name], spare: 'u' }
   data.set('skein-copy-u/0', '')
-  await t.rejects(safeguarded(world, ofUpload, []), /would see none of this archive/)
+  await t.rejects(safeguarded(deps, ofUpload, []), /would see none of this archive/)
   data.set('skein-copy-u/0/skein-content', '')
-  await t.resolves(safeguarded(world, ofUpload, []))
+  await t.resolves(safeguarded(deps, ofUpload, []))
 })
 
 t.test('a disk that fills after the first survey fails the restore before a task stops', async (t) => {
-  const { world, data, now, runs, begin, playTo, fail } = shop()
+  const { deps, data, now, runs, begin, playTo, fail } = shop()
   await begin('aa')
   playTo('copying save')
   const lackWith = (freeMiB: number) =>
-    lackWithoutUndo({ ...world, engines: enginesOver(data, freeMiB) } as unknown as World, now(), new AbortController().signal)
+    lackWithoutUndo(
+      { ...deps, engines: enginesOver(data, freeMiB) } as unknown as TransferDeps,
+      now(),
+      new AbortController().signal,
+    )
   t.equal(await lackWith(0), undefined, 'the unfinished undo copy gives its room back')
   fail(true, await lackWith(-150))
   t.match([now(), runs()], [{ phase: 'failed', reason: 'needs 54 MiB more disk space' }, true])

@@ -16,7 +16,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
     inspectData: [{ state: 'unknown', writers: [] }],
     lookAtData: [{ top: { mode: 0o755, uid: 0, gid: 0 } }],
   }
-  const world = {
+  const deps = {
     clock: systemClock,
     store: { view: () => cluster.tables, submit: async ([op]: readonly Op[]) => cluster.apply(op as Op) },
     engines: {
@@ -29,7 +29,7 @@ async function omissionsOf(script: string, checkCode: number, { cluster } = clus
     },
   }
   const choice = backupModesOf(cluster.tables)('rows').by as ModeChoice
-  for await (const item of new UnpausedData(world as never).read('rows', choice, signal))
+  for await (const item of new UnpausedData(deps as never).read('rows', choice, signal))
     if (item.type === 'archived') return item.omissions
   return undefined
 }
@@ -41,13 +41,13 @@ t.test('a backup warns of a pipeline that has run without pipefail', async (t) =
 })
 
 t.test('with a schedule, that pipeline is a problem until a backup finds pipefail', async (t) => {
-  const world = clusterOfThree(8)
+  const deps = clusterOfThree(8)
   const keep = { last: 1, daily: 0, weekly: 0 }
   const schedule = { sealed: Buffer.of(), target: 'here', cron: '@daily', timezone: 'UTC', keep, sinceMs: 0, updatedAtMs: 0 }
-  world.cluster.apply({ op: 'backups.schedule', schedule })
-  const problems = () => [...findCarelessScripts({ view: world.cluster.tables } as never)]
-  await omissionsOf('dump | gzip', 3, world)
+  deps.cluster.apply({ op: 'backups.schedule', schedule })
+  const problems = () => [...findCarelessScripts({ view: deps.cluster.tables } as never)]
+  await omissionsOf('dump | gzip', 3, deps)
   t.match(problems(), [{ title: /db can hide a failure/, detail: /without pipefail/, remedy: /add bash/ }])
-  await omissionsOf('dump | gzip', 0, world)
+  await omissionsOf('dump | gzip', 0, deps)
   t.same(problems(), [])
 })

@@ -2,7 +2,7 @@
 import { SkeinError } from '../../../../lib/base/errors.js'
 import { systemClock } from '../../../../lib/base/system.js'
 import type { Target } from '../../../../lib/features/backup/off-site/target.js'
-import { type RunWorld, writeRun } from '../../../../lib/features/backup/off-site/write-run.js'
+import { type BackupRunDeps, writeRun } from '../../../../lib/features/backup/off-site/write-run.js'
 import { PieceWriter } from '../../../../lib/features/backup/pieces.js'
 import type { ControlCaller } from '../../../../lib/protocol/contract/control.js'
 import type { GroupItem, RunBinding, RunPlan } from '../../../../lib/protocol/contract/data/off-site.js'
@@ -41,7 +41,7 @@ export function leaderIsLost(): SkeinError {
 
 let wallMs = Date.UTC(2030, 0, 1)
 
-interface Story extends Partial<Pick<RunWorld, 'key' | 'signal' | 'clock' | 'onRetry'>> {
+interface Story extends Partial<Pick<BackupRunDeps, 'key' | 'signal' | 'clock' | 'onRetry'>> {
   /** By volume, its bytes or what the manager sends at each attempt. */
   readonly volumes?: Readonly<Record<string, Uint8Array | (() => Iterable<GroupItem> | AsyncIterable<GroupItem>)>>
   /** The volumes of the first plan, if they differ. */
@@ -55,7 +55,7 @@ interface Story extends Partial<Pick<RunWorld, 'key' | 'signal' | 'clock' | 'onR
 /** Writes a run without any pause between attempts. */
 export function write(
   target: Target,
-  { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...world }: Story = {},
+  { volumes = {}, before, awaitingCommands = [], level = 7, cluster = 'aaaaaaaaaaaa', origin = cluster, ...deps }: Story = {},
 ) {
   const plans = [before ?? Object.keys(volumes), Object.keys(volumes)]
   const rest = { level, awaitingCommands, withoutData: [], warnings: [], pauses: [], leftOut: [] }
@@ -75,5 +75,5 @@ export function write(
     },
   } as unknown as ControlCaller
   const clock = { ...systemClock, after: (_ms: number, act: () => void) => systemClock.after(0, act) }
-  return writeRun({ caller, clock, target, key, signal: new AbortController().signal, ...world })
+  return writeRun({ caller, clock, target, key, signal: new AbortController().signal, ...deps })
 }

@@ -7,12 +7,12 @@ import { pause } from '../../../../base/pause.js'
 import { LogPosition } from '../../../../model/tasks/log-position.js'
 import { isSearch, searchLimit, sizeOf } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest } from '../../../../protocol/contract/insight/logs.js'
-import type { ControlWorld } from '../world.js'
+import type { ControlDeps } from '../deps.js'
 import { cutLine, noticeLine, retryMs, sorted, tailedLine, waitingCharsMax, withSpareLine } from './merge-logs.js'
 
 /** Without `follow`, the lines are sorted by time. With `follow`, nodes that join or return are included. */
 export async function* accessLogs(
-  { store, agentLogs, clock }: Pick<ControlWorld, 'store' | 'agentLogs' | 'clock'>,
+  { store, agentLogs, clock }: Pick<ControlDeps, 'store' | 'agentLogs' | 'clock'>,
   service: string,
   request: LogRequest,
   signal: AbortSignal | undefined,

@@ -15,10 +15,10 @@ import {
   searchAnswer,
 } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine, LogRequest, NodeLine } from '../../../../protocol/contract/insight/logs.js'
-import type { ControlWorld } from '../world.js'
+import type { ControlDeps } from '../deps.js'
 import { charsMax, cutLine, mergeLogs, noticeLine, tailedLine, unavailableLine, withSpareLine } from './merge-logs.js'
 
-export type LogWorld = Pick<ControlWorld, 'store' | 'agentLogs' | 'clock'>
+export type LogDeps = Pick<ControlDeps, 'store' | 'agentLogs' | 'clock'>
 
 export interface LogScope {
   readonly service: string
@@ -29,7 +29,7 @@ export interface LogScope {
   tasks(): readonly Task[]
 }
 
-interface Sources extends Omit<LogWorld, 'store'> {
+interface Sources extends Omit<LogDeps, 'store'> {
   readonly nodes: Iterable<Answer['node']>
   readonly listed: readonly { readonly id: string; readonly node: string | undefined }[]
 }
@@ -64,12 +64,12 @@ export function refuseConflicts({ follow, untilMs, head, tail, access }: LogRequ
 
 /** Yields the present lines sorted by time, then the notices, and with `follow` then the new lines. */
 export async function* keptLogs(
-  world: LogWorld,
+  deps: LogDeps,
   scope: LogScope,
   request: LogRequest,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<LogLine> {
-  const { store, agentLogs: open, clock } = world
+  const { store, agentLogs: open, clock } = deps
   const askedMs = clock.wallMs()
   const searches = isSearch(request)
   const tasks = scope.tasks()

@@ -10,18 +10,18 @@ import { isSearch } from '../../../../protocol/contract/insight/log-search.js'
 import type { LogLine } from '../../../../protocol/contract/insight/logs.js'
 import { findService, findTask } from '../../../../protocol/store/index.js'
 import { within } from '../../../../protocol/store/within.js'
+import type { ControlDeps } from '../deps.js'
 import type { StreamContext } from '../handlers.js'
 import { presentMode } from '../present/present-mode.js'
-import type { ControlWorld } from '../world.js'
 import { accessLogs } from './access-logs.js'
 import { keptLogs, type LogScope, refuseConflicts } from './kept-logs.js'
 import { mergeLogs } from './merge-logs.js'
 
-export async function* logs(world: ControlWorld, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
+export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: StreamContext): AsyncGenerator<LogLine> {
   // Only the leader may set `kept`: it makes a node take an id for that of a service.
   const { kept: _, ...request } = asked
   const { signal } = context
-  const { store, clock, agentLogs: open } = world
+  const { store, clock, agentLogs: open } = deps
   const isKept = levelOf(store.view().cluster) >= 5
   if (request.head !== undefined && levelOf(store.view().cluster) < 6) {
     const words = 'reading logs forward (head) needs feature level 6; see skein level show'
@@ -34,26 +34,26 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
   refuseConflicts(request)
   if (request.access) {
     const { id } = findService(within(store.view(), context), request.service ?? '')
-    return yield* accessLogs(world, id, request, signal)
+    return yield* accessLogs(deps, id, request, signal)
   }
   let scope: LogScope
   try {
-    scope = scopeOf(world, request, context)
+    scope = scopeOf(deps, request, context)
   } catch (error) {
     const gone =
       isKept && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')
-        ? (preDeployScopeOf(world, request, context) ?? goneScopeOf(world, request.task, context))
+        ? (preDeployScopeOf(deps, request, context) ?? goneScopeOf(deps, request.task, context))
         : undefined
     if (gone === undefined) throw error
     let isKnown = isSearch(request) || request.service !== undefined
-    for await (const line of keptLogs(world, gone, { ...request, follow: false }, signal)) {
+    for await (const line of keptLogs(deps, gone, { ...request, follow: false }, signal)) {
       isKnown ||= line.notice === undefined || request.sinceMs !== undefined || request.streams !== undefined
       yield line
     }
     if (isKnown) return
     throw error
   }
-  if (isKept && !request.untilJobEnds) return yield* keptLogs(world, scope, request, signal)
+  if (isKept && !request.untilJobEnds) return yield* keptLogs(deps, scope, request, signal)
   const isComplete = (): boolean => {
     const job = within(store.view(), context).service(request.service ?? '')
     return job === undefined || presentMode(store.view(), job).job?.state !== 'running'
@@ -62,7 +62,7 @@ export async function* logs(world: ControlWorld, asked: Params<'logs'>, context:
 }
 
 /** Resolves the name only once, so that followed logs continue while a removed service's tasks stop. */
-function scopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: Visibility): LogScope {
+function scopeOf({ store }: ControlDeps, request: Params<'logs'>, visibility: Visibility): LogScope {
   if (request.service !== undefined) {
     const { id, createdAtMs } = findService(within(store.view(), visibility), request.service)
     return { service: id, createdAtMs, kept: {}, tasks: () => [...store.view().tasksOfService(id)] }
@@ -82,7 +82,7 @@ function scopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: V
 }
 
 /** The last pre-deploy job that succeeded, by its name or by the id of its task. The caller must be able to see its service. */
-function preDeployScopeOf({ store }: ControlWorld, request: Params<'logs'>, visibility: Visibility): LogScope | undefined {
+function preDeployScopeOf({ store }: ControlDeps, request: Params<'logs'>, visibility: Visibility): LogScope | undefined {
   const id = parseTaskId(request.task ?? '')?.service
   const parent = [...store.view().servicesIn(visibility.namespace)].find(
     (each) => each.preDeployJob !== undefined && (each.preDeployJob === id || preDeployNameOf(each) === request.service),
@@ -92,7 +92,7 @@ function preDeployScopeOf({ store }: ControlWorld, request: Params<'logs'>, visi
 }
 
 /** A task or a slot that the cluster no longer lists. The caller must be able to see its service. */
-function goneScopeOf({ store }: ControlWorld, ref: string | undefined, visibility: Visibility): LogScope | undefined {
+function goneScopeOf({ store }: ControlDeps, ref: string | undefined, visibility: Visibility): LogScope | undefined {
   const view = within(store.view(), visibility)
   const attempt = parseTaskId(ref ?? '')
   const [, name = '', slot] = /^(.+)\.(\d{1,9})$/.exec(ref ?? '') ?? []

@@ -53,10 +53,10 @@ export function commandIn(words: readonly string[]): readonly string[] {
   return words[0] === '--' ? words.slice(1) : words
 }
 
-export function settingsOf({ world }: Session, { env, user, workdir }: CommandFlags) {
+export function settingsOf({ deps }: Session, { env, user, workdir }: CommandFlags) {
   const pairs = env?.flatMap((text) => {
     if (text.indexOf('=') > 0) return [pairOf(text)]
-    const value = Object.hasOwn(world.env, text) ? world.env[text] : undefined
+    const value = Object.hasOwn(deps.env, text) ? deps.env[text] : undefined
     return value === undefined ? [] : [[text, value] as const]
   })
   return { env: pairs && Object.fromEntries(pairs), user, workingDir: workdir }
@@ -68,12 +68,12 @@ async function exec(
   command: readonly string[],
   flags: CommandFlags & IndexFlag,
 ): Promise<ExitCode> {
-  const { world, signal } = session
+  const { deps, signal } = session
   const running = await runningIn(session, ref)
   const { id } = flags.index === undefined ? running[0] : replicaOf(ref, running, flags.index)
   const { tasks } = await session.cluster()
   // As in Compose, `exec -it … >dump` gets no terminal, which would change the bytes.
-  const hasTerminal = flags.tty !== false && world.isTyped && world.stdout.isTTY
+  const hasTerminal = flags.tty !== false && deps.isTyped && deps.stdout.isTTY
   return (await withStreams(session, { hasInput: true, hasTerminal }, (streams) =>
     tasks.exec(id, commandIn(command), { ...streams, ...settingsOf(session, flags), signal }),
   )) as ExitCode

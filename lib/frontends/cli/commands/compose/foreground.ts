@@ -19,12 +19,12 @@ export async function inForeground(
   selected: readonly string[],
   deploy: () => Promise<ExitCode>,
 ): Promise<ExitCode> {
-  const { world, output } = session
+  const { deps, output } = session
   const stops = unnamedContext(session) === undefined
-  const since = new Date(world.clock.wallMs())
+  const since = new Date(deps.clock.wallMs())
   let endRepair: (() => void) | undefined
   // A closed pipe or terminal leaves the services running, as in Compose.
-  const forget = world.onSignal((signal) => {
+  const forget = deps.onSignal((signal) => {
     if (stops && (signal === 'SIGINT' || signal === 'SIGTERM')) endRepair ??= session.beginRepair()
   })
   try {
@@ -41,7 +41,7 @@ export async function inForeground(
 }
 
 async function untilEnded(session: Session, stack: string, names: readonly string[]): Promise<ExitCode> {
-  const wait = () => pause(session.world.clock, pollMs, session.signal).then(() => session.signal.throwIfAborted())
+  const wait = () => pause(session.deps.clock, pollMs, session.signal).then(() => session.signal.throwIfAborted())
   const isOver = () =>
     present(session, stack, names).then(
       (services) => services.every(hasEnded),
@@ -52,8 +52,8 @@ async function untilEnded(session: Session, stack: string, names: readonly strin
   return exitCodes.done
 }
 
-async function stop({ world, options }: Session, stack: string, names: readonly string[]): Promise<void> {
-  await using session = new Session(world, options)
+async function stop({ deps, options }: Session, stack: string, names: readonly string[]): Promise<void> {
+  await using session = new Session(deps, options)
   session.output.say('stopping the services; press Ctrl-C again to stop waiting')
   const deployed = (await present(session, stack, names)).map(({ name }) => name)
   if (deployed.length > 0) await changeServices(session, 'stop', stack, deployed)

@@ -111,7 +111,7 @@ async function stats(session: Session, refs: readonly string[], { stream }: { re
     const lists = await Promise.all(selected.map(({ name }) => tasks.list({ service: name }, session.call)))
     const code = await printStats(session, lists.flatMap(({ items }) => items).filter(isMeasurable), { skipsEnded: true })
     if (!stream) return code
-    await pause(session.world.clock, statsPauseMs, session.signal)
+    await pause(session.deps.clock, statsPauseMs, session.signal)
     session.signal.throwIfAborted()
   }
 }

@@ -33,7 +33,7 @@ async function ps(
   refs: readonly string[],
   flags: { readonly all?: boolean; readonly services?: boolean },
 ): Promise<ExitCode> {
-  const { output, world } = session
+  const { output, deps } = session
   if (output.options.quiet) return await printContainerIds(session, refs, flags)
   const { stack, selected, version, stale } = await readDeployed(session, refs)
   const { tasks } = await session.cluster()
@@ -48,7 +48,7 @@ async function ps(
     for (const key of new Set(items.map((each) => each.key))) output.line({ service: key }, key)
     return exitCodes.done
   }
-  const [, name, ...rest] = taskColumns(world.clock.wallMs(), items).filter(({ head }) => head !== 'DESIRED')
+  const [, name, ...rest] = taskColumns(deps.clock.wallMs(), items).filter(({ head }) => head !== 'DESIRED')
   const columns = [
     name ?? [],
     { head: 'SERVICE', text: ({ key }: (typeof items)[number]) => key },
@@ -70,7 +70,7 @@ function portsOf({ ports = [] }: Service): readonly string[] {
   )
 }
 
-async function version({ output, world }: Session, { short }: { readonly short?: boolean }): Promise<ExitCode> {
-  output.value({ version: world.version }, short ? world.version : `skein compose version ${world.version}`, world.version)
+async function version({ output, deps }: Session, { short }: { readonly short?: boolean }): Promise<ExitCode> {
+  output.value({ version: deps.version }, short ? deps.version : `skein compose version ${deps.version}`, deps.version)
   return exitCodes.done
 }

@@ -9,8 +9,8 @@ export function yesOption(): Option {
 }
 
 /** The context in use, unless the command line names it. */
-export function unnamedContext({ world, options }: Session): string | undefined {
-  return options.context === undefined ? chosenContext(world, options)?.name : undefined
+export function unnamedContext({ deps, options }: Session): string | undefined {
+  return options.context === undefined ? chosenContext(deps, options)?.name : undefined
 }
 
 /**
@@ -19,16 +19,16 @@ export function unnamedContext({ world, options }: Session): string | undefined 
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION without a terminal or a yes
  */
 export async function confirmRemote(session: Session, action: string, { yes }: { readonly yes?: boolean }): Promise<void> {
-  const { world, output } = session
+  const { deps, output } = session
   const context = unnamedContext(session)
   if (context === undefined) return
   output.say(`this will ${action} on the cluster of context ${context}`)
-  if (yes || (world.isTyped && (await isConfirmed(session, 'Continue?')))) return
-  const why = world.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
+  if (yes || (deps.isTyped && (await isConfirmed(session, 'Continue?')))) return
+  const why = deps.isTyped ? 'not confirmed' : `there is no terminal to ask on; add --yes or --context ${context}`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${why}; nothing was changed`, { option: 'yes' })
 }
 
-export async function isConfirmed({ world }: Session, question: string): Promise<boolean> {
-  world.stderr.write(`${question} [y/N] `)
-  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+export async function isConfirmed({ deps }: Session, question: string): Promise<boolean> {
+  deps.stderr.write(`${question} [y/N] `)
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())
 }

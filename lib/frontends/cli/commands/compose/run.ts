@@ -28,12 +28,12 @@ export function addRunCommand(compose: Command, act: Act): void {
 }
 
 async function run(session: Session, service: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
-  const { world } = session
+  const { deps } = session
   const loaded = await readProject(session, [service])
   const { stacks } = await session.cluster()
   const { deps: dependencies, entrypoint, volume: volumes } = flags
-  const settings = { ...settingsOf(session, flags), dependencies, entrypoint, volumes, cwd: world.cwd }
-  const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY)
+  const settings = { ...settingsOf(session, flags), dependencies, entrypoint, volumes, cwd: deps.cwd }
+  const hasTerminal = flags.tty ?? (deps.isTyped && deps.stdout.isTTY)
   return await withStreams(session, { hasInput: true, hasTerminal }, async (streams) =>
     printRun(
       session,

@@ -4,12 +4,12 @@ import { memory } from '../../../../base/text/size-text.js'
 import { invalidOption } from '../../../../model/options.js'
 import type { RestoredCluster } from '../../../../peer/offline/restore.js'
 import { type Act, addSharedOptions, formatOption } from '../../command.js'
+import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { noPassphrase, passphraseOf } from '../../passphrase.js'
 import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
 import { dataDir, passphraseIn, type Session } from '../../session.js'
-import type { CliWorld } from '../../world.js'
 import { addOffSiteCommands, backUpTo, targetWords } from './backups.js'
 import { skipJobsFlag } from './rebuild.js'
 
@@ -44,15 +44,15 @@ async function backup(
   if (to !== undefined && given === undefined) return await backUpTo(session, to, flags)
   if (to !== undefined || given === undefined) throw invalidOption('file', 'give either a file or --to URL', undefined)
   if (flags.pin) throw invalidOption('pin', 'it needs --to URL; retention never deletes a backup file', undefined)
-  if (given === '-') refuseTerminal(session.world, 'backup')
+  if (given === '-') refuseTerminal(session.deps, 'backup')
   const passphrase = await passphraseOf(session)
   const onWarning = session.output.warn
   const pieces = (await session.cluster()).backup({ passphrase, signal: session.signal, onWarning, ...(images && { images }) })
   if (given === '-') {
-    await writeBytes(session.world, pieces)
+    await writeBytes(session.deps, pieces)
     return exitCodes.done
   }
-  const file = resolve(session.world.cwd, given)
+  const file = resolve(session.deps.cwd, given)
   const { writeBackup } = await import('../../../../features/backup/backup-file.js')
   const sizeBytes = await writeBackup(file, pieces)
   const words = `✔ ${file}: ${memory(sizeBytes)}. Store the passphrase separately: you cannot restore the backup without it`
@@ -65,26 +65,26 @@ async function restore(
   given: string,
   flags: { readonly name?: string; readonly skipCompletedJobs?: true },
 ): Promise<ExitCode> {
-  const dir = dataDir(session.world, session.options)
-  if (given === '-' && passphraseIn(session.world) === undefined)
+  const dir = dataDir(session.deps, session.options)
+  if (given === '-' && passphraseIn(session.deps) === undefined)
     throw noPassphrase('set SKEIN_PASSPHRASE, because stdin carries the backup')
   const passphrase = await passphraseOf(session)
   const { restoreBackup, restoreChunks } = await import('../../../../peer/offline/restore.js')
   const options = { dir, passphrase, name: flags.name, skipCompletedJobs: flags.skipCompletedJobs }
   const restored = await (given === '-'
-    ? restoreChunks(stdinOf(session.world), 'stdin', options)
-    : restoreBackup(resolve(session.world.cwd, given), options))
+    ? restoreChunks(stdinOf(session.deps), 'stdin', options)
+    : restoreBackup(resolve(session.deps.cwd, given), options))
   for (const text of restored.warnings ?? []) session.output.warn(text)
   const start = `start its first manager, ${restored.name}, which prints how to join other nodes: skein up --dir ${dir}`
   session.output.value(restored, foundedLines(restored).toSpliced(2, 0, printable(start)), dir)
   return exitCodes.done
 }
 
-export async function* stdinOf(world: CliWorld): AsyncGenerator<Uint8Array> {
-  if (world.isTyped) throw invalidOption('file', 'pipe a backup to this command, or name a file', undefined)
-  const input = world.openInput?.('plain')
+export async function* stdinOf(deps: CliDeps): AsyncGenerator<Uint8Array> {
+  if (deps.isTyped) throw invalidOption('file', 'pipe a backup to this command, or name a file', undefined)
+  const input = deps.openInput?.('plain')
   try {
-    yield* (input?.items as AsyncIterable<Uint8Array> | undefined) ?? [await world.readStdin()]
+    yield* (input?.items as AsyncIterable<Uint8Array> | undefined) ?? [await deps.readStdin()]
   } finally {
     input?.close()
   }

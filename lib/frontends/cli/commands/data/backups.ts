@@ -60,7 +60,7 @@ export function addOffSiteCommands(program: Command, act: Act): void {
 
 export async function backUpTo(session: Session, url: string, flags: { readonly pin?: true }): Promise<ExitCode> {
   const { output, signal } = session
-  const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
+  const target = { ...targetAt(session.deps, url), passphrase: await passphraseOf(session) }
   let named: readonly string[] = []
   const run = await (await session.cluster()).backups.run(target, {
     signal,
@@ -78,7 +78,7 @@ export async function backUpTo(session: Session, url: string, flags: { readonly 
   for (const line of lackLines(run)) if (!named.includes(line)) output.say(line)
   await sayOfContainerFiles(session)
   output.value(run, `✔ ${runText(run)}. Store the passphrase separately: you cannot restore the backup without it`, run.name)
-  if (!output.options.quiet) for (const line of retentionLines(run, session.world.clock.wallMs())) output.say(line)
+  if (!output.options.quiet) for (const line of retentionLines(run, session.deps.clock.wallMs())) output.say(line)
   return exitCodes.done
 }
 
@@ -114,7 +114,7 @@ async function schedule(session: Session, url: string | undefined, flags: Schedu
       undefined,
     )
   }
-  const target = { ...targetAt(session.world, url), passphrase: await passphraseOf(session) }
+  const target = { ...targetAt(session.deps, url), passphrase: await passphraseOf(session) }
   const spec = { ...target, cron, timezone, prune, keep: { last, daily, weekly } }
   const { backups } = await session.cluster()
   const { schedule: earlier, lastGood } = await backups.status(session.call)
@@ -141,7 +141,7 @@ async function show(session: Session): Promise<ExitCode> {
   const rows = [
     url && `target   ${url}`,
     kept && `runs     at ${cron} (${timezone}); keeps ${kept}`,
-    ...backupLines(status, session.world.clock.wallMs()),
+    ...backupLines(status, session.deps.clock.wallMs()),
     verifiedAt && `verified ${verifiedAt.toISOString()}`,
     failure && `failure  ${failure}`,
   ].flatMap((row) => row || [])
@@ -158,10 +158,10 @@ async function unschedule(session: Session): Promise<ExitCode> {
 async function list(session: Session, url: string | undefined): Promise<ExitCode> {
   const { listBackups } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal, call } = session
-  const nowMs = session.world.clock.wallMs()
+  const nowMs = session.deps.clock.wallMs()
   const backups = url === undefined ? (await session.cluster()).backups : undefined
   if (backups !== undefined) for (const line of backupLines(await backups.status(call), nowMs)) output.say(line)
-  const items = await (backups?.list(call) ?? listBackups({ ...targetAt(session.world, url ?? ''), signal }))
+  const items = await (backups?.list(call) ?? listBackups({ ...targetAt(session.deps, url ?? ''), signal }))
   const columns: readonly Column<StoredRun>[] = [
     { head: 'RUN', text: ({ name }) => name },
     { head: 'AGE', text: ({ startedAt }) => age(startedAt, nowMs) },
@@ -180,7 +180,7 @@ async function verify(session: Session, url: string, flags: { readonly run?: str
   const { verifyBackup } = await import('../../../../features/backup/stored-runs.js')
   const { output, signal } = session
   const run = await verifyBackup({
-    ...targetAt(session.world, url),
+    ...targetAt(session.deps, url),
     passphrase: await passphraseOf(session),
     run: flags.run,
     signal,
@@ -190,7 +190,7 @@ async function verify(session: Session, url: string, flags: { readonly run?: str
   return exitCodes.done
 }
 
-export function targetAt({ env }: Session['world'], url: string): BackupTarget {
+export function targetAt({ env }: Session['deps'], url: string): BackupTarget {
   return { url, s3: s3From(env) }
 }
 

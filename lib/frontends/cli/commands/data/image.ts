@@ -29,7 +29,7 @@ async function push(
   flags: { readonly docker?: string; readonly platform?: string },
 ): Promise<ExitCode> {
   const { images } = await session.cluster()
-  const [socket, show] = [flags.docker ?? session.world.findEngine?.(), transferView(session)]
+  const [socket, show] = [flags.docker ?? session.deps.findEngine?.(), transferView(session)]
   const pushed = await images.push(name, {
     signal: session.signal,
     onProgress: (doneBytes, sizeBytes) => doneBytes < sizeBytes && show(name, doneBytes, sizeBytes),
@@ -48,7 +48,7 @@ async function list(session: Session): Promise<ExitCode> {
     { head: 'PLATFORM', text: ({ platform }) => platform },
     { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
     { head: 'COPIES', text: ({ copies }) => (copies === 0 ? 'missing' : String(copies)) },
-    { head: 'AGE', text: ({ updatedAt }) => age(updatedAt, session.world.clock.wallMs()) },
+    { head: 'AGE', text: ({ updatedAt }) => age(updatedAt, session.deps.clock.wallMs()) },
     { head: 'SERVICES', text: ({ services }) => services.join(', ') },
   ]
   const all = await (await session.cluster()).images.list(session.call)

@@ -85,7 +85,7 @@ async function create<Shown extends Secret | Config>(
   { of, noun }: Noun<Shown>,
   { name, file, label }: CreateOptions & { readonly name: string; readonly file: string | undefined },
 ): Promise<ExitCode> {
-  const data = file === undefined || file === '-' ? await session.world.readStdin() : await contentOf(session, file)
+  const data = file === undefined || file === '-' ? await session.deps.readStdin() : await contentOf(session, file)
   const payloads = of(await session.cluster())
   const payload = await payloads.create({ name, data, ...(label && { labels: label }) }, session.call)
   session.output.value(payload, `created ${noun} ${payload.name}`, payload.id)
@@ -97,7 +97,7 @@ const readMaxBytes = 16 * 1024 * 1024
 
 async function contentOf(session: Session, file: string): Promise<Uint8Array> {
   try {
-    return await fileReader(session)(resolve(session.world.cwd, file), readMaxBytes)
+    return await fileReader(session)(resolve(session.deps.cwd, file), readMaxBytes)
   } catch (error) {
     const words = `file: ${file} cannot be read (${whyUnreadable(error)}); the value comes from a file, or with - from stdin`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause: error })
@@ -106,7 +106,7 @@ async function contentOf(session: Session, file: string): Promise<Uint8Array> {
 
 async function list<Shown extends Secret | Config>(session: Session, { of, columns }: Noun<Shown>): Promise<ExitCode> {
   const payloads = await of(await session.cluster()).list({}, session.call)
-  const nowMs = session.world.clock.wallMs()
+  const nowMs = session.deps.clock.wallMs()
   const shown: readonly Column<Shown>[] = [
     { head: 'ID', text: ({ id }) => id },
     { head: 'NAME', text: ({ name }) => name },

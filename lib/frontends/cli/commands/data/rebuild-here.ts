@@ -7,10 +7,10 @@ import { invalidOption } from '../../../../model/options.js'
 import { takeUntil } from '../../../../peer/offline/restore.js'
 import { foundFromRun, isFounded, restoreRun } from '../../../../peer/offline/restore-run.js'
 import type { RunHead } from '../../../../peer/offline/run-note.js'
+import type { CliDeps, PeerHandle } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { lineOfStdin } from '../../passphrase.js'
 import { passphraseIn, type Session } from '../../session.js'
-import type { CliWorld, PeerHandle } from '../../world.js'
 import { foundedLines, stdinOf } from './backup.js'
 import { cautionOf, type RestoreFlags, rebuildPrinter } from './rebuild.js'
 
@@ -24,34 +24,34 @@ const againMs = 10_000
 
 /** Resolves with the work that follows the peer's start. That work never rejects, because the peer has to go on serving. */
 export async function prepareRebuild(
-  world: CliWorld,
+  deps: CliDeps,
   target: { readonly url: string },
   { dir, join, signal }: { readonly dir: string; readonly join?: unknown; readonly signal?: AbortSignal | undefined },
   { name, run, rehearse, skipCompletedJobs, restoreNodes: nodes }: Flags,
 ): Promise<(peer: PeerHandle, ended: AbortSignal) => Promise<void>> {
   if (join !== undefined)
     throw invalidOption('restore', 'it bootstraps a new cluster, so omit it on a node that joins one', target.url)
-  const say = (line: string): void => world.stderr.write(`${visible(line)}\n`)
+  const say = (line: string): void => deps.stderr.write(`${visible(line)}\n`)
   // A unit that keeps the flag must start without the passphrase once the data is back.
   let asked: Promise<string> | undefined
   const passphrase = async (): Promise<string> => {
-    asked ??= lineOfStdin(world, 'set SKEIN_PASSPHRASE, or give it on stdin')
+    asked ??= lineOfStdin(deps, 'set SKEIN_PASSPHRASE, or give it on stdin')
     return await asked
   }
-  const sourceOf = async () => ({ ...target, passphrase: passphraseIn(world) ?? (await passphrase()) })
+  const sourceOf = async () => ({ ...target, passphrase: passphraseIn(deps) ?? (await passphrase()) })
   const isRehearsal = rehearse === true
   if (!(await isFounded(dir, { url: target.url, run, isRehearsal, skipCompletedJobs }))) {
     say(cautionOf(isRehearsal))
     const onWarning = (text: string): void => say(`warning: ${text}`)
     const restored = await restoreRun({ ...(await sourceOf()), run, dir, name, rehearse, skipCompletedJobs, onWarning, signal })
     for (const line of restored === undefined ? [] : foundedLines(restored)) say(line)
-    if (passphraseIn(world) !== undefined) say("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
+    if (passphraseIn(deps) !== undefined) say("SKEIN_PASSPHRASE also encrypts this peer's keys, so each later start needs it")
   }
   return async (peer, ended) => {
-    for (let said = ''; !ended.aborted; await pause(world.clock, againMs, ended)) {
+    for (let said = ''; !ended.aborted; await pause(deps.clock, againMs, ended)) {
       try {
         const source = (await peer.rebuild.status({ signal: ended }))?.waiting ? await sourceOf() : { ...target, passphrase: '' }
-        await peer.rebuild.restoreVolumes({ ...source, nodes, wait: true, signal: ended, onProgress: rebuildPrinter(world, say) })
+        await peer.rebuild.restoreVolumes({ ...source, nodes, wait: true, signal: ended, onProgress: rebuildPrinter(deps, say) })
         return say(`✔ restored all data from ${target.url}`)
       } catch (error) {
         if (!ended.aborted && messageOf(error) !== said) say(`the data is not restored yet: ${messageOf(error)}`)
@@ -63,10 +63,10 @@ export async function prepareRebuild(
 }
 
 export async function foundFromStdin(
-  { world }: Session,
+  { deps }: Session,
   place: { readonly dir: string; readonly name: string },
 ): Promise<ExitCode> {
-  const input = stdinOf(world)
+  const input = stdinOf(deps)
   const start = await takeUntil(input, (bytes) => bytes.includes('\n'))
   if (!start.includes('\n')) throw invalidOption('file', 'only skein server add --restore runs this command', undefined)
   const { url, key, facts, skipCompletedJobs } = JSON.parse(start.toString('utf8', 0, start.indexOf('\n'))) as RunHead
@@ -76,6 +76,6 @@ export async function foundFromStdin(
   }
   const founding = { dir: place.dir, name: place.name, url, facts, skipCompletedJobs, key: Buffer.from(key, 'base64') }
   if (await isFounded(place.dir, { url, ...facts, skipCompletedJobs })) return exitCodes.done
-  for (const text of (await foundFromRun(state(), founding)).warnings ?? []) world.stdout.write(`${visible(text)}\n`)
+  for (const text of (await foundFromRun(state(), founding)).warnings ?? []) deps.stdout.write(`${visible(text)}\n`)
   return exitCodes.done
 }

@@ -9,10 +9,10 @@ import { qualifiedName } from '../../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../../model/tenants/namespace-flag.js'
 import type { RebuildEvent, VolumePlacement } from '../../../../protocol/contract/data/rebuild.js'
 import { type Act, addSharedOptions } from '../../command.js'
+import type { CliDeps } from '../../deps.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { amountText } from '../../print/transfer-progress.js'
 import type { Session } from '../../session.js'
-import type { CliWorld } from '../../world.js'
 import { targetAt } from './backups.js'
 
 export interface RestoreFlags {
@@ -40,10 +40,10 @@ export function addRestoreFlags(command: Command): Command {
 }
 
 /** Undefined without `--restore`. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
-export function targetOf(world: CliWorld, { restore: url, run, rehearse, skipCompletedJobs }: RestoreFlags) {
+export function targetOf(deps: CliDeps, { restore: url, run, rehearse, skipCompletedJobs }: RestoreFlags) {
   if (url === undefined && (run ?? rehearse ?? skipCompletedJobs) !== undefined)
     throw invalidOption('restore', 'name the target with --restore URL', url)
-  return url === undefined ? undefined : targetAt(world, url)
+  return url === undefined ? undefined : targetAt(deps, url)
 }
 
 export function cautionOf(isRehearsal: boolean): string {
@@ -53,7 +53,7 @@ export function cautionOf(isRehearsal: boolean): string {
 }
 
 /** Turns the steps of a rebuild into lines. */
-export function rebuildPrinter({ clock }: CliWorld, say: (line: string) => void): (event: RebuildEvent) => void {
+export function rebuildPrinter({ clock }: CliDeps, say: (line: string) => void): (event: RebuildEvent) => void {
   const nameOf = (volume: VolumePlacement): string => qualifiedName(volume, volume.name)
   let saidAtMs = clock.now()
   return (event) => {

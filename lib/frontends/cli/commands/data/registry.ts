@@ -28,7 +28,7 @@ async function login(
   registry: string,
   flags: { readonly username: string; readonly password?: string },
 ): Promise<ExitCode> {
-  session.world.setTitle('skein registry login')
+  session.deps.setTitle('skein registry login')
   const password = flags.password ?? (await passwordOfStdin(session))
   const { registries } = await session.cluster()
   const done = await registries.login({ registry, username: flags.username, password }, session.call)
@@ -44,8 +44,8 @@ async function login(
 }
 
 /** Refuses a terminal, which would show the password as it is typed. */
-async function passwordOfStdin({ world }: Session): Promise<string> {
-  const password = world.isTyped ? '' : decodeText(await world.readStdin()).text.replace(/\r?\n$/, '')
+async function passwordOfStdin({ deps }: Session): Promise<string> {
+  const password = deps.isTyped ? '' : decodeText(await deps.readStdin()).text.replace(/\r?\n$/, '')
   if (password !== '') return password
   const words = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'password' })
@@ -62,7 +62,7 @@ async function list(session: Session): Promise<ExitCode> {
   const columns: readonly Column<Registry>[] = [
     { head: 'REGISTRY', text: ({ registry }) => registry },
     { head: 'USER', text: ({ username }) => username },
-    { head: 'SINCE', text: ({ updatedAt }) => age(updatedAt, session.world.clock.wallMs()) },
+    { head: 'SINCE', text: ({ updatedAt }) => age(updatedAt, session.deps.clock.wallMs()) },
   ]
   session.output.list(logins, columns, ({ registry }) => registry)
   return exitCodes.done

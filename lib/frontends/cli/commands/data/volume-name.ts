@@ -11,7 +11,7 @@ export function withVolumeName<Name extends string | undefined, Rest extends unk
 ) {
   return async (session: Session, name: Name, ...rest: Rest): Promise<ExitCode> => {
     if (name === undefined || !isRelative(name)) return await command(session, name, ...rest)
-    const path = resolve(session.world.cwd, name)
+    const path = resolve(session.deps.cwd, name)
     const { items } = await (await session.cluster()).volumes.list(session.call)
     return await command(session, items.some((each) => isCalled(each.name, path)) ? path : name, ...rest)
   }

@@ -162,10 +162,10 @@ function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: Vol
   if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume in the snapshot`)
 }
 
-function sayOfRetention({ output, world }: Session, { id, namespace, phase, retention }: VolumeTransfer): void {
+function sayOfRetention({ output, deps }: Session, { id, namespace, phase, retention }: VolumeTransfer): void {
   if (retention === undefined) return
   const { keep, expiresAt, displaces } = retention
-  const when = expiresAt ? `, in about ${ageText(expiresAt.getTime() - world.clock.wallMs())}` : ''
+  const when = expiresAt ? `, in about ${ageText(expiresAt.getTime() - deps.clock.wallMs())}` : ''
   const command = withNamespaceFlag(`skein volume snapshot pin ${id}`, namespace)
   output.say(`retention deletes it after ${keep} newer snapshot${keep === 1 ? '' : 's'}${when}; to keep it, run ${command}`)
   if (displaces.length > 0)
@@ -209,7 +209,7 @@ async function restore(session: Session, name: string, flags: Flags): Promise<Ex
   const { to, copy, all, from: url, run, force = false } = flags
   if (url === undefined && run !== undefined) throw invalidOption('from', 'specify the backup location with --from URL', url)
   if (url !== undefined) {
-    const source = { ...targetAt(session.world, url), run, passphrase: await passphraseOf(session) }
+    const source = { ...targetAt(session.deps, url), run, passphrase: await passphraseOf(session) }
     const { rebuild } = await session.cluster()
     const restoreAs = (volume: string) =>
       follow(session, flags, (_volumes, o, { onBytes, onWarning }) =>
@@ -218,7 +218,7 @@ async function restore(session: Session, name: string, flags: Flags): Promise<Ex
     return await restoreAs(name).catch((error: unknown) => {
       // Project files, and directories that the cluster has forgotten, have no binding.
       if (!isRelative(name) || !isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') || error.detail.ref !== name) throw error
-      return restoreAs(resolve(session.world.cwd, name))
+      return restoreAs(resolve(session.deps.cwd, name))
     })
   }
   return await follow(session, flags, (volumes, o) =>
@@ -232,13 +232,13 @@ async function importArchive(
   file: string | undefined,
   { to, force = false, outsideLinks = false, detach }: Flags,
 ) {
-  const { world } = session
+  const { deps } = session
   const isStdin = file === undefined || file === '-'
-  if (isStdin && world.isTyped) throw invalidOption('file', 'pipe a tar archive to this command, or name a file', undefined)
+  if (isStdin && deps.isTyped) throw invalidOption('file', 'pipe a tar archive to this command, or name a file', undefined)
   const unreadable = (error: unknown) =>
     Promise.reject(invalidOption('file', `${file} cannot be read: ${messageOf(error)}`, file))
-  const handle = isStdin ? undefined : await open(resolve(world.cwd, file)).catch(unreadable)
-  const input = isStdin ? world.openInput?.('plain') : undefined
+  const handle = isStdin ? undefined : await open(resolve(deps.cwd, file)).catch(unreadable)
+  const input = isStdin ? deps.openInput?.('plain') : undefined
   const archive =
     handle?.createReadStream({ highWaterMark: 1024 * 1024 }) ?? (input?.items as AsyncIterable<Uint8Array> | undefined) ?? []
   try {
@@ -267,17 +267,17 @@ async function exportArchive(
   given: string | undefined,
   { output = given ?? '-', copy, live = false }: Flags,
 ) {
-  const { world, signal } = session
-  if (output === '-') refuseTerminal(world, 'archive')
+  const { deps, signal } = session
+  if (output === '-') refuseTerminal(deps, 'archive')
   const { volumes } = await session.cluster()
-  const file = resolve(world.cwd, output)
+  const file = resolve(deps.cwd, output)
   let sizeBytes = 0
   {
     using progress = new TransferProgress(session)
     const { onProgress, onBytes, onWarning } = progress
     const o = { signal, live, ...(copy && { copy }), onProgress, onBytes, onWarning }
     if (output !== '-') sizeBytes = await volumes.exportFile(name, file, o)
-    else await writeBytes(world, volumes.export(name, o))
+    else await writeBytes(deps, volumes.export(name, o))
   }
   if (output !== '-') session.output.value({ file, sizeBytes }, `✔ ${file}: ${memory(sizeBytes)}`, file)
   return exitCodes.done
@@ -306,13 +306,13 @@ async function copies(
     { head: 'ID', text: ({ id }) => id },
     { head: 'KIND', text: ({ kind, isRetired }) => (isRetired ? 'retired' : kind) },
     { head: 'NODE', text: ({ nodeName }) => nodeName },
-    { head: 'AGE', text: ({ takenAt }) => ageText(session.world.clock.wallMs() - takenAt.getTime()) },
+    { head: 'AGE', text: ({ takenAt }) => ageText(session.deps.clock.wallMs() - takenAt.getTime()) },
     { head: 'SIZE', text: ({ sizeBytes }) => memory(sizeBytes) },
     { head: 'VOLUMES', text: ({ volumes }) => volumes.join(', ') },
     {
       head: 'EXPIRES',
       text: ({ expiresAt, isPinned }) =>
-        expiresAt ? `in ${ageText(expiresAt.getTime() - session.world.clock.wallMs())}` : isPinned ? 'never (pinned)' : '',
+        expiresAt ? `in ${ageText(expiresAt.getTime() - session.deps.clock.wallMs())}` : isPinned ? 'never (pinned)' : '',
     },
   ]
   const all = await (await session.cluster()).volumes.copies({ ...session.call, retired })

@@ -44,7 +44,7 @@ const columnsAt = (wallMs: number): readonly Column<Volume>[] => [
 async function list(session: Session, { loose }: { readonly loose?: boolean }): Promise<ExitCode> {
   session.output.list(
     await (await session.cluster()).volumes.list({ ...session.call, loose }),
-    columnsAt(session.world.clock.wallMs()),
+    columnsAt(session.deps.clock.wallMs()),
     ({ name }) => name,
   )
   return exitCodes.done

@@ -10,22 +10,22 @@ export interface StreamChoice {
 
 /** Stdin is opened only when the command starts, so that Ctrl-C works as usual until then. */
 export async function withStreams<T>(
-  { world }: Session,
+  { deps }: Session,
   { hasInput, hasTerminal }: StreamChoice,
   work: (streams: JobStreams) => Promise<T>,
 ): Promise<T> {
   let opened: TypedInput | undefined
   async function* input() {
-    opened = world.openInput?.(hasTerminal ? 'raw' : 'plain')
+    opened = deps.openInput?.(hasTerminal ? 'raw' : 'plain')
     yield* opened?.items ?? []
   }
   try {
     return await work({
       input: hasInput ? input() : undefined,
-      terminal: hasTerminal ? { columns: world.stdout.columns || 80, rows: world.stdout.rows || 24 } : undefined,
+      terminal: hasTerminal ? { columns: deps.stdout.columns || 80, rows: deps.stdout.rows || 24 } : undefined,
       onOutput(stream, data) {
-        world[stream].write(data)
-        return world[stream].ready()
+        deps[stream].write(data)
+        return deps[stream].ready()
       },
     })
   } finally {

@@ -53,7 +53,7 @@ export function addLogOptions(command: Command): Command {
 /** Connects. A peer that is stopped, still starts or does not listen gives no lines, so the error then leads to its files. */
 export async function clusterForLogs(session: Session): Promise<Cluster> {
   return await session.cluster().catch((error: unknown) => {
-    const kept = join(dataDir(session.world, session.options), 'tasks', 'logs')
+    const kept = join(dataDir(session.deps, session.options), 'tasks', 'logs')
     if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(kept)) throw error
     const words = `${error.message}; this node's own lines are text files in ${kept}, which \`grep -r\` can search`
     throw new SkeinError(error.code, words, error.detail, { cause: error })
@@ -65,7 +65,7 @@ export function logOptions(session: Session, flags: LogFlags): LogOptions {
   const { follow = false, until, grep, ignoreCase, stream, head, traces } = flags
   // A script that asks for a number of lines, or for JSON, may count what it gets.
   const isForPeople =
-    session.output.options.format === 'table' && (session.world.stderr.isTTY || (flags.tail ?? head) === undefined)
+    session.output.options.format === 'table' && (session.deps.stderr.isTTY || (flags.tail ?? head) === undefined)
   return {
     signal: session.signal,
     follow,
@@ -91,9 +91,9 @@ export async function printLogs<Line extends LogLine>(
   lines: AsyncIterable<Line>,
   nameOf: (task: string, line: Line) => string | Promise<string>,
 ): Promise<ExitCode> {
-  const { output, signal, world } = session
+  const { output, signal, deps } = session
   const isForPeople = output.options.format === 'table'
-  const printer = new LogPrinter(flags.color === false ? { ...world, env: { NO_COLOR: '1' } } : world)
+  const printer = new LogPrinter(flags.color === false ? { ...deps, env: { NO_COLOR: '1' } } : deps)
   // Without `--follow`, `--format json` prints a single value, as in all other commands.
   const whole: LogLine[] | undefined = output.options.format === 'json' && flags.follow !== true ? [] : undefined
   try {
@@ -132,8 +132,8 @@ export function sinceOf({ since }: LogFlags, session: Session): Pick<LogOptions,
   return since === undefined ? {} : { since: instantOf('since', since, session) }
 }
 
-function instantOf(option: string, text: string, { world }: Session): Date {
-  const at = instant(text, world.clock.wallMs())
+function instantOf(option: string, text: string, { deps }: Session): Date {
+  const at = instant(text, deps.clock.wallMs())
   if (at !== undefined) return at
   const words = `--${option}: expected a duration such as 10m or a date such as 2026-01-31T12:00:00Z, got "${text}"`
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got: text })

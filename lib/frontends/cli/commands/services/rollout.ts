@@ -68,7 +68,7 @@ async function abort(session: Session, ref: string, options: WaitOptions): Promi
   return waitFor(session, [service], options)
 }
 
-function printStatus({ output, world }: Session, service: Service): ExitCode {
+function printStatus({ output, deps }: Session, service: Service): ExitCode {
   const { id, name, specVersion, running, ready, desired, rollout, stale } = service
   const value = {
     service: id,
@@ -81,7 +81,7 @@ function printStatus({ output, world }: Session, service: Service): ExitCode {
     ...rollout,
     ...(stale && { stale }),
   }
-  output.value(value, statusLines(service, world.clock.wallMs()).map(printable), value.phase)
+  output.value(value, statusLines(service, deps.clock.wallMs()).map(printable), value.phase)
   return exitCodes.done
 }
 
@@ -118,7 +118,7 @@ function rolloutLines(service: Service, nowMs: number): readonly string[] {
 async function history(session: Session, ref: string): Promise<ExitCode> {
   const { services } = await session.cluster()
   const { id, version, stale = false } = await services.get(ref, session.call)
-  const nowMs = session.world.clock.wallMs()
+  const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<ServiceVersion>[] = [
     { head: 'VERSION', text: ({ specVersion }) => String(specVersion) },
     { head: 'STATE', text: ({ verdict }) => verdict ?? 'current' },

@@ -8,11 +8,11 @@ import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { autoscalePrefix, autoscaleSettings } from '../../service-spec/autoscale-settings.js'
 import { changeSpec, valueAt } from '../../service-spec/change.js'
 import { addAutoscaleOptions, autoscaleChangesFrom } from '../../service-spec/options.js'
-import type { FlagWorld } from '../../service-spec/setting.js'
+import type { FlagContext } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
 import { type WaitOptions, waitFor } from './service-wait.js'
 
-export function addAutoscaleCommand(service: Command, act: Act, surroundings: FlagWorld): void {
+export function addAutoscaleCommand(service: Command, act: Act, surroundings: FlagContext): void {
   const command = service
     .command('autoscale <service>')
     .description('configure autoscaling; without options, show the last scaling decision')

@@ -79,14 +79,14 @@ export function runImage(session: Session, image: string, command: readonly stri
  * @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_INVALID_SPEC
  */
 export async function specFrom(session: Session, command: readonly string[], options: SpecFlags): Promise<ServiceSpec> {
-  const { world } = session
+  const { deps } = session
   const fileEnv = await readEnvFiles(session, options.envFile)
   const name =
-    options.name ?? `${nameOf(options.image?.replace(/[:@][^/]*$/, '') ?? command[0])}-${makeId(world.random).slice(0, 5)}`
+    options.name ?? `${nameOf(options.image?.replace(/[:@][^/]*$/, '') ?? command[0])}-${makeId(deps.random).slice(0, 5)}`
   const isJob = (options.schedule ?? options.maxConcurrent ?? options.jobDeadline) !== undefined
   const mode = modes[options.mode ?? (isJob ? 'replicated-job' : 'replicated')]
   const bare = { name, task: command.length === 0 ? {} : { command }, ...(mode && { mode }) }
-  const spec = await checked(changeSpec(bare, changesFrom('create', options, { ...world, fileEnv })))
+  const spec = await checked(changeSpec(bare, changesFrom('create', options, { ...deps, fileEnv })))
   if (spec.autoscale !== undefined && options.replicas !== undefined) session.output.warn(ignoredReplicasText(name))
   return spec
 }
@@ -108,7 +108,7 @@ function nameOf(file = ''): string {
 
 /** The variables of all files together; a later file wins. @throws {SkeinError} naming file and line */
 export async function readEnvFiles(session: Session, files: readonly string[] = []): Promise<Readonly<Record<string, string>>> {
-  const { env, cwd } = session.world
+  const { env, cwd } = session.deps
   const read: ReadFile = (file, bytesMax) => fileReader(session)(resolve(cwd, file), bytesMax)
   let all: Readonly<Record<string, string>> = {}
   for (const file of files) {

@@ -30,12 +30,12 @@ export function addServiceRun(service: Command, act: Act): void {
 }
 
 async function runOnce(session: Session, ref: string, command: readonly string[], flags: RunFlags): Promise<ExitCode> {
-  const { output, world } = session
+  const { output, deps } = session
   const { env, interactive = false, tty: hasTerminal = false } = flags
-  const hasInput = interactive || (hasTerminal && world.isTyped)
+  const hasInput = interactive || (hasTerminal && deps.isTyped)
   const { services } = await session.cluster()
   const service = await services.get(ref, session.call)
-  if (!hasInput && world.isRedirected?.()) output.say('warning: stdin is not passed to the command; add -i to pass it')
+  if (!hasInput && deps.isRedirected?.()) output.say('warning: stdin is not passed to the command; add -i to pass it')
   const onWarning = output.warn
   if (hasInput || hasTerminal) {
     const attend = async (streams: JobStreams) =>
@@ -54,12 +54,12 @@ async function runOnce(session: Session, ref: string, command: readonly string[]
 
 /** Prints a run's lines, and resolves with its exit code. */
 export async function printRun(session: Session, run: JobRun): Promise<ExitCode> {
-  const { output, world, signal } = session
+  const { output, deps, signal } = session
   // The explanation is optional. The loop below reports a lost cluster.
-  const cancel = world.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
+  const cancel = deps.clock.after(explainAfterMs, () => void explainWait(session, run).catch(() => {}))
   const sayStopped = (): void => output.say(`${run.name} is being stopped and removed`)
   signal.addEventListener('abort', sayStopped)
-  const printer = new LogPrinter(world)
+  const printer = new LogPrinter(deps)
   try {
     for await (const event of run) {
       if (output.options.format !== 'table') output.line(event, '')

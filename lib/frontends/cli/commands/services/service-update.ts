@@ -70,10 +70,10 @@ async function changeSettings(
   refuseMixedForms('update', options)
   if (command.length > 0 && options.args !== undefined)
     throw invalid('--args and a command after -- both set the command; give one of them')
-  const { world } = session
+  const { deps } = session
   const fileEnv = await readEnvFiles(session, options.envFile)
   const given = command.length === 0 ? options : { ...options, args: command }
-  const changes = changesFrom('update', given, { ...world, fileEnv })
+  const changes = changesFrom('update', given, { ...deps, fileEnv })
   return write(session, ref, options, {
     change: (spec) => {
       // By itself, `--replicas` is a scale, which a service with `autoscale` refuses.

@@ -18,7 +18,7 @@ import type { Column } from '../../print/print.js'
 import { shownCall } from '../../print/progress.js'
 import { notesOn } from '../../print/service-notes.js'
 import { addChangeOptions, addSpecOptions } from '../../service-spec/options.js'
-import type { FlagWorld } from '../../service-spec/setting.js'
+import type { FlagContext } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
 import { addHoldCommands } from '../http.js'
 import { removeEach } from '../remove-each.js'
@@ -34,7 +34,7 @@ import { UpdateCommand, updateService } from './service-update.js'
 import { type ChangeKind, type WaitOptions, waitFor } from './service-wait.js'
 import { inSlotOrder, taskColumns } from './task.js'
 
-export function addServiceCommands(program: Command, act: Act, surroundings: FlagWorld): void {
+export function addServiceCommands(program: Command, act: Act, surroundings: FlagContext): void {
   const service = program.command('service').description('manage services')
   const add = (usage: string, words: string): Command => addSharedOptions(service.command(usage).description(words))
   const create = service.command('create').description('create a service and wait until it is running')
@@ -160,7 +160,7 @@ async function ps(session: Session, ref: string): Promise<ExitCode> {
   }
   session.output.list(
     { ...tasks, items: inSlotOrder(tasks.items) },
-    taskColumns(session.world.clock.wallMs(), tasks.items),
+    taskColumns(session.deps.clock.wallMs(), tasks.items),
     (task) => task.id,
   )
   return exitCodes.done

@@ -48,12 +48,12 @@ export function addTaskAccessCommands(task: Command, act: Act): void {
 }
 
 async function exec(session: Session, ref: string, command: readonly string[], flags: ExecFlags): Promise<ExitCode> {
-  const { world, signal } = session
+  const { deps, signal } = session
   const cluster = await session.cluster()
-  const hasTerminal = flags.tty ?? (world.isTyped && world.stdout.isTTY && (await runsContainers(session, cluster, ref)))
-  const hasInput = flags.interactive || (hasTerminal && world.isTyped)
+  const hasTerminal = flags.tty ?? (deps.isTyped && deps.stdout.isTTY && (await runsContainers(session, cluster, ref)))
+  const hasInput = flags.interactive || (hasTerminal && deps.isTyped)
   // Passing it unasked would consume the input of a script that runs this command in a loop.
-  if (!hasInput && world.isRedirected?.()) session.output.say('warning: stdin is not passed to the command; add -i to pass it')
+  if (!hasInput && deps.isRedirected?.()) session.output.say('warning: stdin is not passed to the command; add -i to pass it')
   const { user, env, workdir: workingDir } = flags
   return (await withStreams(session, { hasInput, hasTerminal }, (streams) =>
     cluster.tasks.exec(ref, command, { ...streams, user, env, workingDir, signal }),

@@ -62,17 +62,17 @@ export async function copy(session: Session, request: CopyRequest, { followLink 
 
 async function copyOut(copy: Copy): Promise<void> {
   const { session, tasks, ref, remote, local, followLink } = copy
-  const { world, signal } = session
+  const { deps, signal } = session
   const source = await remoteAt(copy, remote, followLink || namesDirectory(remote) ? 'follow' : 'keep')
   if (local === '-') {
     if (source.type === 'missing') throw missing(remote)
     for await (const chunk of tasks.readArchive(ref, remote.endsWith('/.') ? `${source.path}/.` : source.path, { signal })) {
-      world.stdout.write(chunk)
-      await world.stdout.ready()
+      deps.stdout.write(chunk)
+      await deps.stdout.ready()
     }
     return
   }
-  const destination = await localAt(resolve(world.cwd, local), 'follow')
+  const destination = await localAt(resolve(deps.cwd, local), 'follow')
   const place = placeOf({ ...source, path: remote }, { ...destination, path: local })
   const target = place === 'inside' ? join(destination.path, posix.basename(posix.resolve(remote))) : destination.path
   if ((await localAt(dirname(target), 'follow')).type !== 'directory') throw missing(dirname(target))
@@ -83,15 +83,15 @@ async function copyOut(copy: Copy): Promise<void> {
 
 async function copyIn(copy: Copy): Promise<void> {
   const { session, tasks, ref, remote, local, followLink } = copy
-  const { world, signal } = session
+  const { deps, signal } = session
   const destination = await remoteAt(copy, remote, 'follow')
   let written = destination.path
   if (local === '-') {
-    const input = world.openInput?.('plain')
+    const input = deps.openInput?.('plain')
     const archive = (input?.items ?? new Uint8Array()) as AsyncIterable<Uint8Array>
     await tasks.writeArchive(ref, destination.path, archive, { signal }).finally(() => input?.close())
   } else {
-    const given = resolve(world.cwd, local)
+    const given = resolve(deps.cwd, local)
     const source = await localAt(given, followLink || namesDirectory(local) ? 'follow' : 'keep')
     const place = placeOf({ ...source, path: local }, { ...destination, path: remote })
     if (place === 'inside') written = posix.join(destination.path, basename(given))

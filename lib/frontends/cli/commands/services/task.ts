@@ -86,7 +86,7 @@ async function list(session: Session, options: { readonly service?: string; read
   const tasks = await cluster.tasks.list(filter, session.call)
   session.output.list(
     { ...tasks, items: inSlotOrder(tasks.items) },
-    taskColumns(session.world.clock.wallMs(), tasks.items),
+    taskColumns(session.deps.clock.wallMs(), tasks.items),
     ({ id }) => id,
   )
   return exitCodes.done
@@ -95,7 +95,7 @@ async function list(session: Session, options: { readonly service?: string; read
 async function why(session: Session, ref: string): Promise<ExitCode> {
   const answer = await (await session.cluster()).tasks.why(ref, session.call)
   if (answer.stale === true) session.output.sayStale()
-  session.output.value(answer, whyText(answer, session.world.clock.wallMs()), answer.text)
+  session.output.value(answer, whyText(answer, session.deps.clock.wallMs()), answer.text)
   return exitCodes.done
 }
 

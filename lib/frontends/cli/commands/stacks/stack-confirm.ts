@@ -10,7 +10,7 @@ import type { Session } from '../../session.js'
 
 /** Returns whether to go on. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION if there is no terminal to ask on */
 export async function confirm(
-  { world, output }: Session,
+  { deps, output }: Session,
   diff: StackDiff,
   { yes = false }: { readonly yes?: boolean },
 ): Promise<boolean> {
@@ -20,19 +20,19 @@ export async function confirm(
     lines.length === 0 ? `stack ${name}: nothing changes` : [`stack ${name} will change:`, ...lines.map((line) => `  ${line}`)],
   )
   if (yes || lines.length === 0) return true
-  if (!world.isTyped) {
+  if (!deps.isTyped) {
     const words = 'there is no terminal to ask on; add --yes to deploy; nothing was changed'
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'yes' })
   }
-  world.stderr.write('Deploy? [y/N] ')
-  return /^y(?:es)?$/i.test(new TextDecoder().decode(await world.readStdin({ line: true })).trim())
+  deps.stderr.write('Deploy? [y/N] ')
+  return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION for an answer that names no mode */
-export async function askMode({ world }: Session): Promise<StackMode> {
-  world.stderr.write('Which mode, compose or swarm? [swarm] ')
+export async function askMode({ deps }: Session): Promise<StackMode> {
+  deps.stderr.write('Which mode, compose or swarm? [swarm] ')
   const answer = new TextDecoder()
-    .decode(await world.readStdin({ line: true, keepsOpen: true }))
+    .decode(await deps.readStdin({ line: true, keepsOpen: true }))
     .trim()
     .toLowerCase()
   const mode = answer === '' ? 'swarm' : stackModes.find((each) => each.startsWith(answer))

@@ -31,7 +31,7 @@ export async function deployStack(session: Session, loaded: Stack, flags: Deploy
   let { mode } = flags
   const ask = async (diff: StackDiff): Promise<boolean> => {
     const differsFromCompose = diff.differences.some(({ from }) => from !== 'swarm')
-    if (diff.mode === 'swarm' && differsFromCompose && !flags.yes && session.world.isTyped) mode = await askMode(session)
+    if (diff.mode === 'swarm' && differsFromCompose && !flags.yes && session.deps.isTyped) mode = await askMode(session)
     return diff.mode === (mode ?? diff.mode) && (await confirm(session, diff, flags))
   }
   return await showDeploy(session, async (call) => {

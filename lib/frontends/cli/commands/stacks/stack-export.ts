@@ -45,7 +45,7 @@ async function fromFiles(session: Session, name: string | undefined, flags: File
   const { surveyStack } = await import('../../../../features/stacks/compose/survey.js')
   const survey = await surveyStack(supplyOf(session, name, flags), wishesOf(flags))
   const { stack, configs, exposed } = survey
-  const shown = (path: string): string => `./${relative(session.world.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
+  const shown = (path: string): string => `./${relative(session.deps.cwd, path)}`.replace(/^\.\/(?=\.\.)|\/$/, '')
   const sent = new Set(survey.paths.flatMap(({ path, target, send }) => (target === undefined || send === false ? [] : path)))
   const paths = new Map<string, LocalPath>(
     [...sent].map((path) => [path, { shown: shown(path), files: readLocalFiles(localPath(path)) }]),

@@ -92,7 +92,7 @@ export async function outlineFiles(session: Session, name: string | undefined, f
 
 export function supplyOf(session: Session, stack: string | undefined, flags: FileFlags): Supply {
   const { composeFile, envFile, profile, projectDirectory, isCompose = false } = flags
-  const { cwd, env: shell } = session.world
+  const { cwd, env: shell } = session.deps
   return {
     stack,
     files: composeFile?.flatMap((each) => filesIn(each, cwd)).map((each) => (each === '-' ? each : resolve(cwd, each))),
@@ -131,12 +131,12 @@ function filesIn(flag: string, cwd: string): readonly string[] {
 }
 
 /** Prints the notes, sorted by file and line. */
-export function sayNotes({ output, world }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
+export function sayNotes({ output, deps }: Session, { file: first, notHonoured, warnings }: StackOutline): void {
   const notes = [...notHonoured, ...warnings].map((note) => ({ ...note, file: note.file ?? first }))
   const files = [first, ...new Set(notes.map(({ file }) => file))]
   notes.sort((a, b) => files.indexOf(a.file) - files.indexOf(b.file) || a.line - b.line)
   for (const { file, line, path, why } of notes) {
-    const shown = file === '-' ? 'stdin' : relative(world.cwd, file) || file
+    const shown = file === '-' ? 'stdin' : relative(deps.cwd, file) || file
     output.say(`${shown}:${line}  ${path === '' ? '' : `${path}: `}${why}`)
   }
 }

@@ -24,7 +24,7 @@ const actionSigns = { create: '+', update: '~', remove: '-' } as const
 
 export async function history(session: Session, stack: string): Promise<ExitCode> {
   const releases = await (await session.cluster()).stacks.history(stack, session.call)
-  const nowMs = session.world.clock.wallMs()
+  const nowMs = session.deps.clock.wallMs()
   const columns: readonly Column<StackRelease>[] = [
     { head: 'RELEASE', text: ({ number }) => String(number) },
     { head: 'DEPLOYED', text: ({ at, isFound }) => (isFound ? 'earlier' : `${age(at, nowMs)} ago`) },

@@ -165,7 +165,7 @@ async function ps(session: Session, stack: string): Promise<ExitCode> {
   }
   session.output.list(
     { items: inSlotOrder(items), version, stale },
-    taskColumns(session.world.clock.wallMs(), items),
+    taskColumns(session.deps.clock.wallMs(), items),
     ({ id }) => id,
   )
   return exitCodes.done

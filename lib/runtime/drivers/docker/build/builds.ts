@@ -19,9 +19,9 @@ import type { BuildCache } from './cache.js'
 import { ContextFile } from './context-file.js'
 import { giveName, inTurnFor } from './name-turns.js'
 import { BuildLog } from './output.js'
-import { buildForTenant, type TenantWorld, underPublicName } from './tenant-build.js'
+import { buildForTenant, type TenantDeps, underPublicName } from './tenant-build.js'
 
-export interface BuildWorld extends TenantWorld {
+export interface BuildDeps extends TenantDeps {
   readonly engine: Engine
   readonly cache: BuildCache
   readonly helpers: CredentialHelpers
@@ -47,8 +47,8 @@ class Build {
   #done: Promise<void> = Promise.resolve()
 
   /** Resolves when the build has ended, with what it left for the cache. Never rejects. */
-  async run(world: BuildWorld, order: BuildOrder): Promise<readonly string[]> {
-    this.#done = this.#run(world, order)
+  async run(deps: BuildDeps, order: BuildOrder): Promise<readonly string[]> {
+    this.#done = this.#run(deps, order)
     await this.#done
     return this.#stages
   }
@@ -95,16 +95,16 @@ class Build {
     await this.#saved?.[Symbol.asyncDispose]()
   }
 
-  async #run(world: BuildWorld, given: BuildOrder): Promise<void> {
-    const [{ engine, ledger }, { signal }] = [world, this.#cancelled]
+  async #run(deps: BuildDeps, given: BuildOrder): Promise<void> {
+    const [{ engine, ledger }, { signal }] = [deps, this.#cancelled]
     try {
-      const order = await withHelpedLogins(world, given, signal)
+      const order = await withHelpedLogins(deps, given, signal)
       const { id, ...end } = await ledger.withOwnTag(engine, async (tag) => {
         const image = scopedImage(order, order.settings.image)
-        await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(world, order, tag), tag)
-        return await inTurnFor(engine, image, signal, () => this.#publish(world, order, tag))
+        await ledger.bring(engine, image, undeployedMs, signal, () => this.#build(deps, order, tag), tag)
+        return await inTurnFor(engine, image, signal, () => this.#publish(deps, order, tag))
       })
-      this.#end = order.store === undefined ? end : { saved: await this.#save(world, order, id) }
+      this.#end = order.store === undefined ? end : { saved: await this.#save(deps, order, id) }
     } catch (error) {
       this.#end = { failure: failureOf(error).why }
     }
@@ -113,8 +113,8 @@ class Build {
   }
 
   /** Gives the built image its name, and pushes it. */
-  async #publish(world: BuildWorld, order: BuildOrder, tag: string): Promise<{ id: string; digest?: string }> {
-    const { engine, cluster, ledger } = world
+  async #publish(deps: BuildDeps, order: BuildOrder, tag: string): Promise<{ id: string; digest?: string }> {
+    const { engine, cluster, ledger } = deps
     const [image, { signal }] = [scopedImage(order, order.settings.image), this.#cancelled]
     await giveName(engine, tag, image, signal)
     const { Id: id = '', RepoTags, RepoDigests } = (await inspectImage(engine, tag, signal)) ?? {}
@@ -123,43 +123,38 @@ class Build {
     const push = () => this.#push(engine, order, pushed ?? [])
     const end =
       order.namespace !== undefined
-        ? await this.#handToTenant(world, order, id, push)
+        ? await this.#handToTenant(deps, order, id, push)
         : order.push && { digest: await ledger.bring(engine, image, undeployedMs, signal, push) }
     await tagImage(engine, id, note, signal)
     return { id, ...end }
   }
 
   /** Also gives the image the name under which this node's tasks look for it, so that they need not load it. */
-  async #save(world: BuildWorld, order: BuildOrder, id: string): Promise<SavedBuild> {
-    const [{ engine }, { signal }, last] = [world, this.#cancelled, order.store?.last]
+  async #save(deps: BuildDeps, order: BuildOrder, id: string): Promise<SavedBuild> {
+    const [{ engine }, { signal }, last] = [deps, this.#cancelled, order.store?.last]
     const nameOf = ({ digest }: SavedBuild): string => engineNameOf(order, { name: order.settings.image, stored: digest })
     if (last !== undefined && (await inspectImage(engine, nameOf(last), signal))?.Id === id) return last
-    this.#saved = await saveImage(engine, id, await world.scratchDir(), signal)
-    await lendTag(world, id, nameOf(this.#saved), signal)
+    this.#saved = await saveImage(engine, id, await deps.scratchDir(), signal)
+    await lendTag(deps, id, nameOf(this.#saved), signal)
     return { digest: this.#saved.digest, blobs: this.#saved.blobs.map(({ digest, sizeBytes }) => ({ digest, sizeBytes })) }
   }
 
-  async #handToTenant(
-    world: BuildWorld,
-    order: BuildOrder,
-    id: string,
-    push: () => Promise<string>,
-  ): Promise<{ digest?: string }> {
+  async #handToTenant(deps: BuildDeps, order: BuildOrder, id: string, push: () => Promise<string>): Promise<{ digest?: string }> {
     const [{ image }, { signal }] = [order.settings, this.#cancelled]
-    await lendImage(world, order, { id, name: image }, signal)
+    await lendImage(deps, order, { id, name: image }, signal)
     if (!order.push) return {}
-    const digest = await inTurnFor(world.engine, image, signal, () => underPublicName(world.engine, id, image, push))
-    await lendImage(world, order, { id, name: `${image}@${digest}` }, signal)
+    const digest = await inTurnFor(deps.engine, image, signal, () => underPublicName(deps.engine, id, image, push))
+    await lendImage(deps, order, { id, name: `${image}@${digest}` }, signal)
     return { digest }
   }
 
-  async #build(world: BuildWorld, order: BuildOrder, tag: string): Promise<void> {
+  async #build(deps: BuildDeps, order: BuildOrder, tag: string): Promise<void> {
     const { signal } = this.#cancelled
     const context = await ContextFile.of(addAbortSignal(signal, this.#context))
     const print = (text: string) => this.#print(text.replaceAll(tag, order.settings.image))
     const staged = (id: string) => void this.#stages.push(id)
-    const job = { ...order, engine: world.engine, context, signal, print, staged, tag, output: this.#log.lines }
-    await (order.namespace === undefined ? buildImage(world.ledger, job) : buildForTenant(world, job)).finally(() =>
+    const job = { ...order, engine: deps.engine, context, signal, print, staged, tag, output: this.#log.lines }
+    await (order.namespace === undefined ? buildImage(deps.ledger, job) : buildForTenant(deps, job)).finally(() =>
       context.close(),
     )
   }
@@ -197,7 +192,7 @@ class Build {
   }
 }
 
-async function withHelpedLogins({ helpers }: BuildWorld, order: BuildOrder, signal: AbortSignal): Promise<BuildOrder> {
+async function withHelpedLogins({ helpers }: BuildDeps, order: BuildOrder, signal: AbortSignal): Promise<BuildOrder> {
   const logins = { ...order.logins }
   for (const registry of new Set(order.helped)) {
     const credentials = await askHelper(helpers, registry, signal)
@@ -220,7 +215,7 @@ export class Builds {
   readonly #closing = new AbortController()
   readonly #running = new Set<Promise<void>>()
 
-  start(world: BuildWorld, order: BuildOrder): null {
+  start(deps: BuildDeps, order: BuildOrder): null {
     if (this.#open.has(order.build)) return null
     const own = [...this.#open.keys()].filter((id) => id.startsWith(scopeOf(order))).length
     if (order.namespace !== undefined && own >= buildsOfTenantMax) {
@@ -236,8 +231,8 @@ export class Builds {
     this.#open.set(order.build, { build, timer: setTimeout(() => void this.end(order.build), abandonedMs) })
     const [image, startedAtMs] = [scopedImage(order, order.settings.image), Date.now()]
     const running = build
-      .run(world, order)
-      .then((stages) => world.cache.trim(world.engine, { image, startedAtMs, stages }, this.#closing.signal))
+      .run(deps, order)
+      .then((stages) => deps.cache.trim(deps.engine, { image, startedAtMs, stages }, this.#closing.signal))
       .catch(() => undefined) // the next build removes what is left
       .finally(() => this.#running.delete(running))
     this.#running.add(running)

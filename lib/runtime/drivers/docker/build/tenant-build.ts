@@ -19,7 +19,7 @@ import { platformArgs } from './choose-builder.js'
 import { giveName } from './name-turns.js'
 import { confineDockerfile, isPlainTrigger } from './tenant-dockerfile.js'
 
-export interface TenantWorld {
+export interface TenantDeps {
   readonly cluster: string
   readonly ledger: ImageLedger
   /** Runs `work` with the name of a network that has the namespace's wall, and none of its services. */
@@ -29,14 +29,14 @@ export interface TenantWorld {
 /** A base image is kept this long, so that the builds of one afternoon pull it once. */
 const baseKeptMs = 4 * 3_600_000
 
-export async function buildForTenant(world: TenantWorld, job: BuildJob): Promise<void> {
+export async function buildForTenant(deps: TenantDeps, job: BuildJob): Promise<void> {
   const { engine, settings, signal } = job
   const given = await dockerfileOf(job, await job.context.entries())
   const facts = readDockerfile(given, settings.args, settings.target)
   const openArgs = ['BUILD', 'TARGET'].flatMap((side) => ['PLATFORM', 'OS', 'ARCH', 'VARIANT'].map((part) => side + part))
   const args = { ...platformArgs({ ...facts, openArgs }, settings, await engine.version(signal)), ...settings.args }
   const { text, bases } = confineDockerfile(given, { ...settings, args }, job)
-  for (const base of bases) await fetchBase(world, job, base)
+  for (const base of bases) await fetchBase(deps, job, base)
   // The context cannot hold a file of this name. The engine removes both files before it builds, because the ignore file lists them.
   const dockerfile = `.dockerfile.${randomUUID()}`
   const ignored = `.dockerignore\n${dockerfile}\n`
@@ -46,10 +46,10 @@ export async function buildForTenant(world: TenantWorld, job: BuildJob): Promise
     return buildClassic({ ...job, settings: own, logins: {} }, facts, archive)
   }
   const { network = 'default' } = settings
-  await (network === 'default' ? world.withNetwork(job, build) : build(network))
+  await (network === 'default' ? deps.withNetwork(job, build) : build(network))
 }
 
-async function fetchBase({ cluster, ledger }: TenantWorld, job: BuildJob, { image, platform }: BaseImage): Promise<void> {
+async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image, platform }: BaseImage): Promise<void> {
   const { engine, settings, logins, signal, print } = job
   let found = settings.pull ? undefined : await inspectImage(engine, scopedImage(job, image), signal)
   try {

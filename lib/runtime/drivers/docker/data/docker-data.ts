@@ -15,7 +15,7 @@ import { findVolume, removeVolume } from '../volume-mounts.js'
 import { Incoming } from './incoming.js'
 import { Outgoing } from './outgoing.js'
 import { containersAt, nameOf, requireVolumes, volumeAt } from './places.js'
-import { Session, type SessionWorld } from './session.js'
+import { type DataSessionDeps, Session } from './session.js'
 import { Upload } from './upload.js'
 
 type Calls = {
@@ -26,7 +26,7 @@ type Calls = {
 }
 
 export class DockerData {
-  readonly #world: SessionWorld
+  readonly #deps: DataSessionDeps
   /** By id and role. */
   readonly #sessions = new Map<string, Session>()
 
@@ -35,12 +35,12 @@ export class DockerData {
     surveyData: ({ places }, signal) => this.#survey(places, signal),
     checkCopy: ({ places }, signal) => this.#check(places, signal),
     offerPass: async ({ id, places, pass, stillness }) => {
-      const session = this.#session(`${id} out`, () => new Outgoing(this.#world, places))
+      const session = this.#session(`${id} out`, () => new Outgoing(this.#deps, places))
       session.allow(pass, stillness)
       return session.offer
     },
     startPass: async (order) => {
-      this.#session(`${order.id} in`, () => new Incoming(this.#world, order.id, order.places)).start(order)
+      this.#session(`${order.id} in`, () => new Incoming(this.#deps, order.id, order.places)).start(order)
       return null
     },
     readPass: async ({ id, pass }) => {
@@ -52,13 +52,13 @@ export class DockerData {
       const session = this.#sessions.get(`${id} out`)
       return session instanceof Outgoing ? session.pausedMs : 0
     },
-    offerUpload: async (order) => this.#session(`${order.id} up`, () => new Upload(this.#world, order)).offer,
+    offerUpload: async (order) => this.#session(`${order.id} up`, () => new Upload(this.#deps, order)).offer,
     endData: ({ id }) => this.close(`${id} `),
     discardData: (order, signal) => this.#discard(order, signal),
   }
 
-  constructor(world: SessionWorld) {
-    this.#world = world
+  constructor(deps: DataSessionDeps) {
+    this.#deps = deps
   }
 
   /** Ends the sessions whose keys have the prefix. */
@@ -84,9 +84,9 @@ export class DockerData {
   }
 
   async #look(places: readonly DataPlace[], signal: AbortSignal): Promise<readonly RootLook[]> {
-    const own = places.find(({ source }) => isWithin(this.#world.dir ?? '', source))
+    const own = places.find(({ source }) => isWithin(this.#deps.dir ?? '', source))
     if (own !== undefined) throw new Error(`${own.source} holds the peer's own directory, and cannot be moved or replaced`)
-    const isThere = await Promise.all(places.map(async ({ source }) => isPath(source) || findVolume(this.#world.engine, source)))
+    const isThere = await Promise.all(places.map(async ({ source }) => isPath(source) || findVolume(this.#deps.engine, source)))
     const opened = places.filter(({ source, folder }, index) => isThere[index] && (isPath(source) || folder !== undefined))
     const answer = opened.length === 0 ? undefined : await this.#once('look', opened, signal)
     const looks = JSON.parse(answer?.toString() ?? '[]') as readonly RootLook[]
@@ -96,7 +96,7 @@ export class DockerData {
   }
 
   async #survey(places: readonly DataPlace[], signal: AbortSignal): Promise<DataSurvey> {
-    const { engine, node } = this.#world
+    const { engine, node } = this.#deps
     await requireVolumes(engine, places)
     const found = JSON.parse(String(await this.#once('survey', places, signal))) as DataSurvey
     const stranger = (await containersAt(engine, places, 'any')).find(({ Labels }) => Labels?.[label.node] !== node)
@@ -108,7 +108,7 @@ export class DockerData {
 
   async #check(places: readonly DataPlace[], signal: AbortSignal): Promise<string | null> {
     try {
-      await requireVolumes(this.#world.engine, places)
+      await requireVolumes(this.#deps.engine, places)
       await this.#once('check', places, signal)
       return null
     } catch (error) {
@@ -118,7 +118,7 @@ export class DockerData {
   }
 
   async #discard({ id, places, onlyOwn }: DataCalls['discardData'][0], signal: AbortSignal): Promise<null> {
-    const { engine, host } = this.#world
+    const { engine, host } = this.#deps
     await this.close(`${id} `)
     if (!(await host.confirm(id, undefined, signal))) throw new Error('the deletion is no longer wanted')
     const [user] = await containersAt(engine, places, 'any')
@@ -129,7 +129,7 @@ export class DockerData {
     if (paths.length > 0) await this.#once('clear', paths, signal)
     for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? []))) {
       if (onlyOwn && (await findVolume(engine, name))?.Labels?.[volumeLabel.id] !== id) continue
-      await this.#world.retained?.freeVolume(name)
+      await this.#deps.retained?.freeVolume(name)
       await removeVolume(engine, name, signal)
     }
     return null
@@ -140,12 +140,7 @@ export class DockerData {
     places: readonly DataPlace[],
     signal: AbortSignal,
   ): Promise<Buffer | undefined> {
-    const session = new Session(
-      this.#world,
-      places,
-      type === 'look' || type === 'clear' ? 'write' : 'read',
-      async () => undefined,
-    )
+    const session = new Session(this.#deps, places, type === 'look' || type === 'clear' ? 'write' : 'read', async () => undefined)
     try {
       let answer: Buffer | undefined
       for await (const change of changesIn(session.run(type === 'peek' ? { type, markers: databaseMarkers } : { type }, signal)))

@@ -5,7 +5,7 @@ import { withFailedNode } from '../../../../model/legacy-text/errors.js'
 import { changesIn, Refusal } from '../../../files/mirror/changes.js'
 import type { DataCalls, DataPlace, PassReport } from '../../engine-data.js'
 import { containersAt, createVolumes, nameOf } from './places.js'
-import { Session, type SessionWorld } from './session.js'
+import { type DataSessionDeps, Session } from './session.js'
 
 type Order = DataCalls['startPass'][0]
 
@@ -16,8 +16,8 @@ export class Incoming extends Session {
   /** The ticket of the sender that knows what is here. */
   #taught: string | undefined
 
-  constructor(world: SessionWorld, id: string, places: readonly DataPlace[]) {
-    super(world, places, 'write', () => createVolumes(world.engine, world.cluster, id, places))
+  constructor(deps: DataSessionDeps, id: string, places: readonly DataPlace[]) {
+    super(deps, places, 'write', () => createVolumes(deps.engine, deps.cluster, id, places))
   }
 
   /** A pass that an earlier leader began goes on, and the new one then has little to do. */
@@ -29,7 +29,7 @@ export class Incoming extends Session {
         const isFinal = error instanceof Refusal || /no space left/.test(messageOf(error))
         return {
           failure: {
-            why: withFailedNode(messageOf(error), this.world.nodeName()),
+            why: withFailedNode(messageOf(error), this.deps.nodeName()),
             isFinal,
           },
         }
@@ -46,11 +46,11 @@ export class Incoming extends Session {
   }
 
   async #pass({ id, pass, from, bytesMax, seals }: Order): Promise<Partial<PassReport>> {
-    const { host, engine } = this.world
+    const { host, engine } = this.deps
     if (!(await host.confirm(id, pass, this.ended))) return { failure: { why: 'the pass is no longer wanted', isFinal: false } }
     const [user] = (await containersAt(engine, this.places, 'any')).filter((each) => !nameOf(each).startsWith('skein-mover-'))
     if (user !== undefined)
-      throw new Refusal(`the container ${nameOf(user)} uses the data's place on ${this.world.nodeName()}; stop it first`)
+      throw new Refusal(`the container ${nameOf(user)} uses the data's place on ${this.deps.nodeName()}; stop it first`)
     await this.mover()
     if (this.#taught !== from.ticket) {
       const refusal = await host.write(from, null, this.run({ type: 'list' }), this.ended)

@@ -24,7 +24,7 @@ import { emptyImage } from './empty-image.js'
 import { innerVolumesOf } from './inner-volumes.js'
 import { volumeAt } from './places.js'
 
-export interface MoverWorld {
+export interface MoverDeps {
   readonly engine: Engine
   readonly node: string
   readonly cluster: string
@@ -47,7 +47,7 @@ export class Mover {
 
   /** The volumes must exist. @throws {Refusal} if the engine's disk is full, or the engine cannot see the peer's files */
   static async start(
-    { engine, node, cluster, reserve }: MoverWorld,
+    { engine, node, cluster, reserve }: MoverDeps,
     places: readonly DataPlace[],
     access: 'read' | 'write',
   ): Promise<Mover> {

@@ -6,7 +6,7 @@ import type { DataPlace, Stillness } from '../../engine-data.js'
 import { ignoring } from '../engine.js'
 import { label } from '../labels.js'
 import { containersAt, nameOf, requireVolumes } from './places.js'
-import { Session, type SessionWorld } from './session.js'
+import { type DataSessionDeps, Session } from './session.js'
 
 /** A copy is given up before it keeps a task from its work for longer. */
 const pausedMaxMs = 60_000
@@ -17,8 +17,8 @@ export class Outgoing extends Session {
   readonly #stillness = new Map<number, Stillness>()
   #pause: { readonly startMs: number; endMs?: number } | undefined
 
-  constructor(world: SessionWorld, places: readonly DataPlace[]) {
-    super(world, places, 'read', () => requireVolumes(world.engine, places))
+  constructor(deps: DataSessionDeps, places: readonly DataPlace[]) {
+    super(deps, places, 'read', () => requireVolumes(deps.engine, places))
     this.offer = this.offered({
       read: (params, signal) => this.#read(params, signal),
       write: (_params, inventory, signal) => this.#learn(inventory, signal),
@@ -42,7 +42,7 @@ export class Outgoing extends Session {
       for await (const _ of changesIn(this.run({ type: 'learn' }, signal, inventory)));
       return null
     } catch (error) {
-      if (error instanceof Refusal) return `${this.world.nodeName()}: ${error.message}`
+      if (error instanceof Refusal) return `${this.deps.nodeName()}: ${error.message}`
       throw this.broken(error)
     }
   }
@@ -56,7 +56,7 @@ export class Outgoing extends Session {
     const isExport = have instanceof Uint8Array
     const paused: string[] = []
     const resume = async (): Promise<void> => {
-      for (const id of paused.splice(0)) await this.world.setPaused(id, false).catch(() => undefined) // it has ended
+      for (const id of paused.splice(0)) await this.deps.setPaused(id, false).catch(() => undefined) // it has ended
       if (this.#pause !== undefined) this.#pause.endMs ??= performance.now()
     }
     let isOverdue = false
@@ -72,7 +72,7 @@ export class Outgoing extends Session {
       for (const { Id } of stillness === 'paused' ? await this.#ownWriters() : []) {
         if (paused.length === 0) this.#pause = { startMs: performance.now() }
         paused.push(Id)
-        await this.world.setPaused(Id, true).catch(ignoring(404, 409))
+        await this.deps.setPaused(Id, true).catch(ignoring(404, 409))
       }
       await this.#checkStill(stillness)
       // Only the places of a snapshot have a `part`, and nothing writes those.
@@ -80,7 +80,7 @@ export class Outgoing extends Session {
       const frames = this.run(
         {
           type: 'send',
-          node: this.world.nodeName(),
+          node: this.deps.nodeName(),
           isEarly: stillness === 'running' && !isExport,
           withExtents: isExport,
           isLive,
@@ -92,7 +92,7 @@ export class Outgoing extends Session {
       if (!isExport) await this.#checkStill(stillness)
     } catch (error) {
       if (!(error instanceof Refusal)) throw this.broken(error)
-      yield frameOf({ type: 'refusal', why: `${this.world.nodeName()}: ${messageOf(error)}` })
+      yield frameOf({ type: 'refusal', why: `${this.deps.nodeName()}: ${messageOf(error)}` })
     } finally {
       clearTimeout(timer)
       this.ended.removeEventListener('abort', resume)
@@ -107,15 +107,15 @@ export class Outgoing extends Session {
   }
 
   async #ownWriters() {
-    const writers = await containersAt(this.world.engine, this.places, 'write')
-    return writers.filter(({ Labels, State }) => Labels?.[label.node] === this.world.node && State === 'running')
+    const writers = await containersAt(this.deps.engine, this.places, 'write')
+    return writers.filter(({ Labels, State }) => Labels?.[label.node] === this.deps.node && State === 'running')
   }
 
   /** The tables may not know of every container. */
   async #checkStill(stillness: Stillness): Promise<void> {
     if (stillness === 'paused' && (await this.#ownWriters()).length > 0)
       throw new Error('a task has started during the last pass')
-    const [writer] = stillness === 'stopped' ? await containersAt(this.world.engine, this.places, 'write') : []
+    const [writer] = stillness === 'stopped' ? await containersAt(this.deps.engine, this.places, 'write') : []
     if (writer !== undefined) throw new Refusal(`the container ${nameOf(writer)} may still write the data; stop it first`)
   }
 }

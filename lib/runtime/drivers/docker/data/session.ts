@@ -4,9 +4,9 @@ import { anySignal } from '../../../../base/async/any-signal.js'
 import { messageOf, SkeinError } from '../../../../base/errors.js'
 import type { MoverCommand } from '../../../files/mirror/commands.js'
 import type { DataHost, DataOffer, DataPlace } from '../../engine-data.js'
-import { Mover, type MoverWorld } from './mover.js'
+import { Mover, type MoverDeps } from './mover.js'
 
-export interface SessionWorld extends MoverWorld {
+export interface DataSessionDeps extends MoverDeps {
   readonly retained?: { freeVolume(name: string): Promise<void> }
   readonly host: DataHost
   /** The peer's own directory, which must never be moved. */
@@ -19,7 +19,7 @@ export interface SessionWorld extends MoverWorld {
 const idleMs = 300_000
 
 export class Session {
-  readonly world: SessionWorld
+  readonly deps: DataSessionDeps
   readonly places: readonly DataPlace[]
   readonly #ending = new AbortController()
   readonly #start: () => Promise<Mover>
@@ -28,12 +28,12 @@ export class Session {
   #offer: Disposable | undefined
   #commands = 0
 
-  constructor(world: SessionWorld, places: readonly DataPlace[], access: 'read' | 'write', prepare: () => Promise<void>) {
-    this.world = world
+  constructor(deps: DataSessionDeps, places: readonly DataPlace[], access: 'read' | 'write', prepare: () => Promise<void>) {
+    this.deps = deps
     this.places = places
     this.#start = async () => {
       await prepare()
-      return await Mover.start(world, places, access)
+      return await Mover.start(deps, places, access)
     }
   }
 
@@ -70,7 +70,7 @@ export class Session {
   }
 
   offered(served: Parameters<DataHost['offer']>[0]): DataOffer {
-    const offer = this.world.host.offer(served)
+    const offer = this.deps.host.offer(served)
     this.#offer = offer
     return { node: offer.node, address: offer.address, ticket: offer.ticket }
   }
@@ -80,7 +80,7 @@ export class Session {
     void this.close()
     return new SkeinError(
       'ERR_SKEIN_PRECONDITION',
-      `${this.world.nodeName()}: ${messageOf(cause)}`,
+      `${this.deps.nodeName()}: ${messageOf(cause)}`,
       { what: 'transfer', reason: 'interrupted' },
       { cause },
     )

@@ -4,7 +4,7 @@ import { buffer } from 'node:stream/consumers'
 import { changesIn, rivalImportWords } from '../../../files/mirror/changes.js'
 import type { DataCalls } from '../../engine-data.js'
 import { createVolumes } from './places.js'
-import { Session, type SessionWorld } from './session.js'
+import { type DataSessionDeps, Session } from './session.js'
 
 export class Upload extends Session {
   readonly offer
@@ -14,8 +14,8 @@ export class Upload extends Session {
   #offset = 0
   #lastPiece: Buffer | undefined
 
-  constructor(world: SessionWorld, { id, places, bytesMax }: DataCalls['offerUpload'][0]) {
-    super(world, places, 'write', () => createVolumes(world.engine, world.cluster, id, places))
+  constructor(deps: DataSessionDeps, { id, places, bytesMax }: DataCalls['offerUpload'][0]) {
+    super(deps, places, 'write', () => createVolumes(deps.engine, deps.cluster, id, places))
     this.#bytesMax = bytesMax
     this.#input.on('error', () => {}) // `#received` has the error
     this.offer = this.offered({

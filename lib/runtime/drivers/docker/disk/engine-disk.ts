@@ -8,14 +8,14 @@ import type { EngineStore } from '../../engine-store.js'
 import { volumeLabel } from '../labels.js'
 import { Bystanders } from './bystanders.js'
 import { byteGauge, inodeGauge } from './gauges.js'
-import { DiskGuard, type GuardWorld } from './guard.js'
-import { Looks, type LooksWorld } from './looks.js'
+import { DiskGuard, type GuardDeps } from './guard.js'
+import { type DiskCheckDeps, Looks } from './looks.js'
 import { Meter } from './meter.js'
 import { Reserve } from './reserve.js'
 import { RetiredVolumes } from './retired.js'
 import { type WatchedUnit, type Writer, writerOf } from './writers.js'
 
-interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'>, LooksWorld {
+interface DiskDeps extends Pick<GuardDeps, 'logger' | 'root'>, DiskCheckDeps {
   /** On the disk of the peer's log. */
   readonly dir: string | undefined
   cluster(): string
@@ -26,7 +26,7 @@ interface DiskWorld extends Pick<GuardWorld, 'logger' | 'root'>, LooksWorld {
 export class EngineDisk {
   readonly looks: Looks
   readonly retired: RetiredVolumes
-  readonly #world: DiskWorld
+  readonly #deps: DiskDeps
   readonly #closing = new AbortController()
   readonly #meter: Meter
   readonly #guards: readonly DiskGuard[]
@@ -54,24 +54,24 @@ export class EngineDisk {
       return { data, fillers: this.#guards.flatMap(({ fillers }) => fillers) }
     },
     noteCopy: async ({ id, note }, signal) => {
-      const body = { Name: noteVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#world.cluster(), [noteLabel]: note } }
-      await this.#world.engine.call('POST', '/volumes/create', { body, signal })
+      const body = { Name: noteVolumeOf(id), Labels: { [volumeLabel.cluster]: this.#deps.cluster(), [noteLabel]: note } }
+      await this.#deps.engine.call('POST', '/volumes/create', { body, signal })
       return null
     },
   }
 
-  constructor(world: DiskWorld) {
+  constructor(deps: DiskDeps) {
     const { signal: closing } = this.#closing
-    this.#world = world
-    this.#reserve = world.dir === undefined ? undefined : new Reserve(world.dir)
-    this.#meter = new Meter(world.engine, closing)
-    this.looks = new Looks(world)
-    this.retired = new RetiredVolumes({ ...world, closing })
+    this.#deps = deps
+    this.#reserve = deps.dir === undefined ? undefined : new Reserve(deps.dir)
+    this.#meter = new Meter(deps.engine, closing)
+    this.looks = new Looks(deps)
+    this.retired = new RetiredVolumes({ ...deps, closing })
     const relieve = () => this.retired.relieve()
     this.#guards = [
-      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), reserve: this.#reserve, relieve }),
-      new DiskGuard({ ...world, closing, gauge: byteGauge(world.engine, closing), root: () => world.layersDir?.() }),
-      ...(process.getuid?.() === 0 ? [new DiskGuard({ ...world, closing, gauge: inodeGauge(closing) })] : []),
+      new DiskGuard({ ...deps, closing, gauge: byteGauge(deps.engine, closing), reserve: this.#reserve, relieve }),
+      new DiskGuard({ ...deps, closing, gauge: byteGauge(deps.engine, closing), root: () => deps.layersDir?.() }),
+      ...(process.getuid?.() === 0 ? [new DiskGuard({ ...deps, closing, gauge: inodeGauge(closing) })] : []),
     ]
   }
 
@@ -83,11 +83,11 @@ export class EngineDisk {
   async watch(task: Assigned, container: string, state: 'new' | 'running', unit: WatchedUnit): Promise<void> {
     if (task.spec.namespace === undefined) return
     try {
-      const writer = await writerOf(this.#world.engine, this.#world.root() ?? '', task, container, unit)
+      const writer = await writerOf(this.#deps.engine, this.#deps.root() ?? '', task, container, unit)
       this.#writers.set(task.id, writer)
       await Promise.all(this.#guards.map((guard) => guard.watch(writer, state)))
     } catch (error) {
-      this.#world.logger.warn({ task: task.id, why: messageOf(error) }, "could not watch a task's use of the disk")
+      this.#deps.logger.warn({ task: task.id, why: messageOf(error) }, "could not watch a task's use of the disk")
     }
   }
 

@@ -9,7 +9,7 @@ import { blameAmong, isRoomy, isSampleDue, type Room, resumeBytesAfter, type Sam
 import type { Sizes } from './sizes.js'
 import type { Writer } from './writers.js'
 
-export interface GuardWorld {
+export interface GuardDeps {
   readonly gauge: Gauge
   readonly logger: Logger
   readonly closing: AbortSignal
@@ -26,7 +26,7 @@ const lookMs = { roomy: 1_000, low: 200 }
 const baselineWithinMs = 2_000
 
 export class DiskGuard {
-  readonly #world: GuardWorld
+  readonly #deps: GuardDeps
   /** An ended writer stays for one look, because a task that fills the disk often exits over that. Later growth may be a restore. */
   readonly #writers = new Set<Writer>()
   /** By service. */
@@ -36,8 +36,8 @@ export class DiskGuard {
   #taken: Sizes = new Map()
   #loop: Promise<void> | undefined
 
-  constructor(world: GuardWorld) {
-    this.#world = world
+  constructor(deps: GuardDeps) {
+    this.#deps = deps
   }
 
   get fillers(): readonly string[] {
@@ -51,7 +51,7 @@ export class DiskGuard {
 
   /** Another image, command or set of mounts may be the cure, so such a task gets its chance. */
   async awaitRoom(task: Writer['task'], signal: AbortSignal): Promise<void> {
-    const unwanted = anySignal([signal, this.#world.closing])
+    const unwanted = anySignal([signal, this.#deps.closing])
     while (this.#holds.get(task.service)?.program === programOf(task)) await sleep(lookMs.low, undefined, { signal: unwanted })
     this.#holds.delete(task.service)
   }
@@ -66,7 +66,7 @@ export class DiskGuard {
   }
 
   async #takeBaseline(writer: Writer, state: 'new' | 'running'): Promise<void> {
-    const { gauge, reserve } = this.#world
+    const { gauge, reserve } = this.#deps
     const room = await this.#room()
     if (room === undefined || isRoomy(room)) return
     this.#last ??= { ...room, atMs: performance.now(), sizes: new Map() }
@@ -78,7 +78,7 @@ export class DiskGuard {
   }
 
   async #run(): Promise<void> {
-    const { closing: signal } = this.#world
+    const { closing: signal } = this.#deps
     while (!signal.aborted) {
       const pauseMs = this.#last === undefined ? lookMs.roomy : lookMs.low
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted
@@ -95,14 +95,14 @@ export class DiskGuard {
   }
 
   async #judge(before: Room): Promise<void> {
-    const { gauge, reserve } = this.#world
+    const { gauge, reserve } = this.#deps
     const writers = [...this.#writers]
     const trees = new Map(writers.flatMap(({ guarded }) => guarded.map((tree) => [tree.source, tree])))
     const running = writers.filter(({ hasEnded }) => !hasEnded)
     const sizes = await gauge.measure([...trees.values()], running)
     const now = { ...((await this.#room()) ?? before), atMs: performance.now(), sizes }
     const suspects = this.#fillersAmong(writers, now)
-    const fillers = suspects.length > 0 && (await this.#world.relieve?.()) ? [] : suspects
+    const fillers = suspects.length > 0 && (await this.#deps.relieve?.()) ? [] : suspects
     await Promise.all(fillers.map((writer) => this.#stop(writer, now)))
     await reserve?.releaseIfNeeded()
     const after = (await this.#room()) ?? now
@@ -128,7 +128,7 @@ export class DiskGuard {
     const facts = { task: task.id, namespace: task.spec.namespace, freeBytes: room.freeBytes }
     this.#holds.set(task.service, { program: programOf(task), resumeBytes: resumeBytesAfter(room) })
     await kill().catch(() => undefined) // the next sample finds it again
-    this.#world.logger.warn(facts, 'killed a task that was filling the disk')
+    this.#deps.logger.warn(facts, 'killed a task that was filling the disk')
   }
 
   /** Keeps the baselines of writers that came during the sample, and of sources that it could not measure. */
@@ -147,8 +147,8 @@ export class DiskGuard {
   }
 
   async #room(): Promise<Room | undefined> {
-    const root = this.#world.root()
-    return root === undefined ? undefined : await this.#world.gauge.roomAt(root)
+    const root = this.#deps.root()
+    return root === undefined ? undefined : await this.#deps.gauge.roomAt(root)
   }
 }
 

@@ -7,7 +7,7 @@ import { findVolume } from '../volume-mounts.js'
 import { byteGauge } from './gauges.js'
 import { canWalk, type Tree } from './sizes.js'
 
-export interface LooksWorld {
+export interface DiskCheckDeps {
   readonly engine: Engine
   /** Looks from inside a container. */
   peek(volumes: readonly string[], signal: AbortSignal): Promise<readonly Peek[]>
@@ -24,15 +24,15 @@ const pauseMaxMs = 600_000
 const volumesPerContainer = 50
 
 export class Looks {
-  readonly #world: LooksWorld
+  readonly #deps: DiskCheckDeps
   readonly #remembered = new Map<string, Remembered>()
 
-  constructor(world: LooksWorld) {
-    this.#world = world
+  constructor(deps: DiskCheckDeps) {
+    this.#deps = deps
   }
 
   async at({ names, depth }: SlotCalls['lookAtVolumes'][0], signal: AbortSignal): Promise<readonly VolumeLook[]> {
-    const { engine } = this.#world
+    const { engine } = this.#deps
     const [trees, closed, peeks] = [[] as Tree[], [] as string[], new Map<string, Peek | undefined>()]
     for (const source of names) {
       const path = (await findVolume(engine, source, signal))?.Mountpoint
@@ -62,7 +62,7 @@ export class Looks {
     for (const [name, { atMs }] of this.#remembered) if (performance.now() - atMs > 2 * pauseMaxMs) this.#remembered.delete(name)
     for (let from = 0; from < names.length; from += volumesPerContainer) {
       const some = names.slice(from, from + volumesPerContainer)
-      const peeks = await this.#world.peek(some, signal).catch((): readonly Peek[] => [])
+      const peeks = await this.#deps.peek(some, signal).catch((): readonly Peek[] => [])
       const atMs = performance.now()
       for (const [index, name] of some.entries())
         this.#remembered.set(name, { firstAtMs: this.#remembered.get(name)?.firstAtMs ?? atMs, atMs, peek: peeks[index] })

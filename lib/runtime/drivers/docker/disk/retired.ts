@@ -5,11 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { limited } from '../../../../base/async/limited.js'
 import type { Engine } from '../engine.js'
 import { removeVolume } from '../volume-mounts.js'
-import type { GuardWorld } from './guard.js'
+import type { GuardDeps } from './guard.js'
 import { roomAt } from './reserve.js'
 import { isUnderPressure } from './rules.js'
 
-interface RetiredWorld extends Pick<GuardWorld, 'logger' | 'root' | 'closing'> {
+interface RetiredDeps extends Pick<GuardDeps, 'logger' | 'root' | 'closing'> {
   readonly engine: Engine
   /** Keeps the list through a restart of the peer. */
   readonly dir: string | undefined
@@ -20,14 +20,14 @@ const lookMs = 1_000
 const listFile = 'retired-volumes'
 
 export class RetiredVolumes {
-  readonly #world: RetiredWorld
+  readonly #deps: RetiredDeps
   readonly #inTurn = limited(1)
   /** In the order of their deletion. No task gets any of them again, so an outdated list does no harm. */
   #names: readonly string[] | undefined
   #loop: Promise<void> | undefined
 
-  constructor(world: RetiredWorld) {
-    this.#world = world
+  constructor(deps: RetiredDeps) {
+    this.#deps = deps
   }
 
   /** Resolves after `closing` has aborted. */
@@ -37,14 +37,14 @@ export class RetiredVolumes {
 
   /** Goes on with the list of the last start. Never rejects. */
   async open(): Promise<void> {
-    const { dir } = this.#world
+    const { dir } = this.#deps
     const text = dir === undefined ? '' : await readFile(join(dir, listFile), 'utf8').catch(() => '')
     // A line that a full disk has cut short has no line end.
     if (this.#names === undefined) this.#watch(text.split('\n').slice(0, -1))
   }
 
   async note(names: readonly string[]): Promise<void> {
-    const { dir } = this.#world
+    const { dir } = this.#deps
     const isNews = names.join() !== this.#names?.join()
     this.#watch(names)
     if (dir === undefined || !isNews) return
@@ -57,7 +57,7 @@ export class RetiredVolumes {
 
   /** Deletes volumes until the disk has room, or none is left. Resolves with true if it has deleted any. Never rejects. */
   relieve(): Promise<boolean> {
-    const { engine, logger, root, closing } = this.#world
+    const { engine, logger, root, closing } = this.#deps
     return this.#inTurn(async () => {
       let hasDeleted = false
       for (const name of this.#names ?? []) {
@@ -85,7 +85,7 @@ export class RetiredVolumes {
   }
 
   async #run(): Promise<void> {
-    const { closing: signal } = this.#world
+    const { closing: signal } = this.#deps
     while (!signal.aborted && this.#names?.length) {
       await this.relieve()
       await sleep(lookMs, undefined, { signal, ref: false }).catch(() => undefined) // aborted

@@ -12,9 +12,9 @@ import { capabilitiesIn, capabilityNumbers } from '../../capabilities.js'
 import type { DriverHost } from '../../driver.js'
 import { type EngineInfo, whyBridgesHide } from '../engine-watch.js'
 import { findSuspects, forwardRemedy, inputRemedy, type Suspects } from './nftables.js'
-import { outsideName, type ProbeResult, type ProbeWorld, probe } from './probe.js'
+import { outsideName, type ProbeDeps, type ProbeResult, probe } from './probe.js'
 
-export interface HostWorld extends ProbeWorld, Pick<DriverHost, 'logger' | 'statusChanged'> {
+export interface HostDeps extends ProbeDeps, Pick<DriverHost, 'logger' | 'statusChanged'> {
   /** Rejects with the engine's trouble. */
   ready(): Promise<EngineInfo>
   /** Why the node could not set up names for its last container. */
@@ -29,7 +29,7 @@ const probeMs = 40_000
 export class HostCheck {
   /** Names the firewall and the rule to add, while that firewall blocks containers. */
   obstacle: string | undefined
-  readonly #world: HostWorld
+  readonly #deps: HostDeps
   readonly #inTurn = limited(1)
   readonly #closing = new AbortController()
   /** The rules that were last probed. */
@@ -38,8 +38,8 @@ export class HostCheck {
   #checking: Promise<readonly HostProblem[]> | undefined
   #timer: NodeJS.Timeout | undefined
 
-  constructor(world: HostWorld) {
-    this.#world = world
+  constructor(deps: HostDeps) {
+    this.#deps = deps
   }
 
   /** Call this when a container has got names. Waits for the probe of a new firewall, so that a deploy can report it. Never rejects. */
@@ -79,7 +79,7 @@ export class HostCheck {
         // A probe that cannot run is not repeated for the same rules.
         this.#rules = suspects.rules
       }
-    }).catch((error: unknown) => this.#world.logger.debug({ why: messageOf(error) }, 'could not probe the firewall'))
+    }).catch((error: unknown) => this.#deps.logger.debug({ why: messageOf(error) }, 'could not probe the firewall'))
     this.#look = { atMs: performance.now(), done }
     return done
   }
@@ -89,21 +89,21 @@ export class HostCheck {
     const obstacle = isBlocked ? legacyDriverText({ code: 'firewall-blocks' }, `run: ${inputRemedy(suspects)}`) : undefined
     if (obstacle === this.obstacle) return
     this.obstacle = obstacle
-    if (obstacle !== undefined) this.#world.logger.warn({}, obstacle)
-    this.#world.statusChanged()
+    if (obstacle !== undefined) this.#deps.logger.warn({}, obstacle)
+    this.#deps.statusChanged()
   }
 
   #probe(options: { readonly asksOutside: boolean }): Promise<ProbeResult> {
     const overdue = new AbortController()
     const timer = setTimeout(() => overdue.abort(), probeMs)
-    return probe(this.#world, options, anySignal([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
+    return probe(this.#deps, options, anySignal([this.#closing.signal, overdue.signal])).finally(() => clearTimeout(timer))
   }
 
   async #check(): Promise<readonly HostProblem[]> {
     const rights = await missingRights()
     let info: EngineInfo
     try {
-      info = await this.#world.ready()
+      info = await this.#deps.ready()
     } catch (error) {
       const { reason, remedy } = driverProblemOf(messageOf(error))
       const unit = reason.code === 'socket-denied' ? ', or add `SupplementaryGroups=docker` to the unit' : ''
@@ -118,7 +118,7 @@ export class HostCheck {
     try {
       const asksOutside = await isOutsideAnswered()
       const result = await this.#probe({ asksOutside })
-      const obstacle = this.#world.namesObstacle()
+      const obstacle = this.#deps.namesObstacle()
       if (obstacle === undefined) return [...rights, ...(await this.#problemsOf(result))]
       const { text, remedy } = driverProblemOf(obstacle)
       return [...rights, ...onlyLocalNames(text, remedy || 'see the log of the peer')]

@@ -15,7 +15,7 @@ import { eventsOf } from '../images/image-requests.js'
 /** The first step that failed in some container. */
 export type ProbeResult = 'fine' | 'no-answer' | 'no-connection' | 'no-outside'
 
-export interface ProbeWorld {
+export interface ProbeDeps {
   readonly engine: Engine
   readonly node: string
   /** Prepares a task as any other. */
@@ -55,18 +55,18 @@ ask(own, () => false).then(async (found) => {
 
 /** Calls must not overlap. @throws {Error} if the containers cannot run */
 export async function probe(
-  world: ProbeWorld,
+  deps: ProbeDeps,
   { asksOutside }: { readonly asksOutside: boolean },
   signal: AbortSignal,
 ): Promise<ProbeResult> {
-  const { engine, node } = world
+  const { engine, node } = deps
   const image = `skein.invalid/check:${node}`
   const emptyArchive = Readable.from([Buffer.alloc(1_024)])
   for await (const _ of eventsOf(engine, '/images/create', { query: { fromSrc: '-', repo: image }, file: emptyArchive, signal }));
   const command = [process.execPath, '-e', script, probeName, ...(asksOutside ? [outsideName] : [])]
   const paths = await pathsOfNode()
   const ends = await Promise.allSettled(
-    networks.map((network) => run(world, taskOf(node, network, image, command, paths), signal)),
+    networks.map((network) => run(deps, taskOf(node, network, image, command, paths), signal)),
   )
   await engine.call('DELETE', `/images/${image}`, { query: { force: true } })
   const codes = ends.map((end) => {
@@ -83,8 +83,8 @@ export function isProbe({ service }: Assigned): boolean {
   return service === probeName
 }
 
-async function run(world: ProbeWorld, task: Assigned, signal: AbortSignal): Promise<number> {
-  const unit = await world.prepare(task, signal)
+async function run(deps: ProbeDeps, task: Assigned, signal: AbortSignal): Promise<number> {
+  const unit = await deps.prepare(task, signal)
   try {
     await unit.start(signal)
     return (await abortable(unit.wait(), signal, 'probe')).code

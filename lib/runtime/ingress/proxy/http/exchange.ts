@@ -30,7 +30,7 @@ import { sendWithNode } from './upstream/with-node.js'
 import { sendWithUndici } from './upstream/with-undici.js'
 import { isAsset, taskOfOtherVersion, type Upstream } from './versions.js'
 
-export interface ExchangeWorld extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
+export interface ExchangeDeps extends Pick<ProxyContext, 'dialer' | 'balancer' | 'counters' | 'catalog' | 'passages'> {
   readonly pool: IdlePool
   readonly copies: CopyBudget
 }
@@ -65,7 +65,7 @@ const interimBytesMax = 256 * 1024
 const refusals = { ofTask: 3, inAll: 5, avoidMs: 100 }
 
 export class Exchange implements Receiver {
-  readonly #world: ExchangeWorld
+  readonly #deps: ExchangeDeps
   readonly #request: RequestContext
   readonly #forwarded: Forwarded
   readonly #passage: Passage
@@ -98,15 +98,15 @@ export class Exchange implements Receiver {
   /** The task's response has ended or failed, or the client has gone. */
   #isOver = false
 
-  constructor(world: ExchangeWorld, request: RequestContext, forwarded: Forwarded, passage?: Passage) {
-    this.#world = world
+  constructor(deps: ExchangeDeps, request: RequestContext, forwarded: Forwarded, passage?: Passage) {
+    this.#deps = deps
     this.#request = request
     this.#forwarded = forwarded
     this.#headers = request.headers
     this.#passage = passage ?? {
       socket: request.downstream.carrier,
       carries: 'http',
-      service: world.catalog.service(forwarded.to.service),
+      service: deps.catalog.service(forwarded.to.service),
     }
   }
 
@@ -115,7 +115,7 @@ export class Exchange implements Receiver {
     const { head, sink } = downstream
     const { bodyBytesMax = Number.POSITIVE_INFINITY } = this.#forwarded
     if (downstream.carrier.destroyed) return
-    this.#world.passages.add(sink, this.#passage)
+    this.#deps.passages.add(sink, this.#passage)
     if (silenceMs !== undefined) downstream.limitSilence(silenceMs)
     sink
       .on('timeout', () => (this.#retry ?? this).#fail(504, 'no byte passed for too long'))
@@ -192,7 +192,7 @@ export class Exchange implements Receiver {
   }
 
   onIdle(): void {
-    if (this.#connected !== undefined) this.#world.pool.keep(this.#connected, this.#kind)
+    if (this.#connected !== undefined) this.#deps.pool.keep(this.#connected, this.#kind)
     this.#connected = undefined
     this.#sending = undefined
   }
@@ -212,7 +212,7 @@ export class Exchange implements Receiver {
   }
 
   #onRefusal(): void {
-    const { balancer, dialer, counters } = this.#world
+    const { balancer, dialer, counters } = this.#deps
     const request = this.#request
     const { task, stream } = this.#connected as Connected
     const attempts = this.#refusedBy.push(task)
@@ -238,17 +238,17 @@ export class Exchange implements Receiver {
     const { method, target, downstream } = request
     const isRead = (method === 'GET' || method === 'HEAD') && downstream.body === undefined && !wantsUpgrade(downstream.head)
     if (!isRead || request.isOnOtherVersion || !isAsset(this.#forwarded, target)) return false
-    if ((this.#version ?? this.#world.catalog.service(service)?.versions) === undefined) return false
+    if ((this.#version ?? this.#deps.catalog.service(service)?.versions) === undefined) return false
     // The file may exist in a moment, so no cache may remember that it is missing.
     request.onAnswer(({ status, headers }) => status === 404 && setHeader(headers, 'Cache-Control', 'no-store'))
-    const other = taskOfOtherVersion(this.#world, { service, version: this.#version }, performance.now())
+    const other = taskOfOtherVersion(this.#deps, { service, version: this.#version }, performance.now())
     if (other === undefined) return false
     this.#end()
     request.isOnOtherVersion = true
     request.preferredTask = other
     request.headers = this.#headers
     // The first task's response is still arriving, so the retry needs a receiver of its own.
-    this.#retry = new Exchange(this.#world, request, this.#forwarded, this.#passage)
+    this.#retry = new Exchange(this.#deps, request, this.#forwarded, this.#passage)
     void this.#retry.#attempt('pooled')
     return true
   }
@@ -266,7 +266,7 @@ export class Exchange implements Receiver {
   }
 
   async #attempt(connection: 'pooled' | 'new'): Promise<void> {
-    const { dialer, pool, catalog, copies } = this.#world
+    const { dialer, pool, catalog, copies } = this.#deps
     const { service, port } = this.#forwarded.to
     const request = this.#request
     const { head, body, carrier } = request.downstream
@@ -349,8 +349,8 @@ export class Exchange implements Receiver {
   /** A stream may last for days. Neither a canary's verdict nor the end of a problem can wait for that. */
   #countEarly(status: number): void {
     this.#request.isCounted = true
-    if (status < 500) this.#world.dialer.traffic.served(this.#forwarded.to.service)
-    this.#world.dialer.canaries.answered(this.#connected?.task ?? '', { status })
+    if (status < 500) this.#deps.dialer.traffic.served(this.#forwarded.to.service)
+    this.#deps.dialer.canaries.answered(this.#connected?.task ?? '', { status })
   }
 
   #endWait(): void {
@@ -362,7 +362,7 @@ export class Exchange implements Receiver {
   #awaitResponse(): void {
     const { responseMs, isAnswered } = this.#request
     if (isAnswered || this.#isOver) return
-    this.#uncount ??= this.#world.dialer.canaries.sent(this.#connected?.task ?? '')
+    this.#uncount ??= this.#deps.dialer.canaries.sent(this.#connected?.task ?? '')
     if (!responseMs) return
     this.#responseTimer ??= setTimeout(() => this.#fail(504, `the task sent no response within ${responseMs} ms`), responseMs)
   }
@@ -396,7 +396,7 @@ export class Exchange implements Receiver {
     this.#isOver = true
     this.#connected?.stream.destroy()
     if (request.downstream.carrier.destroyed) return // the client has left, which is no failure of the service
-    this.#world.counters.add(counter)
+    this.#deps.counters.add(counter)
     request.cause ??= cause
     request.isBrokenOff = request.isAnswered
     if (request.isAnswered) request.breakOff(status, words)

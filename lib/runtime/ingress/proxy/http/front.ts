@@ -11,7 +11,7 @@ import { Http2Client } from './http2-client.js'
 import { httpLimits } from './limits.js'
 import { type Origin, wantsUpgrade } from './messages.js'
 
-export interface FrontWorld {
+export interface FrontDeps {
   readonly counters: Counters
   certificateFor(host: string): SecureContext | undefined
   /** The PEM text for a client that sends no server name, and has reached this local address. */
@@ -45,7 +45,7 @@ interface Client {
 }
 
 export class Front {
-  readonly #world: FrontWorld
+  readonly #deps: FrontDeps
   readonly #limits: typeof httpLimits
   readonly #http: Server
   /** By local address, which decides for clients without a server name. Node takes their certificate from the server. */
@@ -59,8 +59,8 @@ export class Front {
   #isFinishing = false
   #isRetired = false
 
-  constructor(world: FrontWorld, limits = httpLimits) {
-    this.#world = world
+  constructor(deps: FrontDeps, limits = httpLimits) {
+    this.#deps = deps
     this.#limits = limits
     this.#http = this.#httpServer()
   }
@@ -112,20 +112,20 @@ export class Front {
 
   #originOf({ remoteAddress = '', localPort = 0 }: Socket, scheme: Origin['scheme']): Origin {
     const address = plainAddress(remoteAddress)
-    return { scheme, address, localPort, isTrusted: this.#world.isTrusted(address) }
+    return { scheme, address, localPort, isTrusted: this.#deps.isTrusted(address) }
   }
 
   /** The header is optional. Undefined if the client was dropped. */
   async #readProxyHeader(socket: Socket, direct: Origin): Promise<Origin | undefined> {
     const header = await this.#peek(socket, parseProxyHeader)
     if (header === 'absent') return direct
-    if (header === 'malformed') this.#world.counters.add('malformed_proxy_headers')
+    if (header === 'malformed') this.#deps.counters.add('malformed_proxy_headers')
     if (header === 'malformed' || header === undefined) return void socket.destroy()
     socket.read(header.sizeBytes)
     if (header.ends === undefined) return direct
     const { source, destination } = header.ends
     const scheme = header.isSecure ? 'https' : direct.scheme
-    return { scheme, address: source.host, localPort: destination.port, isTrusted: this.#world.isTrusted(source.host) }
+    return { scheme, address: source.host, localPort: destination.port, isTrusted: this.#deps.isTrusted(source.host) }
   }
 
   /** Drops a client that gives no verdict. */
@@ -139,9 +139,9 @@ export class Front {
   }
 
   #speakHttp2(socket: Socket, origin: Origin): void {
-    const { counters } = this.#world
+    const { counters } = this.#deps
     const serve = (downstream: Downstream): void => {
-      this.#world.serve(downstream, origin)
+      this.#deps.serve(downstream, origin)
       // This client was still connecting at the retirement. Its first requests are served.
       if (this.#isRetired) setImmediate(() => client.finish())
     }
@@ -176,7 +176,7 @@ export class Front {
 
   #tlsServerFor({ localAddress = '' }: Socket): TlsServer {
     const address = plainAddress(localAddress)
-    const server = this.#tls.get(address) ?? this.#tlsServer(address, this.#world.certificateAt(address))
+    const server = this.#tls.get(address) ?? this.#tlsServer(address, this.#deps.certificateAt(address))
     this.#tls.set(address, server)
     return server
   }
@@ -185,10 +185,10 @@ export class Front {
     const server = createTlsServer({
       handshakeTimeout: this.#limits.handshakeMs,
       ALPNCallback: ({ servername, protocols }) =>
-        (this.#world.offersHttp2(servername || address) ? ['h2', ...http1] : http1).find((name) => protocols.includes(name)),
+        (this.#deps.offersHttp2(servername || address) ? ['h2', ...http1] : http1).find((name) => protocols.includes(name)),
       ...(pem !== undefined && { cert: pem, key: pem }),
       SNICallback: (host, done) => {
-        const context = this.#world.certificateFor(host)
+        const context = this.#deps.certificateFor(host)
         // Without a context Node uses the server's certificate, which is not for this name.
         done(context === undefined && pem !== undefined ? new Error(`no certificate for ${host}`) : null, context)
       },
@@ -197,7 +197,7 @@ export class Front {
     return server.on('tlsClientError', ({ code }: NodeJS.ErrnoException, socket) => {
       // A balancer's health check connects, and leaves without a handshake.
       const isCheck = code === 'ECONNRESET' && !(socket as { servername?: unknown }).servername
-      if (!isCheck) this.#world.counters.add('failed_handshakes')
+      if (!isCheck) this.#deps.counters.add('failed_handshakes')
       socket.destroy()
     })
   }
@@ -242,7 +242,7 @@ export class Front {
       if (!request.complete || request.readableLength > 0) request.unpipe().resume()
       if (this.#isFinishing && client.open.size === 0) socket.destroySoon()
     })
-    const serve = (): void => this.#world.serve(new Http1Downstream(request, response), client.origin)
+    const serve = (): void => this.#deps.serve(new Http1Downstream(request, response), client.origin)
     // A pipelined request waits for its turn, so one client occupies one connection to a task.
     if (response.socket === null) response.once('socket', () => process.nextTick(serve))
     else serve()
@@ -270,7 +270,7 @@ export class Front {
 
   #refuse(socket: Socket, status: number): void {
     if (socket.destroyed || socket.writableEnded) return
-    this.#world.counters.add(status === 408 ? 'slow_requests' : 'malformed_requests')
+    this.#deps.counters.add(status === 408 ? 'slow_requests' : 'malformed_requests')
     const [current] = this.#clients.get(socket)?.open ?? []
     if (socket.writable && current?.headersSent !== true)
       socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)

@@ -11,7 +11,7 @@ import { collide, type PortClaim, type ResolvedPort } from '../../../../model/tr
 import type { ProxyContext, ProxyPart } from '../context.js'
 import type { Wanted } from '../listeners.js'
 import type { Downstream } from './downstream.js'
-import { Exchange, type ExchangeWorld, type Forwarded } from './exchange.js'
+import { Exchange, type ExchangeDeps, type Forwarded } from './exchange.js'
 import { believedClient } from './forwarded.js'
 import { Front } from './front.js'
 import { IdlePool } from './idle-pool.js'
@@ -41,7 +41,7 @@ const challengePath = '/.well-known/acme-challenge/'
 export class HttpRoutes implements ProxyPart {
   ports: HttpPorts = { http: 0, https: 0 }
   readonly #context: ProxyContext
-  readonly #exchanges: ExchangeWorld
+  readonly #exchanges: ExchangeDeps
   readonly #trace: RequestTrace
   readonly #proxies: ProxyWatch
   readonly #rateLimits: RateLimits

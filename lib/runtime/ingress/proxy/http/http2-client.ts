@@ -8,7 +8,7 @@ import { Http2Downstream } from './http2-downstream.js'
 import type { httpLimits } from './limits.js'
 import { needsHttp1 } from './needs-http1.js'
 
-export interface Http2World {
+export interface Http2Deps {
   readonly counters: Counters
   readonly limits: typeof httpLimits
   serve(downstream: Downstream): void
@@ -23,7 +23,7 @@ const sessionBytes = 40_000_000
 const abandonedBytesMax = 8_000_000
 
 export class Http2Client {
-  readonly #world: Http2World
+  readonly #deps: Http2Deps
   readonly #socket: Socket
   readonly #session: http2.ServerHttp2Session
   /** Acts only while no stream is open. */
@@ -34,9 +34,9 @@ export class Http2Client {
   #resetsLeft: number
   #resetAtMs = performance.now()
 
-  constructor(socket: Socket, world: Http2World) {
-    const { streams, headers, windowBytes, responseHeadBytes, requestHeadBytes, headMs, resets } = world.limits
-    this.#world = world
+  constructor(socket: Socket, deps: Http2Deps) {
+    const { streams, headers, windowBytes, responseHeadBytes, requestHeadBytes, headMs, resets } = deps.limits
+    this.#deps = deps
     this.#socket = socket
     this.#resetsLeft = resets
     this.#session = http2.performServerHandshake(socket, {
@@ -55,7 +55,7 @@ export class Http2Client {
     this.#session.setLocalWindowSize(8 * windowBytes)
     this.#session.on('stream', (stream, fields) => this.#begin(stream, fields))
     this.#session.on('error', ({ code }: NodeJS.ErrnoException) => {
-      if (code?.startsWith('ERR_HTTP2')) world.counters.add('malformed_requests')
+      if (code?.startsWith('ERR_HTTP2')) deps.counters.add('malformed_requests')
     })
     this.#idleTimer = this.#whenIdle(headMs, () => this.finish())
     socket.on('end', () => socket.destroy()).on('close', () => clearTimeout(this.#idleTimer))
@@ -67,7 +67,7 @@ export class Http2Client {
     this.#isFresh = false
     this.#session.close()
     // Node waits for the client to close.
-    this.#idleTimer = this.#whenIdle(this.#world.limits.lingerMs, () => this.#socket.destroy())
+    this.#idleTimer = this.#whenIdle(this.#deps.limits.lingerMs, () => this.#socket.destroy())
   }
 
   #whenIdle(ms: number, act: () => void): NodeJS.Timeout {
@@ -76,7 +76,7 @@ export class Http2Client {
   }
 
   #begin(stream: http2.ServerHttp2Stream, fields: http2.IncomingHttpHeaders): void {
-    const { limits, counters } = this.#world
+    const { limits, counters } = this.#deps
     stream.on('error', ignore)
     if (stream.closed || stream.destroyed) {
       this.#countReset()
@@ -108,7 +108,7 @@ export class Http2Client {
     const headBytes = rawHeaders.reduce((sum, each) => sum + each.length, url.length)
     const refusal = headBytes > limits.requestHeadBytes ? 431 : methodForm.test(method) ? undefined : 405
     if (refusal === undefined) {
-      this.#world.serve(downstream)
+      this.#deps.serve(downstream)
       return
     }
     counters.add('malformed_requests')
@@ -117,7 +117,7 @@ export class Http2Client {
   }
 
   #countReset(): void {
-    const { limits, counters } = this.#world
+    const { limits, counters } = this.#deps
     if (this.#session.destroyed) return
     const nowMs = performance.now()
     const earned = ((nowMs - this.#resetAtMs) / 1_000) * limits.resetsPerSecond

@@ -4,7 +4,7 @@ import type { CatalogService } from '../../../../model/traffic/catalog.js'
 import { type Balancer, type Catalog, findPort, portByNumber } from '../../../discovery/index.js'
 import type { LocalTask } from '../local-tasks.js'
 
-export interface DirectWorld {
+export interface DirectDeps {
   readonly catalog: Pick<Catalog, 'tasksOf' | 'service'>
   readonly balancer: Pick<Balancer, 'isOffered'>
   readonly local: { readonly all: ReadonlyMap<string, LocalTask> }
@@ -15,7 +15,7 @@ export interface DirectWorld {
 const portsMax = 32
 
 /** The id of the service's only task, if that is a container of this node and takes traffic. */
-export function directTaskOf({ catalog, balancer, local, dialer }: DirectWorld, service: string): string | undefined {
+export function directTaskOf({ catalog, balancer, local, dialer }: DirectDeps, service: string): string | undefined {
   const [only, second] = catalog.tasksOf(service)
   if (only === undefined || second !== undefined || dialer.holds.has(service)) return undefined
   if (catalog.service(service)?.isAlwaysProxied) return undefined

@@ -15,7 +15,7 @@ import { isInstalled } from './rules.js'
 import { bridgeOfClient, Shares, sharesNetwork, targetOfPublished, taskRangeOf } from './task-range-rules.js'
 import { VirtualPorts } from './virtual-ports.js'
 
-export interface RangeWorld {
+export interface RangeDeps {
   readonly node: string
   readonly context: ProxyContext
   readonly containers: Containers
@@ -30,7 +30,7 @@ const catalogMs = { step: 20, most: 1_000 }
 
 /** Calls of `assign`, `sync` and `close` must not overlap. */
 export class TaskRange {
-  readonly #world: RangeWorld
+  readonly #deps: RangeDeps
   readonly #bridge: NetworkBridge
   #ports: VirtualPorts | undefined
   /** An earlier proxy has left the range, and clients may still hold its addresses. */
@@ -38,11 +38,11 @@ export class TaskRange {
   /** A restarted peer has a proxy before it has the catalog. */
   #hasCatalog = false
 
-  constructor(world: RangeWorld) {
-    this.#world = world
-    this.#bridge = taskRangeOf(world.node)
+  constructor(deps: RangeDeps) {
+    this.#deps = deps
+    this.#bridge = taskRangeOf(deps.node)
     this.#isLeft = hasDevice(this.#bridge.device)
-    world.context.catalog.observe(({ services }) => {
+    deps.context.catalog.observe(({ services }) => {
       this.#hasCatalog ||= services.length > 0
     })
   }
@@ -86,7 +86,7 @@ export class TaskRange {
       return refusal === undefined ? (ports.book.addressOf(task) ?? '') : ''
     })
     // One rule redirects the whole range. The owners are recorded only for the next proxy, so no client waits for that.
-    this.#world.changed()
+    this.#deps.changed()
     return { addresses, problem }
   }
 
@@ -105,7 +105,7 @@ export class TaskRange {
       ports.redirects.forget()
     }
     const matches = [{ protocol: 'tcp' } as const, { protocol: 'udp' } as const, ...ports.used()]
-    await ports.redirects.set(matches, ports.book.owners, undefined, this.#world.bridges())
+    await ports.redirects.set(matches, ports.book.owners, undefined, this.#deps.bridges())
   }
 
   /** Makes the next `sync` write the rules again, unless `saved`, the output of iptables-save, still has them. */
@@ -133,7 +133,7 @@ export class TaskRange {
     const saved = await savedRules()
     await sweep(saved)
     this.#ports = new VirtualPorts(this.#bridge, saved, {
-      ...this.#world,
+      ...this.#deps,
       serviceOf: (task) => this.#serviceOf(task),
       admits: (client, service) => this.#admits(client, service),
       targetOf: targetOfPublished,
@@ -144,7 +144,7 @@ export class TaskRange {
 
   /** The firewall admits only this host, and the bridges of this node with their own subnets. */
   async #admits(client: string, service: CatalogService): Promise<boolean> {
-    const { containers, bridges } = this.#world
+    const { containers, bridges } = this.#deps
     const from = bridgeOfClient(client, bridges())
     if (from === undefined) return true
     await containers.waitFor(client)
@@ -153,7 +153,7 @@ export class TaskRange {
 
   /** A service's id stands for all its tasks. */
   #serviceOf(task: string): CatalogService | undefined {
-    const { catalog } = this.#world.context
+    const { catalog } = this.#deps.context
     return catalog.service(catalog.task(task)?.service ?? task)
   }
 }

@@ -16,7 +16,7 @@ import { RoutedNames } from './routed-names.js'
 import type { DirectPort, Rules, VirtualPort } from './rules.js'
 import { rulesMax, VirtualPorts } from './virtual-ports.js'
 
-export interface NetworkWorld {
+export interface NetworkDeps {
   readonly context: ProxyContext
   readonly containers: Containers
   readonly dns: DnsServer
@@ -31,7 +31,7 @@ export class VirtualNetwork implements NetworkView {
   readonly bridge: NetworkBridge
   readonly redirects: Redirects
   names: NetworkView['names'] = new Map()
-  readonly #world: NetworkWorld
+  readonly #deps: NetworkDeps
   readonly #book: AddressBook
   readonly #ports: VirtualPorts
   /** By name. */
@@ -44,14 +44,14 @@ export class VirtualNetwork implements NetworkView {
   #isTakingOver: boolean
 
   /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
-  constructor(bridge: NetworkBridge, saved: string, world: NetworkWorld) {
+  constructor(bridge: NetworkBridge, saved: string, deps: NetworkDeps) {
     this.bridge = bridge
-    this.#world = world
+    this.#deps = deps
     this.#ports = new VirtualPorts(bridge, saved, {
-      ...world,
+      ...deps,
       serviceOf: (owner) => this.#serviceOf(owner),
       admits: (client) => this.#admits(client),
-      proxied: (service) => world.direct.noteProxied(service),
+      proxied: (service) => deps.direct.noteProxied(service),
     })
     this.redirects = this.#ports.redirects
     this.#book = this.#ports.book
@@ -61,7 +61,7 @@ export class VirtualNetwork implements NetworkView {
   /** Built at the first query after a change, because tasks may change far more often than anyone asks. */
   get routed(): RoutedNames | undefined {
     if (!isRoutedBridge(this.bridge.device)) return undefined
-    this.#routed ??= new RoutedNames(this.bridge, [...this.#services.values()], this.#world.context.catalog)
+    this.#routed ??= new RoutedNames(this.bridge, [...this.#services.values()], this.#deps.context.catalog)
     return this.#routed
   }
 
@@ -79,14 +79,14 @@ export class VirtualNetwork implements NetworkView {
   }
 
   virtualAddressOf(owner: string): string | undefined {
-    const { catalog, balancer } = this.#world.context
+    const { catalog, balancer } = this.#deps.context
     if (balancer.silentNodes.has(catalog.task(owner)?.node ?? '')) return undefined
     const before = this.#book.owners.size
     const address = this.#book.addressOf(owner)
-    if (this.#book.owners.size > before) this.#world.changed()
+    if (this.#book.owners.size > before) this.#deps.changed()
     if (address === undefined && !this.#hasWarned) {
       this.#hasWarned = true
-      this.#world.context.warn(`no virtual address is free for ${owner}; give its network a larger subnet`)
+      this.#deps.context.warn(`no virtual address is free for ${owner}; give its network a larger subnet`)
     }
     return address
   }
@@ -96,7 +96,7 @@ export class VirtualNetwork implements NetworkView {
   }
 
   containerAddressOf(task: string): string | undefined {
-    return this.#world.containers.all.get(task)?.running?.addresses[this.bridge.device]
+    return this.#deps.containers.all.get(task)?.running?.addresses[this.bridge.device]
   }
 
   /** Brings listeners and rules up to date. Calls must not overlap. */
@@ -113,7 +113,7 @@ export class VirtualNetwork implements NetworkView {
       this.redirects.forget()
       await this.redirects.set(matches, this.#book.owners, undefined)
       this.#isProxyOnly = true
-      this.#world.context.warn(`the containers on ${this.bridge.device} reach each other through the proxy: ${messageOf(error)}`)
+      this.#deps.context.warn(`the containers on ${this.bridge.device} reach each other through the proxy: ${messageOf(error)}`)
     }
   }
 
@@ -123,12 +123,12 @@ export class VirtualNetwork implements NetworkView {
     if (this.#isProxyOnly || bridge.separatesContainers) return undefined
     const ports: DirectPort[] = []
     for (const service of this.#services.values()) {
-      const own = await this.#world.direct.portsOf(service, bridge)
+      const own = await this.#deps.direct.portsOf(service, bridge)
       const address = own.length > 0 ? this.virtualAddressOf(service.name) : undefined
       if (address !== undefined) ports.push(...own.map((each) => ({ ...each, address })))
     }
     if (ports.length === 0 || !(await isForwarding(bridge))) return undefined
-    const tasks = [...this.#world.containers.all.keys()]
+    const tasks = [...this.#deps.containers.all.keys()]
     return { ports, clients: bridge.isShared ? tasks.flatMap((task) => this.containerAddressOf(task) ?? []) : undefined }
   }
 
@@ -144,7 +144,7 @@ export class VirtualNetwork implements NetworkView {
   }
 
   async #admits(address: string): Promise<boolean> {
-    const { containers } = this.#world
+    const { containers } = this.#deps
     if (this.bridge.isShared) await containers.waitFor(address)
     const client = containers.at(address)
     return client === undefined ? !this.bridge.isShared : isOn(client, this.bridge)
@@ -152,7 +152,7 @@ export class VirtualNetwork implements NetworkView {
 
   /** Undefined once the owner has ended or left this network. */
   #serviceOf(owner: string): CatalogService | undefined {
-    const { catalog } = this.#world.context
+    const { catalog } = this.#deps.context
     const task = catalog.task(owner)
     return this.#services.get((task && catalog.service(task.service)?.name) ?? owner)
   }

@@ -15,7 +15,7 @@ import { OriginalPorts } from './original-port.js'
 import { keyOf, type Listener, Redirects } from './redirects.js'
 import { type Match, readRules, type VirtualPort } from './rules.js'
 
-export interface PortsWorld {
+export interface PortsDeps {
   readonly context: ProxyContext
   readonly containers: Containers
   readonly dns?: DnsServer
@@ -42,25 +42,25 @@ export class VirtualPorts {
   /** An earlier proxy has served this range. */
   readonly isInherited: boolean
   readonly #bridge: NetworkBridge
-  readonly #world: PortsWorld
+  readonly #deps: PortsDeps
   readonly #originals = new OriginalPorts()
   /** In order of use. */
   readonly #used: Map<string, VirtualPort>
 
   /** @param saved The output of iptables-save, which may hold the addresses that an earlier proxy handed out. */
-  constructor(bridge: NetworkBridge, saved: string, world: PortsWorld) {
+  constructor(bridge: NetworkBridge, saved: string, deps: PortsDeps) {
     const { owners, ports } = readRules(bridge.device, saved)
     this.#bridge = bridge
-    this.#world = world
+    this.#deps = deps
     this.book = new AddressBook(virtualRangeOf(bridge), owners)
-    this.redirects = new Redirects(bridge, world.context.sockets, (listener, match) => this.#serve(listener, match))
+    this.redirects = new Redirects(bridge, deps.context.sockets, (listener, match) => this.#serve(listener, match))
     this.#used = new Map(ports.map((port) => [keyOf(port), port]))
     this.isInherited = ports.length > 0
   }
 
   /** Frees the addresses of the owners that are gone. */
   prune(): void {
-    this.book.keepOnly((owner) => this.#world.serviceOf(owner) !== undefined)
+    this.book.keepOnly((owner) => this.#deps.serviceOf(owner) !== undefined)
   }
 
   /** The ports that clients have used, of the addresses that still have an owner. */
@@ -70,8 +70,8 @@ export class VirtualPorts {
   }
 
   #serve(listener: Listener, match: Match): void {
-    const { context } = this.#world
-    const dns = 'port' in match && match.address === dnsAddressOf(this.#bridge) ? this.#world.dns : undefined
+    const { context } = this.#deps
+    const dns = 'port' in match && match.address === dnsAddressOf(this.#bridge) ? this.#deps.dns : undefined
     const at = listener.address() as AddressInfo
     const destinationOf = async (address = '', port = 0): Promise<Destination | undefined> => {
       const to = 'port' in match ? match : await this.#lookUp({ protocol: match.protocol, address, port }, at)
@@ -92,7 +92,7 @@ export class VirtualPorts {
   }
 
   async #lookUp(from: VirtualPort, listener: AddressInfo): Promise<VirtualPort | undefined> {
-    const { context, containers } = this.#world
+    const { context, containers } = this.#deps
     context.counters.add('port_lookups')
     // A read can skip rows of a table that changes meanwhile.
     for (let attempt = 0; attempt < 3; attempt++) {
@@ -109,25 +109,25 @@ export class VirtualPorts {
 
   async #destinationOf(client: string, to: VirtualPort | undefined): Promise<Destination | undefined> {
     const owner = (to && this.book.owners.get(to.address)) ?? ''
-    const service = this.#world.serviceOf(owner)
+    const service = this.#deps.serviceOf(owner)
     if (to === undefined || service === undefined) {
-      this.#world.context.counters.add('unserved')
+      this.#deps.context.counters.add('unserved')
       return undefined
     }
-    if (!(await this.#world.admits(client, service))) return undefined
+    if (!(await this.#deps.admits(client, service))) return undefined
     this.#noteUse(to)
-    if (to.protocol === 'tcp') this.#world.proxied?.(service.id)
+    if (to.protocol === 'tcp') this.#deps.proxied?.(service.id)
     const task = owner === service.name || owner === service.id ? undefined : owner
-    const number = this.#world.targetOf?.(service, to) ?? to.port
-    const isSibling = task !== undefined && this.#world.containers.at(client)?.service === service.id
+    const number = this.#deps.targetOf?.(service, to) ?? to.port
+    const isSibling = task !== undefined && this.#deps.containers.at(client)?.service === service.id
     return { ...destinationAt(service, portByNumber(service, to.protocol, number)), task, isSibling }
   }
 
   #noteUse(port: VirtualPort): void {
-    if (this.#world.keepsRules && this.#used.size >= rulesMax) return
+    if (this.#deps.keepsRules && this.#used.size >= rulesMax) return
     const isKnown = this.#used.delete(keyOf(port))
     this.#used.set(keyOf(port), port)
     if (this.#used.size > rulesMax) this.#used.delete(this.#used.keys().next().value as string)
-    if (!isKnown) this.#world.changed()
+    if (!isKnown) this.#deps.changed()
   }
 }

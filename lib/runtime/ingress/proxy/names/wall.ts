@@ -11,7 +11,7 @@ import { hasDevice, restoreRules, savedRules } from '../../../drivers/net-tools.
 import { ignore } from '../splice.js'
 import { blocksMetadata, type WalledBridge, type WallPlan, walledIn, wallScript } from './wall-rules.js'
 
-export interface WallWorld {
+export interface IsolationDeps {
   readonly node: string
   services(): readonly CatalogService[]
   httpPorts(): HttpPorts
@@ -24,7 +24,7 @@ const usualPorts = [{ protocol: 'udp', port: 53 }, ...[53, 80, 443].map((port) =
 
 /** Calls must not overlap. */
 export class Wall {
-  readonly #world: WallWorld
+  readonly #deps: IsolationDeps
   /** The bridges of an earlier proxy that the peer has not named again. Their containers may still run. */
   #inherited: readonly WalledBridge[] | undefined
   /** The bridges as they were last confined. Unlike `#installed`, they outlast a reload of the firewall. */
@@ -32,13 +32,13 @@ export class Wall {
   #installed: WallPlan | undefined
   #isUp = false
 
-  constructor(world: WallWorld) {
-    this.#world = world
+  constructor(deps: IsolationDeps) {
+    this.#deps = deps
   }
 
   /** @param saved The output of iptables-save. A reload of the host's firewall removes the wall. */
   check(saved: string): void {
-    const found = walledIn(this.#world.node, saved)
+    const found = walledIn(this.#deps.node, saved)
     this.#inherited ??= found
     this.#last ??= found
     this.#isUp = found.length > 0
@@ -56,7 +56,7 @@ export class Wall {
     this.#last = walled
     const plan = { ...this.#planFor(walled, bridges), taskRange }
     if (isDeepStrictEqual(plan, this.#installed)) return
-    await restoreRules(wallScript(this.#world.node, plan, await savedRules()))
+    await restoreRules(wallScript(this.#deps.node, plan, await savedRules()))
     // The wall knows only IPv4, so the host must have no link-local address on the bridge. A kernel may lack IPv6.
     for (const { device } of own) await writeFile(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`, '1').catch(ignore)
     this.#installed = plan
@@ -66,14 +66,14 @@ export class Wall {
   #confined(bridge: NetworkBridge): WalledBridge {
     const { device, network } = bridge
     const was = this.#last?.find((each) => each.device === device)
-    const isBlocking = blocksMetadata(network, this.#world.services(), was)
+    const isBlocking = blocksMetadata(network, this.#deps.services(), was)
     return { device, range: formatSubnet(virtualRangeOf(bridge)), ...(isBlocking && { blocksMetadata: true }) }
   }
 
   #planFor(walled: readonly WalledBridge[], bridges: readonly NetworkBridge[]): WallPlan {
-    const peers = this.#world.peers()
-    const { http, https } = this.#world.httpPorts()
-    const published = this.#world
+    const peers = this.#deps.peers()
+    const { http, https } = this.#deps.httpPorts()
+    const published = this.#deps
       .services()
       .flatMap(({ ports }) => ports.flatMap(({ protocol, published: port }) => (port === undefined ? [] : { protocol, port })))
     const own = [...new Set([http, https, ...peers.map(({ port }) => port)])].map((port) => ({ protocol: 'tcp', port }) as const)

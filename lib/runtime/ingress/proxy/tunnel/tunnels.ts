@@ -4,7 +4,7 @@ import { ignore, spliceOnConnect } from '../splice.js'
 import { acceptTunnel, dialTunnel } from './handshake.js'
 import { type Notice, Tunnel, type TunnelUser } from './tunnel.js'
 
-export interface TunnelsWorld {
+export interface TunnelsDeps {
   fetchTicket(node: string, address: string): Promise<Ticket>
   userFor(node: string): TunnelUser
   /** Whether the failure detector has doubts about the node. */
@@ -25,7 +25,7 @@ const redialMs = 250
 
 /** The tunnels of one node. They are dialled on first use, and stay until the other node is gone. */
 export class Tunnels {
-  readonly #world: TunnelsWorld
+  readonly #deps: TunnelsDeps
   /** Two nodes that dial each other at the same moment have two tunnels. The newest is last. */
   readonly #open = new Map<string, readonly Tunnel[]>()
   readonly #dials = new Map<string, Promise<Tunnel>>()
@@ -36,8 +36,8 @@ export class Tunnels {
   #kept: ReadonlyMap<string, string> = new Map()
   #isStopped = false
 
-  constructor(world: TunnelsWorld) {
-    this.#world = world
+  constructor(deps: TunnelsDeps) {
+    this.#deps = deps
   }
 
   get size(): number {
@@ -66,7 +66,7 @@ export class Tunnels {
     this.#detours.set(node, new Tunnel(socket, 'dialler', this.#userFor(node)))
     socket.once('close', () => {
       this.#detours.delete(node)
-      this.#world.changed()
+      this.#deps.changed()
     })
   }
 
@@ -98,8 +98,8 @@ export class Tunnels {
     for (const [node, tunnels] of this.#open) {
       for (const tunnel of tunnels) {
         tunnel.tick()
-        if (tunnel.unansweredTicks <= unansweredMax[this.#world.isSilent(node) ? 'silent' : 'alive']) continue
-        this.#world.lost()
+        if (tunnel.unansweredTicks <= unansweredMax[this.#deps.isSilent(node) ? 'silent' : 'alive']) continue
+        this.#deps.lost()
         tunnel.close()
       }
     }
@@ -135,7 +135,7 @@ export class Tunnels {
   }
 
   #userFor(node: string): TunnelUser {
-    const user = this.#world.userFor(node)
+    const user = this.#deps.userFor(node)
     return {
       ...user,
       notice: (task, notice) => {
@@ -147,7 +147,7 @@ export class Tunnels {
 
   #dial(node: string, address: string): Promise<Tunnel> {
     if (address === '') throw new Error(`node ${node} only dials out, and has not connected to this node`)
-    const dial = this.#world
+    const dial = this.#deps
       .fetchTicket(node, address)
       .then(async (ticket) => this.#add(node, await dialTunnel(address, ticket), 'dialler'))
     this.#dials.set(node, dial)
@@ -163,9 +163,9 @@ export class Tunnels {
       const rest = this.#open.get(node)?.filter((each) => each !== tunnel) ?? []
       if (rest.length === 0) this.#open.delete(node)
       else this.#open.set(node, rest)
-      this.#world.changed()
+      this.#deps.changed()
     })
-    this.#world.changed()
+    this.#deps.changed()
     if (this.#isStopped) tunnel.close()
     return tunnel
   }

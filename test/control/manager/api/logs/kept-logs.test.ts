@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { SkeinError } from '../../../../../lib/base/errors.js'
-import { keptLogs, type LogWorld } from '../../../../../lib/control/manager/api/logs/kept-logs.js'
+import { keptLogs, type LogDeps } from '../../../../../lib/control/manager/api/logs/kept-logs.js'
 import type { Task } from '../../../../../lib/model/tasks/task.js'
 import type { LogRequest, NodeLine } from '../../../../../lib/protocol/contract/insight/logs.js'
 
@@ -19,7 +19,7 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
   const nodes = ['good', 'former', 'older', 'hung', 'down'].map((id) => ({ id, name: id, state: id === 'down' ? id : 'ready' }))
   const tasks = ['good', 'older'].map((node, n) => ({ service, slot: n + 1, generation: 1, node, handle: n }) as Task)
   const view = { nodes: () => nodes, node: (id: string) => ({ name: id }), taskById: () => tasks[0] }
-  const world = {
+  const deps = {
     store: { view: () => view, onChange: () => () => {} },
     clock: {
       wallMs: () => 50,
@@ -40,10 +40,10 @@ async function read(request: Partial<LogRequest>): Promise<string[]> {
         yield* [line(1, 1, 'listed'), line(7, 2, 'gone'), { ...line(1, 5, 'foreign'), task: 'service00002.1.1' }]
       else yield line(8, 3, 'gone later')
     },
-  } as unknown as LogWorld
+  } as unknown as LogDeps
   const found: string[] = []
   const scope = { service, kept: {}, tasks: () => tasks }
-  for await (const { notice, node, text } of keptLogs(world, scope, { follow: false, ...request }, undefined)) {
+  for await (const { notice, node, text } of keptLogs(deps, scope, { follow: false, ...request }, undefined)) {
     found.push(notice === undefined ? text : `${notice} ${node}: ${text}`)
     if (request.follow && text.startsWith('task on')) break
   }

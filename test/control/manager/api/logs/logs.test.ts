@@ -12,7 +12,7 @@ const task = (slot: number, node: string | undefined): Task =>
   ({ service: 'service00001', slot, generation: 1, node, handle: slot }) as unknown as Task
 
 /** Fake tasks and their logs. `appear` adds a task and notifies the listener, as a store would. */
-function world(lines: Readonly<Record<string, AsyncIterable<Line> | Error>>, first: readonly Task[]) {
+function setUp(lines: Readonly<Record<string, AsyncIterable<Line> | Error>>, first: readonly Task[]) {
   const tasks = [...first]
   let listener = (): void => undefined
   const sources: LogSources = {
@@ -53,7 +53,7 @@ const texts = async (from: AsyncIterable<LogLine>): Promise<string[]> => {
 const [first, second] = ['service00001.1.1', 'service00001.2.1']
 
 t.test('the lines of several tasks come in the order of their times, and the stream ends', async (t) => {
-  const { sources } = world(
+  const { sources } = setUp(
     { [first as string]: of(line(1, 'a'), line(4, 'd')), [second as string]: of(line(2, 'b'), line(3, 'c')) },
     [task(1, 'n1'), task(2, 'n2')],
   )
@@ -61,7 +61,7 @@ t.test('the lines of several tasks come in the order of their times, and the str
 })
 
 t.test('tail applies per task, so a noisy task does not hide the others', async (t) => {
-  const { sources } = world({ [first as string]: of(line(1, 'a')), [second as string]: of(line(2, 'b'), line(3, 'c')) }, [
+  const { sources } = setUp({ [first as string]: of(line(1, 'a')), [second as string]: of(line(2, 'b'), line(3, 'c')) }, [
     task(1, 'n1'),
     task(2, 'n2'),
   ])
@@ -69,7 +69,7 @@ t.test('tail applies per task, so a noisy task does not hide the others', async 
 })
 
 t.test('an unreachable node is reported in a line, and the other logs still arrive', async (t) => {
-  const { sources } = world({ [first as string]: new Error('the link is down'), [second as string]: of(line(2, 'b')) }, [
+  const { sources } = setUp({ [first as string]: new Error('the link is down'), [second as string]: of(line(2, 'b')) }, [
     task(1, 'n1'),
     task(2, 'n2'),
   ])
@@ -83,7 +83,7 @@ t.test('an unreachable node is reported in a line, and the other logs still arri
 })
 
 t.test('unassigned tasks have no logs, and the stream ends if there are no tasks', async (t) => {
-  const { sources } = world({}, [task(1, undefined)])
+  const { sources } = setUp({}, [task(1, undefined)])
   t.same(await texts(mergeLogs(sources, { follow: false }, undefined)), [])
 })
 
@@ -93,7 +93,7 @@ t.test('followed logs include new tasks until the signal aborts', async (t) => {
     yield line(1, 'a')
     await gate.promise
   }
-  const { sources, appear } = world({ [first as string]: endless(), [second as string]: of(line(2, 'b')) }, [task(1, 'n1')])
+  const { sources, appear } = setUp({ [first as string]: endless(), [second as string]: of(line(2, 'b')) }, [task(1, 'n1')])
   const stop = new AbortController()
   const found: string[] = []
   for await (const { text } of mergeLogs(sources, { follow: true }, stop.signal)) {
@@ -108,7 +108,7 @@ t.test('followed logs include new tasks until the signal aborts', async (t) => {
 t.test('a task that its node has not received yet is retried silently at the next change', async (t) => {
   const early = new SkeinError('ERR_SKEIN_NOT_FOUND', 'no task of that id on this node', { kind: 'task', ref: first })
   const lines: Record<string, AsyncIterable<Line> | Error> = { [first]: early }
-  const { sources, appear } = world(lines, [task(1, 'n1')])
+  const { sources, appear } = setUp(lines, [task(1, 'n1')])
   t.same(await texts(mergeLogs(sources, { follow: false }, undefined)), [])
   const stop = new AbortController()
   const found = mergeLogs(sources, { follow: true }, stop.signal)[Symbol.asyncIterator]()
@@ -133,14 +133,14 @@ t.test('followed lines resume after a lost link, with one notice and each line o
       yield each
     }
   }
-  const sources = { ...world({}, [task(1, 'n1')]).sources, open, isComplete: () => attempts.length === 0 }
+  const sources = { ...setUp({}, [task(1, 'n1')]).sources, open, isComplete: () => attempts.length === 0 }
   const notice = `N1 [skein] the lines of ${first} on N1 are unavailable: lost`
   t.same(await texts(mergeLogs(sources, { follow: true, tail: 1 }, undefined)), ['N1 a', notice, 'N1 b', 'N1 c'])
   t.same(tails, [1, undefined, undefined, undefined])
 })
 
 t.test('the log of a complete job ends, although a node stays away', async (t) => {
-  const { sources } = world({ [first]: new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'n1' }) }, [task(1, 'n1')])
+  const { sources } = setUp({ [first]: new SkeinError('ERR_SKEIN_LINK_LOST', 'lost', { node: 'n1' }) }, [task(1, 'n1')])
   t.match(await texts(mergeLogs({ ...sources, isComplete: () => true }, { follow: true }, undefined)), [/unavailable: lost/])
 })
 
@@ -149,7 +149,7 @@ t.test('a reader that stops reading stops the writers: no queue grows', async (t
   const flood = async function* (): AsyncGenerator<Line> {
     for (;;) yield line(++written, 'x')
   }
-  const { sources } = world({ [first as string]: flood() }, [task(1, 'n1')])
+  const { sources } = setUp({ [first as string]: flood() }, [task(1, 'n1')])
   const lines = mergeLogs(sources, { follow: true }, undefined)
   await lines.next()
   for (let turn = 0; turn < 5_000; turn++) await Promise.resolve()
@@ -161,6 +161,6 @@ t.test('lines beyond the requested tail are discarded', async (t) => {
   async function* flood(): AsyncGenerator<Line> {
     for (let count = 0; count < 100_000; count++) yield line(count, `${count}`)
   }
-  const { sources } = world({ [first as string]: flood() }, [task(1, 'n1')])
+  const { sources } = setUp({ [first as string]: flood() }, [task(1, 'n1')])
   t.same(await texts(mergeLogs(sources, { follow: false, tail: 2 }, undefined)), ['N1 99998', 'N1 99999'])
 })

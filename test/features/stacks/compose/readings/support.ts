@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import type { CliWorld } from '../../../../../lib/frontends/cli/index.js'
-import { fakeWorld, run } from '../../../../frontends/cli/fake-world.js'
+import type { CliDeps } from '../../../../../lib/frontends/cli/index.js'
+import { fakeDeps, run } from '../../../../frontends/cli/fake-deps.js'
 
 export interface Project {
   readonly files: Readonly<Record<string, string>>
@@ -37,7 +37,7 @@ export function stackFlags({ flags = '' }: Project): string {
   return flags.replace(/(?<=^| )-p /, '').replace(/(?<=^| )-f /g, '-c ')
 }
 
-export async function skein(cwd: string, { env }: Pick<Project, 'env'>, line: string, more: Partial<CliWorld> = {}) {
-  const world = fakeWorld({ cwd, env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...env }, ...more })
-  return { code: await run(world, line), out: world.out(), err: world.err() }
+export async function skein(cwd: string, { env }: Pick<Project, 'env'>, line: string, more: Partial<CliDeps> = {}) {
+  const deps = fakeDeps({ cwd, env: { SKEIN_CONNECT: 'skein://token@127.0.0.1:7946', ...env }, ...more })
+  return { code: await run(deps, line), out: deps.out(), err: deps.err() }
 }

@@ -4,7 +4,7 @@ import t from 'tap'
 import { withGenerations } from '../../../../../lib/features/stacks/compose/generations.js'
 import { parseStack } from '../../../../../lib/features/stacks/compose/stack.js'
 import type { ServiceSpec } from '../../../../../lib/index.js'
-import { type FakeWorld, fakeWorld, run } from '../../../../frontends/cli/fake-world.js'
+import { type FakeDeps, fakeDeps, run } from '../../../../frontends/cli/fake-deps.js'
 
 function read(keys: object) {
   const file = { services: { web: { image: 'web', ...keys } }, secrets: { pem: { external: true } } }
@@ -116,26 +116,23 @@ t.test('StripPrefix is applied, or the router gives no route', async (t) => {
 })
 
 t.test('a deploy that would close a serving route is refused with the routes that keep it', async (t) => {
-  const deploy = (world: FakeWorld, more: string, key = '') => {
+  const deploy = (deps: FakeDeps, more: string, key = '') => {
     const labels = JSON.stringify([`${router}.rule=Host("a.test")`, `${router}.tls.certresolver=le`, more])
-    writeFileSync(
-      join(world.cwd, 'stack.yml'),
-      `services:\n  web:\n    command: x\n    deploy: {labels: ${labels}}\n    ${key}\n`,
-    )
-    return run(world, 'stack deploy --detach -c stack.yml s')
+    writeFileSync(join(deps.cwd, 'stack.yml'), `services:\n  web:\n    command: x\n    deploy: {labels: ${labels}}\n    ${key}\n`)
+    return run(deps, 'stack deploy --detach -c stack.yml s')
   }
-  const world = fakeWorld({ cwd: t.testdir() })
-  const routes = () => world.state.services.find(({ name }) => name === 's_web')?.spec.routes
+  const deps = fakeDeps({ cwd: t.testdir() })
+  const routes = () => deps.state.services.find(({ name }) => name === 's_web')?.spec.routes
   const vpn = `${router}.entrypoints=vpn`
-  t.equal(await deploy(world, `${router}.entrypoints=web`), 0)
-  t.equal(await deploy(world, `${router}.middlewares=unknown`), 1)
-  t.equal(await deploy(world, vpn), 1)
-  const [, remedy] = /a\.test\/ is served now.*?`(x-skein-routes: [^`]+)`/.exec(world.err()) ?? []
-  t.equal(await deploy(world, vpn, remedy), 0, world.err())
+  t.equal(await deploy(deps, `${router}.entrypoints=web`), 0)
+  t.equal(await deploy(deps, `${router}.middlewares=unknown`), 1)
+  t.equal(await deploy(deps, vpn), 1)
+  const [, remedy] = /a\.test\/ is served now.*?`(x-skein-routes: [^`]+)`/.exec(deps.err()) ?? []
+  t.equal(await deploy(deps, vpn, remedy), 0, deps.err())
   t.same(routes(), [{ host: 'a.test', tls: 'acme' }])
-  t.equal(await deploy(world, vpn, 'x-skein-routes: []'), 0)
+  t.equal(await deploy(deps, vpn, 'x-skein-routes: []'), 0)
   t.equal(routes(), undefined)
-  t.equal(await deploy(world, vpn), 0, 'a route that does not serve is not missed')
+  t.equal(await deploy(deps, vpn), 0, 'a route that does not serve is not missed')
 })
 
 t.test('x-skein-drain sets the drain time', async (t) => {

@@ -15,7 +15,7 @@ import type { ProxyContext } from '../../context.js'
 import type { RequestContext, Step } from '../request-context.js'
 import { replaceHeader, valuesOf } from './headers.js'
 
-type World = Pick<ProxyContext, 'catalog' | 'dialer'>
+type Deps = Pick<ProxyContext, 'catalog' | 'dialer'>
 
 interface Verdict {
   readonly status: number
@@ -35,7 +35,7 @@ const ofProxy = /^(?:x-forwarded-(?:for|proto|host|port|prefix)|x-real-ip|x-requ
 
 let trusted: ReturnType<typeof extraTrust> | undefined
 
-export function forwardAuth({ forwardAuth: given }: RouteOptions, service: CatalogService, world: World): Step | undefined {
+export function forwardAuth({ forwardAuth: given }: RouteOptions, service: CatalogService, deps: Deps): Step | undefined {
   if (given === undefined) return undefined
   const url = new URL(given.url)
   return async (request) => {
@@ -52,7 +52,7 @@ export function forwardAuth({ forwardAuth: given }: RouteOptions, service: Catal
       const options = { headers: questionOf(request, given, url) as unknown as OutgoingHttpHeaders, signal: overdue.signal }
       const { status, headers, body } = isOutside(url)
         ? await askOutside(url, options, service)
-        : await askService(url, options, service, world)
+        : await askService(url, options, service, deps)
       if (status < 200 || status > 299)
         return request.answer(status, {
           cause: `forward auth returned status ${status}`,
@@ -96,12 +96,7 @@ function headersExcept(headers: readonly string[], unwanted: Pick<RegExp, 'test'
   return headers.filter((_text, index) => !unwanted.test(headers[index - (index % 2)] as string))
 }
 
-async function askService(
-  url: URL,
-  options: RequestOptions,
-  asker: CatalogService,
-  { catalog, dialer }: World,
-): Promise<Verdict> {
+async function askService(url: URL, options: RequestOptions, asker: CatalogService, { catalog, dialer }: Deps): Promise<Verdict> {
   const service = findService(catalog, asker, url.hostname)
   const to = destinationAt(service, portByNumber(service, 'tcp', Number(url.port || 80)))
   const client = {

@@ -1,11 +1,11 @@
 import type { Clock } from '../../../lib/base/clock.js'
 import { seededRandom } from '../../../lib/base/random.js'
-import { type CliWorld, runCli } from '../../../lib/frontends/cli/index.js'
-import type { CliSignal } from '../../../lib/frontends/cli/world.js'
+import type { CliSignal } from '../../../lib/frontends/cli/deps.js'
+import { type CliDeps, runCli } from '../../../lib/frontends/cli/index.js'
 import { epochMs, type FakeState, fakeCluster, fakeState } from './fake-cluster.js'
 
-/** A command line's world in memory. */
-export interface FakeWorld extends CliWorld {
+/** In-memory dependencies for the CLI. */
+export interface FakeDeps extends CliDeps {
   readonly state: FakeState
   readonly out: () => string
   readonly err: () => string
@@ -47,9 +47,9 @@ export function fakeClock(): FakeClock {
   }
 }
 
-export function fakeWorld(more: Partial<CliWorld> & { readonly tty?: boolean; readonly columns?: number } = {}): FakeWorld {
+export function fakeDeps(more: Partial<CliDeps> & { readonly tty?: boolean; readonly columns?: number } = {}): FakeDeps {
   const state = fakeState()
-  const listeners = new Set<Parameters<CliWorld['onSignal']>[0]>()
+  const listeners = new Set<Parameters<CliDeps['onSignal']>[0]>()
   const urls: string[] = []
   const out: string[] = []
   const err: string[] = []
@@ -101,10 +101,10 @@ export function fakeWorld(more: Partial<CliWorld> & { readonly tty?: boolean; re
       signals += 1
       for (const heard of [...listeners]) heard(signal, signals)
     },
-  } as FakeWorld
+  } as FakeDeps
 }
 
 /** Runs a command line of plain words; quotes are not needed, `args` adds words with spaces. */
-export async function run(world: FakeWorld, line: string, ...args: readonly string[]): Promise<number> {
-  return runCli([...line.split(' ').filter((word) => word !== ''), ...args], world)
+export async function run(deps: FakeDeps, line: string, ...args: readonly string[]): Promise<number> {
+  return runCli([...line.split(' ').filter((word) => word !== ''), ...args], deps)
 }

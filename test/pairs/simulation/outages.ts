@@ -1,6 +1,6 @@
 /** Records when each host was unavailable, when no manager could lead, and when no task could serve. Exceptions are limited by these. */
 import { isGood } from './shapes.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
 /** `untilMs` is infinite while the period lasts. */
 export interface Period {
@@ -25,15 +25,15 @@ export class Outages {
   readonly gaps: Period[] = []
   /** When a container of a broken version last ran. */
   brokenAtMs = Number.NEGATIVE_INFINITY
-  readonly #world: World
+  readonly #sim: PairSimulation
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   /** Returns the function that ends the outage. */
   begin(host: string, cause: Outage['cause']): () => void {
-    const { time } = this.#world
+    const { time } = this.#sim
     const outage = { host, cause, sinceMs: time.nowMs, untilMs: Number.POSITIVE_INFINITY }
     this.hosts.push(outage)
     this.look()
@@ -53,21 +53,21 @@ export class Outages {
   }
 
   look(): void {
-    const world = this.#world
-    const down = since(this.hosts, world.time.nowMs).filter(({ cause }) => cause !== 'drain')
+    const sim = this.#sim
+    const down = since(this.hosts, sim.time.nowMs).filter(({ cause }) => cause !== 'drain')
     const failed = down.filter(isUnplanned).map(({ host }) => host)
-    const connected = world.hosts.filter(({ name, peer, isHung }) => peer !== undefined && !isHung && !world.network.isCut(name))
+    const connected = sim.hosts.filter(({ name, peer, isHung }) => peer !== undefined && !isHung && !sim.network.isCut(name))
     const hasLeader = connected.length > 1 && connected.some(({ peer }) => peer?.isLeading)
     // The surplus of a scale-down gets no new visitors, however long it drains.
-    const kept = world.serving().filter(({ slot }) => world.records.wanted.has(slot))
-    const hasTask = kept.some((container) => !failed.includes(world.hostOf(container)))
-    if (world.running().some(({ program }) => !isGood(program.version))) this.brokenAtMs = world.time.nowMs
+    const kept = sim.serving().filter(({ slot }) => sim.records.wanted.has(slot))
+    const hasTask = kept.some((container) => !failed.includes(sim.hostOf(container)))
+    if (sim.running().some(({ program }) => !isGood(program.version))) this.brokenAtMs = sim.time.nowMs
     this.#track(this.leaderless, down.length > 0 && !hasLeader)
     this.#track(this.gaps, !hasTask)
   }
 
   #track(periods: Period[], holds: boolean): void {
-    const { nowMs } = this.#world.time
+    const { nowMs } = this.#sim.time
     const open = periods.find(({ untilMs }) => untilMs > nowMs)
     if (holds && open === undefined) periods.push({ sinceMs: nowMs, untilMs: Number.POSITIVE_INFINITY })
     if (!holds && open !== undefined) open.untilMs = nowMs

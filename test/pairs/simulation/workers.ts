@@ -5,7 +5,7 @@ import { createQueue } from '../../../lib/features/queues/index.js'
 import type { Container } from '../../drill/simulated/engine.js'
 import { receivedValues, sentValues } from '../../support/app-values.js'
 import { names } from './shapes.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
 export class Workers {
   /** The job that each container runs. */
@@ -16,17 +16,17 @@ export class Workers {
   readonly held = new Set<string>()
   /** The acknowledged jobs that no worker has finished. */
   readonly owed = new Set<string>()
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #stops = new Map<Container, () => Promise<void>>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   /** Starts and stops the workers with their containers. */
   follow(): void {
-    if (!this.#world.setting.needs.has('workers')) return
-    for (const each of this.#world.running()) if (each.state === 'healthy' && !this.#stops.has(each)) this.#start(each)
+    if (!this.#sim.setting.needs.has('workers')) return
+    for (const each of this.#sim.running()) if (each.state === 'healthy' && !this.#stops.has(each)) this.#start(each)
     for (const [container, stop] of this.#stops) {
       if (container.state === 'healthy') continue
       this.#stops.delete(container)
@@ -41,28 +41,28 @@ export class Workers {
   }
 
   #start(container: Container): void {
-    const world = this.#world
+    const sim = this.#sim
     const { app, queue } = this.#connect({ task: container.task })
     const worker = queue.work(async ({ id: job, data, signal }) => {
-      if (!isDeepStrictEqual(data, receivedValues)) world.judge.finds({ promise: 'data', text: `the data of ${job} has changed` })
-      world.tell(`slot ${container.slot} begins ${job}`)
-      this.busy.set(container, { job, sinceMs: world.time.nowMs })
-      await world.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
-      world.tell(`slot ${container.slot} ends ${job}`)
+      if (!isDeepStrictEqual(data, receivedValues)) sim.judge.finds({ promise: 'data', text: `the data of ${job} has changed` })
+      sim.tell(`slot ${container.slot} begins ${job}`)
+      this.busy.set(container, { job, sinceMs: sim.time.nowMs })
+      await sim.within(Number.POSITIVE_INFINITY, () => signal.aborted || !this.held.has(job))
+      sim.tell(`slot ${container.slot} ends ${job}`)
       this.busy.delete(container)
-      this.idleSinceMs.set(container, world.time.nowMs)
+      this.idleSinceMs.set(container, sim.time.nowMs)
       if (!signal.aborted) this.owed.delete(job)
     })
     this.#stops.set(container, async () => {
-      void world.judge.serving.workerStops(container)
+      void sim.judge.serving.workerStops(container)
       await worker.stop({ timeoutMs: 0 })
       await app.stop()
     })
   }
 
   #connect(place: { readonly task?: string }) {
-    const [{ caller, cluster }, { clock, random }] = [this.#world.terminal, this.#world.time]
-    const node = `app${this.#world.serial()}`
+    const [{ caller, cluster }, { clock, random }] = [this.#sim.terminal, this.#sim.time]
+    const node = `app${this.#sim.serial()}`
     const app = new Coordinator({ caller, clock, random, logger: { warn: () => undefined }, self: () => ({ node }), ...place })
     return { app, queue: createQueue({ duties: app.api.duties, queues: cluster.queues }, names.queue) }
   }

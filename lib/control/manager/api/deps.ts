@@ -24,7 +24,7 @@ import type { Features } from '../feature.js'
 import type { Proxies } from '../proxies.js'
 import type { LiveFacts } from './present/present.js'
 
-export interface ControlWorld extends LiveFacts {
+export interface ControlDeps extends LiveFacts {
   /** Exists only once all features are built. */
   features(): Features
   readonly clock: Clock

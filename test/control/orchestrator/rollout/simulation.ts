@@ -80,7 +80,7 @@ export function running(command: string, shape: ServiceShape = {}): ServiceShape
 }
 
 /** One service, `web`, that runs `v1`. Tracks the extremes since its first version came to rest. */
-export class World extends BenchCluster {
+export class RolloutSimulation extends BenchCluster {
   readonly id = 'web000000000'
   readonly nodeIds: readonly string[]
   leastServing = Number.POSITIVE_INFINITY

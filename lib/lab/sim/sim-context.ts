@@ -86,7 +86,7 @@ export interface SimHooks {
 }
 
 /** What a node needs of the run it is in. */
-export interface SimWorld {
+export interface SimContext {
   readonly plan: SimPlan
   readonly checks: Checks
   readonly hooks: SimHooks

@@ -5,14 +5,14 @@ import type { ControlCaller } from '../../protocol/contract/control.js'
 import type { LeaseRenewal, LeaseTerms } from './lease-renewal.js'
 
 /** What leases need from the peer or client that holds them. */
-export interface HolderWorld {
+export interface HolderDeps {
   readonly caller: ControlCaller
   readonly clock: Clock
   /** With a thread: a clock that leaves out the app's blocks. */
   readonly callClock?: Clock
   readonly random: Random
   readonly logger: Pick<Logger, 'warn'>
-  /** See `ClientWorld.busy`. */
+  /** See `ClientDeps.busy`. */
   readonly busy?: Set<object> | undefined
   /** A client has no epoch. */
   self(): { readonly node: string; readonly epoch?: number }
@@ -33,6 +33,6 @@ export interface HolderWorld {
 }
 
 /** The clock for the time limits of calls. */
-export function callClockOf(world: Pick<HolderWorld, 'clock' | 'callClock'>): Clock {
-  return world.callClock ?? world.clock
+export function callClockOf(deps: Pick<HolderDeps, 'clock' | 'callClock'>): Clock {
+  return deps.callClock ?? deps.clock
 }

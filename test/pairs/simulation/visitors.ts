@@ -1,7 +1,7 @@
 /** The visitors of the service's route. They take the hosts in turn, and never repeat a request. */
 import { proxyAt, type Request, type VisitedProxy } from './proxy.js'
 import { replicasMax, requestsPerReplica, visitorWaitMs } from './shapes.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
 const tickMs = 250
 /** Visitors for each tick. Of the loads that operations ask for at one time, the first in this list wins. */
@@ -19,23 +19,23 @@ export interface Visitor extends Request {
 }
 
 export class Visitors {
-  readonly #world: World
+  readonly #sim: PairSimulation
   readonly #asked: Load[] = []
   readonly #waiting = new Set<Visitor>()
   #arrivalsMs: number[] = []
   #turn = 0
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   get perSecond(): number {
-    this.#arrivalsMs = this.#arrivalsMs.filter((atMs) => atMs > this.#world.time.nowMs - windowMs)
+    this.#arrivalsMs = this.#arrivalsMs.filter((atMs) => atMs > this.#sim.time.nowMs - windowMs)
     return (this.#arrivalsMs.length * 1_000) / windowMs
   }
 
   start(): void {
-    const { time, figures, judge } = this.#world
+    const { time, figures, judge } = this.#sim
     let ticks = 0
     time.clock.every(tickMs, () => {
       judge.record()
@@ -48,11 +48,11 @@ export class Visitors {
   /** A faulty version may start after its deploy has returned. Only visitors can tell it from a sound version. */
   #load(): Load {
     const load = (Object.keys(loads) as Load[]).find((each) => this.#asked.includes(each)) ?? 'few'
-    return load === 'none' && this.#world.running().some(({ program }) => program.version.endsWith('faulty')) ? 'few' : load
+    return load === 'none' && this.#sim.running().some(({ program }) => program.version.endsWith('faulty')) ? 'few' : load
   }
 
   async during(load: Load, work: () => Promise<void>): Promise<void> {
-    this.#world.tell(`visitors: ${load}`)
+    this.#sim.tell(`visitors: ${load}`)
     this.#asked.push(load)
     await work()
     this.#asked.splice(this.#asked.indexOf(load), 1)
@@ -60,14 +60,14 @@ export class Visitors {
 
   /** Sends a group, and resolves once they and all earlier visitors have their answers. */
   async sendGroup(): Promise<void> {
-    this.#world.tell('a group of visitors arrives')
+    this.#sim.tell('a group of visitors arrives')
     this.#arrive(groupSize)
     const waiting = [...this.#waiting]
-    await this.#world.within(2 * visitorWaitMs, () => !waiting.some((visitor) => this.#waiting.has(visitor)))
+    await this.#sim.within(2 * visitorWaitMs, () => !waiting.some((visitor) => this.#waiting.has(visitor)))
   }
 
   #arrive(count: number): void {
-    const { hosts, time, judge } = this.#world
+    const { hosts, time, judge } = this.#sim
     for (let left = count; left > 0; left--) {
       const host = hosts[this.#turn++ % hosts.length]
       const proxy = proxyAt(host)
@@ -80,7 +80,7 @@ export class Visitors {
   }
 
   #attempt(visitor: Visitor): void {
-    const { time, judge, figures, ledger } = this.#world
+    const { time, judge, figures, ledger } = this.#sim
     const passed = visitor.proxy.pass(visitor)
     const answer = ledger.isAppFailing && passed?.status === 200 ? ({ ...passed, status: 500 } as const) : passed
     if (answer === undefined && time.nowMs < visitor.sinceMs + visitorWaitMs) this.#waiting.add(visitor)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { hostSourceTo } from '../../../lib/peer/host/system-world.js'
+import { hostSourceTo } from '../../../lib/peer/host/system-info.js'
 
 t.test('a route lookup returns the local source address, if there is a route', async (t) => {
   t.equal(await hostSourceTo('127.0.0.1'), '127.0.0.1')

@@ -3,17 +3,17 @@ import { SkeinError } from '../../../lib/base/errors.js'
 import { silentLogger } from '../../../lib/base/logger.js'
 import { DockerError } from '../../../lib/frontends/docker-api/errors.js'
 import { Query } from '../../../lib/frontends/docker-api/query.js'
-import { worldOf } from '../../../lib/frontends/docker-api/serve.js'
+import { dockerApiDeps } from '../../../lib/frontends/docker-api/serve.js'
 import { withValue } from '../../../lib/frontends/docker-api/service-spec/field.js'
 import { toDocker } from '../../../lib/frontends/docker-api/service-spec/translate.js'
 import { updateService } from '../../../lib/frontends/docker-api/services/service-writes.js'
 import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Service } from '../../../lib/protocol/contract/service-state.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
 /** Sends what Docker's API can express of `spec` as the client's own spec, as `docker stack deploy` does. */
 export async function deployWithDocker(
-  { cluster, time }: World,
+  { cluster, time }: PairSimulation,
   { id, version, desired }: Service,
   spec: ServiceSpec,
 ): Promise<Service> {
@@ -21,7 +21,7 @@ export async function deployWithDocker(
   const { signal } = over
   const sent = withValue(toDocker({ spec, desired }), 'TaskTemplate.Runtime', undefined)
   try {
-    await updateService(worldOf({ cluster, node: undefined, clock: time.clock, logger: silentLogger, stopping: signal }), {
+    await updateService(dockerApiDeps({ cluster, node: undefined, clock: time.clock, logger: silentLogger, stopping: signal }), {
       ref: id,
       query: new Query(`version=${version}`),
       minor: 50,

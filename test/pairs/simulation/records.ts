@@ -5,7 +5,7 @@ import { isFinalPhase } from '../../../lib/model/data/transfer.js'
 import { isTerminal, type Task } from '../../../lib/model/tasks/task.js'
 import type { View } from '../../../lib/protocol/store/view.js'
 import { names } from './shapes.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
 /** The leader has told a running task to stop. All lists hold names of hosts. */
 interface Stop {
@@ -30,15 +30,15 @@ export class Records {
   movingAtMs = Number.NEGATIVE_INFINITY
   /** The slots that should run, or that last did while the service is stopped or asleep. */
   wanted = new Set<number>()
-  readonly #world: World
+  readonly #sim: PairSimulation
   #view: View | undefined
   /** When each service last had a task on each host. */
   readonly #seen = new Map<string, { readonly name: string; readonly host: string; readonly atMs: number }>()
   readonly #serviceNames = new Map<string, string>()
   #slots = new Set<number>()
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   /** The hosts that have had a task or a transfer since that time. @param start Of the name of a service or volume. */
@@ -66,10 +66,10 @@ export class Records {
   }
 
   look(): void {
-    const view = this.#world.leader?.peer?.manager.store.view()
+    const view = this.#sim.leader?.peer?.manager.store.view()
     if (view === undefined) return
     this.#view = view
-    const { nowMs } = this.#world.time
+    const { nowMs } = this.#sim.time
     if (view.taskCounts(this.service()?.id ?? '').unsteady.size > 0) this.unsteadyAtMs = nowMs
     for (const { kind, phase, from, to } of view.transfers()) {
       if (isFinalPhase(phase)) continue
@@ -90,7 +90,7 @@ export class Records {
   #followStops(view: View): void {
     const { id = '', specVersion = 0 } = this.service() ?? {}
     const [replicas, was] = [view.spec(id, specVersion)?.mode.replicas ?? 0, this.#count]
-    this.#count = { replicas, afterMs: replicas === was.replicas ? was.afterMs : was.seenAtMs, seenAtMs: this.#world.time.nowMs }
+    this.#count = { replicas, afterMs: replicas === was.replicas ? was.afterMs : was.seenAtMs, seenAtMs: this.#sim.time.nowMs }
     const running = [...view.tasksOfService(id)].filter(isServing)
     const hostOf = ({ node = '' }: Task): string => view.node(node)?.name ?? ''
     for (const task of this.#running.flatMap(({ handle }) => view.task(handle) ?? [])) {
@@ -98,7 +98,7 @@ export class Records {
       const unresponsive = [...view.nodes()].filter(({ state }) => state === 'degraded').map(({ name }) => name)
       const scaledAfterMs = task.desired === 'remove' ? this.#count.afterMs : undefined
       this.stops.push({
-        atMs: this.#world.time.nowMs,
+        atMs: this.#sim.time.nowMs,
         host: hostOf(task),
         scaledAfterMs,
         kept: running.map(hostOf),
@@ -109,12 +109,12 @@ export class Records {
   }
 
   #note(name: string, host: string): void {
-    this.#seen.set(`${name} ${host}`, { name, host, atMs: this.#world.time.nowMs })
+    this.#seen.set(`${name} ${host}`, { name, host, atMs: this.#sim.time.nowMs })
   }
 
   /** No more slots count as removed than commands have asked for. */
   #followSlots(view: View): void {
-    const { ledger } = this.#world
+    const { ledger } = this.#sim
     const { id = '', parked = [] } = view.serviceByName(names.service) ?? {}
     const kept = [...view.tasksOfService(id)].filter(({ desired }) => desired !== 'remove')
     if (kept.length > 0) this.wanted = new Set(kept.map(({ slot }) => slot))

@@ -6,7 +6,7 @@ import { BenchCluster, type NodeShape, type ServiceShape, specOf } from '../cont
 import { planPlacement } from './plan-placement.js'
 
 /** Tables at this release's level, in which services are written as the leader writes them. */
-export class PlacementWorld extends BenchCluster {
+export class PlacementSimulation extends BenchCluster {
   constructor(...nodes: readonly (string | readonly [string, NodeShape])[]) {
     super({ level: releaseLevel })
     for (const each of nodes) this.join(...((typeof each === 'string' ? [each] : each) as [string]))

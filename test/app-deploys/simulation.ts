@@ -17,7 +17,7 @@ export interface Disk {
   log?: { readonly cluster: Cluster; readonly storage: MemoryStorage }
 }
 
-export class World {
+export class PlatformSimulation {
   readonly random: Random
   /** By node id, the process that last had the node's address. */
   readonly hosts = new Map<number, Instance>()

@@ -42,7 +42,7 @@ export interface DemoOptions {
 export type CliSignal = 'SIGINT' | 'SIGTERM' | 'SIGPIPE' | 'unwritable'
 
 /** Everything the command line touches, so that a test can hand in its own. */
-export interface CliWorld {
+export interface CliDeps {
   readonly version: string
   readonly pid: number
   readonly cwd: string

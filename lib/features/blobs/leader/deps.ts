@@ -1,6 +1,6 @@
 /** What the leader's work on blobs needs, and the look-ups that its parts share. */
 import { SkeinError } from '../../../base/errors.js'
-import type { ControlWorld } from '../../../control/manager/api/world.js'
+import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import { type StoredBlob, shortDigest } from '../../../model/data/blob.js'
 import type { BlobLocation } from '../../../protocol/contract/data/blobs.js'
 import { type AskBlobStore, blobStoreOf } from '../../../protocol/contract/peers/blob-store.js'
@@ -9,7 +9,7 @@ import type { Store } from '../../../protocol/store/store.js'
 import type { View } from '../../../protocol/store/view.js'
 import { liveHolders } from './placement.js'
 
-export interface BlobWorld extends Pick<ControlWorld, 'clock' | 'logger' | 'node' | 'openSecret'> {
+export interface BlobDeps extends Pick<ControlDeps, 'clock' | 'logger' | 'node' | 'openSecret'> {
   readonly store: Pick<Store, 'view' | 'submit' | 'onChange' | 'onWrite' | 'time'>
   readonly bulk: Bulk
   readonly askBlobStore: AskBlobStore
@@ -21,7 +21,7 @@ export interface BlobWorld extends Pick<ControlWorld, 'clock' | 'logger' | 'node
  * The reader's own copy comes first. Other readers are spread over the holders.
  * @throws {SkeinError} ERR_SKEIN_PRECONDITION if no node that is up has a copy
  */
-export function locate(view: View, blob: StoredBlob, reader: string, openSecret: BlobWorld['openSecret']): BlobLocation {
+export function locate(view: View, blob: StoredBlob, reader: string, openSecret: BlobDeps['openSecret']): BlobLocation {
   const { digest, sizeBytes, file, image } = blob
   const live = liveHolders(view, blob)
   if (file === undefined || live.length === 0) {

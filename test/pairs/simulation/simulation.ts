@@ -21,7 +21,7 @@ import { Workers } from './workers.js'
 
 const lookEveryMs = 200
 
-export class World extends Site {
+export class PairSimulation extends Site {
   readonly setting: Setting
   readonly terminal: Terminal = new Terminal(this)
   readonly cluster = this.terminal.cluster

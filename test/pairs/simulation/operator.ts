@@ -6,7 +6,7 @@ import type { Rollout } from '../judges/progress.js'
 import type { Attempt } from '../refusals.js'
 import type { Settings } from './ledger.js'
 import { names, type Quality, replicasMax, versionOf } from './shapes.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
 export interface Command<Written> {
   readonly words: string
@@ -35,12 +35,12 @@ export interface Given {
 export class Operator {
   /** The number of commands so far. */
   commands = 0
-  readonly #world: World
+  readonly #sim: PairSimulation
   #versions = 0
   #isAway = false
 
-  constructor(world: World) {
-    this.#world = world
+  constructor(sim: PairSimulation) {
+    this.#sim = sim
   }
 
   newVersion(quality: Quality): string {
@@ -48,24 +48,24 @@ export class Operator {
   }
 
   read(): Promise<Service> {
-    return this.insist(() => this.#world.cluster.services.get(names.service))
+    return this.insist(() => this.#sim.cluster.services.get(names.service))
   }
 
   /** Removes the service, and creates it again. */
   async recreate(): Promise<void> {
-    const [{ spec }, { services }] = [await this.read(), this.#world.cluster]
-    this.#world.tell('$ remove, and create again')
+    const [{ spec }, { services }] = [await this.read(), this.#sim.cluster]
+    this.#sim.tell('$ remove, and create again')
     this.#isAway = true
     await services.remove(names.service, { wait: true })
-    this.#world.ledger.stoppedUntilMs = this.#world.time.nowMs
+    this.#sim.ledger.stoppedUntilMs = this.#sim.time.nowMs
     await services.create(spec, { wait: true })
     this.#isAway = false
   }
 
   /** Repeats a call until it succeeds. Each failure needs an exception. */
   async insist<T>(call: () => Promise<T>, about?: Attempt['about']): Promise<T> {
-    for (; ; await this.#world.sleep(500)) {
-      const sinceMs = this.#world.time.nowMs
+    for (; ; await this.#sim.sleep(500)) {
+      const sinceMs = this.#sim.time.nowMs
       try {
         return await call()
       } catch (error) {
@@ -76,12 +76,12 @@ export class Operator {
 
   /** Resolves once the command is acknowledged or refused. */
   async give<Written>(command: Command<Written>): Promise<Given> {
-    const { ledger, judge, time } = this.#world
+    const { ledger, judge, time } = this.#sim
     const { words, sets = {}, about, target, version, rollsOut, replacesTasks } = command
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
     const repeat = version === undefined ? undefined : () => this.give(command)
     const attempt: Attempt & Rollout = { words, sinceMs: time.nowMs, before, about, target, version, outcome: 'open', repeat }
-    this.#world.tell(`$ ${words}`)
+    this.#sim.tell(`$ ${words}`)
     if (rollsOut !== undefined) judge.progress.rollouts.push(attempt)
     if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs
     // Until the answer, the old and the new value are both right.
@@ -106,8 +106,8 @@ export class Operator {
   /** Shows an error to the judge of progress. Returns whether it is the right response. */
   failed(attempt: Attempt, error: unknown): boolean {
     if (!(error instanceof SkeinError)) throw error
-    this.#world.tell(`  ${attempt.words}: ${error.code}: ${error.message}`)
-    return this.#world.judge.progress.failed(attempt, error)
+    this.#sim.tell(`  ${attempt.words}: ${error.code}: ${error.message}`)
+    return this.#sim.judge.progress.failed(attempt, error)
   }
 
   /** Gives a command and waits for its end. */
@@ -119,14 +119,14 @@ export class Operator {
     return this.give({
       words,
       sets,
-      write: () => this.#world.cluster.services.update(names.service, (spec) => ({ ...spec, ...sets })),
+      write: () => this.#sim.cluster.services.update(names.service, (spec) => ({ ...spec, ...sets })),
     })
   }
 
   /** Notes that a command has stated a count, and so has named the further slots for removal. */
   limitsSlots({ desired, spec, stopped }: Service, count: number): void {
     const stated = stopped && typeof spec.mode === 'object' ? (spec.mode.replicas ?? desired) : desired
-    this.#world.ledger.slotsToRemove += Math.max(0, (spec.autoscale === undefined ? stated : replicasMax) - count)
+    this.#sim.ledger.slotsToRemove += Math.max(0, (spec.autoscale === undefined ? stated : replicasMax) - count)
   }
 
   async #follow<Written>(
@@ -141,9 +141,9 @@ export class Operator {
       return error as SkeinError
     }
     attempt.outcome = 'succeeded'
-    this.#world.tell(`  ${attempt.words}: done`)
+    this.#sim.tell(`  ${attempt.words}: done`)
     const found = doubt?.(written)
-    this.#world.judge.evidence.succeeded(attempt.words, found && { sinceMs: attempt.sinceMs, ...found })
+    this.#sim.judge.evidence.succeeded(attempt.words, found && { sinceMs: attempt.sinceMs, ...found })
     return undefined
   }
 }

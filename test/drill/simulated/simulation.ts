@@ -7,7 +7,7 @@ import { type Behaviour, behaviourOf, type Program, programOf, type Server } fro
 import { PretendedProxy } from './proxy.js'
 import { Site, type SiteProxy } from './site.js'
 
-export class World extends Site {
+export class DrillSimulation extends Site {
   readonly judge: Judge = new Judge(this)
   /** The visitors of the service that scales by itself. */
   kiosk = { perSecond: 0, visitedAtMs: 0 }

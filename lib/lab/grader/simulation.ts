@@ -14,7 +14,7 @@ import { watchSpelling } from './spelling.js'
 import type { Story } from './story.js'
 import { type Activity, activityOf, type Subject } from './subject.js'
 
-export interface WorldOptions extends Habits {
+export interface SimulationOptions extends Habits {
   readonly subject: Subject
   readonly seed: number
   readonly size: number
@@ -33,8 +33,8 @@ const wakeTimeoutsMax = 4
 const lengthPerCall = 200
 
 /** Servers that run a student's Raft, with their disks and every message that they have sent. A schedule moves it step by step. */
-export class World {
-  readonly options: WorldOptions
+export class GraderSimulation {
+  readonly options: SimulationOptions
   readonly ids: readonly number[]
   readonly findings: Findings
   readonly judge: Judge
@@ -59,7 +59,7 @@ export class World {
   #inCall = { messages: 0, prints: 0 }
   #printedLength = 0
 
-  constructor(options: WorldOptions) {
+  constructor(options: SimulationOptions) {
     this.options = options
     this.ids = Array.from({ length: options.size }, (_, at) => at + 1)
     this.findings = new Findings(options.endsAt, options.knownCause)
@@ -223,7 +223,7 @@ export class World {
     })
   }
 
-  /** All that the student's code can do to the world. */
+  /** All that the student's code can do to the simulation. */
   #host(id: number, life: Life): object {
     const { judge, commits, story } = this
     const peers = this.ids.filter((other) => other !== id)

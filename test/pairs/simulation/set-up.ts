@@ -4,27 +4,27 @@ import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 import type { Stack } from '../../../lib/model/stacks/loaded-stack.js'
 import { clusterUnrest } from '../../drill/simulated/judge-rest.js'
 import { baseSpec, names, sideSpec, withVersion } from './shapes.js'
-import type { World } from './world.js'
+import type { PairSimulation } from './simulation.js'
 
-export async function setUp(world: World): Promise<void> {
+export async function setUp(sim: PairSimulation): Promise<void> {
   const {
     setting,
     operator,
     cluster: { services, stacks, nodes },
-  } = world
-  for (const host of world.hosts) host.startPeer()
-  await world.within(60_000, () => clusterUnrest(world) === undefined)
+  } = sim
+  for (const host of sim.hosts) host.startPeer()
+  await sim.within(60_000, () => clusterUnrest(sim) === undefined)
   const paused = setting.needs.has('crowd') ? ['h2', 'h3'] : []
   for (const host of paused) await nodes.pause(host)
   if (setting.needs.has('dependency')) await services.create(sideSpec(names.dependency, 'v0-good'))
   // A second version costs as much as an operation. The cases that do not go back to it get one by chance.
-  const hasHistory = setting.needs.has('history') || world.time.random() < 0.2
+  const hasHistory = setting.needs.has('history') || sim.time.random() < 0.2
   for (const version of Array.from({ length: hasHistory ? 2 : 1 }, () => operator.newVersion('good'))) {
     const spec = withVersion(baseSpec(setting), setting, version)
     if (setting.needs.has('stack')) await stacks.deploy({ loaded: stackOf(spec) })
-    else if (world.running().length === 0) await services.create(spec, { wait: true })
+    else if (sim.running().length === 0) await services.create(spec, { wait: true })
     else await services.update(names.service, () => spec, { wait: true })
-    world.judge.progress.rollouts.push({ words: `deploy ${version}`, sinceMs: world.time.nowMs, version, outcome: 'succeeded' })
+    sim.judge.progress.rollouts.push({ words: `deploy ${version}`, sinceMs: sim.time.nowMs, version, outcome: 'succeeded' })
   }
   for (const host of paused) await nodes.activate(host)
 }
