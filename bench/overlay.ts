@@ -39,10 +39,10 @@ function parseOrExit(args: readonly string[]): Arguments {
 }
 
 function note(what: string, result: object): void {
-  const words = Object.entries(result).map(
+  const parts = Object.entries(result).map(
     ([name, value]) => `${name} ${typeof value === 'number' ? Math.round(value * 100) / 100 : value}`,
   )
-  process.stderr.write(`${what}: ${words.join(', ')}\n`)
+  process.stderr.write(`${what}: ${parts.join(', ')}\n`)
 }
 
 const given = parseOrExit(process.argv.slice(2))

@@ -121,8 +121,8 @@ const rivals: readonly Rival[] = version === undefined ? ['skein'] : ['skein', '
 const start = (rival: Rival): Promise<Cluster> => (rival === 'skein' ? SkeinCluster.start() : EtcdCluster.start(etcd))
 
 function note(what: string, result: object): void {
-  const words = Object.entries(result).map(([name, value]) => `${name} ${typeof value === 'number' ? round(value) : value}`)
-  process.stderr.write(`${what}: ${words.join(', ')}\n`)
+  const parts = Object.entries(result).map(([name, value]) => `${name} ${typeof value === 'number' ? round(value) : value}`)
+  process.stderr.write(`${what}: ${parts.join(', ')}\n`)
 }
 
 function round(value: number): number {
@@ -177,7 +177,7 @@ async function writes(): Promise<Row[]> {
     'put',
     loads.map(({ clients }) => clients),
   )
-  const each = (row: (words: string, series: Series<Measured>, times: number) => Row): Row[] =>
+  const each = (row: (label: string, series: Series<Measured>, times: number) => Row): Row[] =>
     loads.map(({ clients, times }, at) =>
       row(`${clients} ${clients === 1 ? 'client' : 'clients'}`, all[at] as Series<Measured>, times),
     )

@@ -107,8 +107,8 @@ export function print(report: Report, format: 'text' | 'json', notes: readonly s
   ])
   const table = [['figure', 'skein', 'rival', 'ratio', 'bar', ''], ...cells]
   const widths = (table[0] as string[]).map((_, column) => Math.max(...table.map((row) => (row[column] as string).length)))
-  const words = Object.entries(report.machine).map(([name, value]) => `${name} ${value}`)
-  process.stdout.write(`${words.join(' · ')}\n\n`)
+  const parts = Object.entries(report.machine).map(([name, value]) => `${name} ${value}`)
+  process.stdout.write(`${parts.join(' · ')}\n\n`)
   for (const row of table)
     process.stdout.write(`${row.map((cell, column) => cell.padEnd((widths[column] as number) + 2)).join('')}\n`)
   for (const note of notes) process.stdout.write(`\n${note}\n`)

@@ -83,8 +83,8 @@ async function soak(): Promise<readonly Row[]> {
       toTell(`${part}: more files`, growth('files'), null, 'less'),
     ]
   }
-  const told = (words: string, managers: typeof fresh, figure: Figure) =>
-    toTell(words, most(managers.map((each) => each[figure])), null, 'less')
+  const told = (label: string, managers: typeof fresh, figure: Figure) =>
+    toTell(label, most(managers.map((each) => each[figure])), null, 'less')
   return [
     told('heap of a new manager, MB', fresh, 'heapMb'),
     told('heap with full histories, MB', full, 'heapMb'),

@@ -37,7 +37,7 @@ export interface Member {
 }
 
 /** One member's accusation of another. `atMs` uses this machine's monotonic clock. */
-export interface Word {
+export interface AccusationEvent {
   readonly type: 'failed' | 'suspect'
   readonly observer: string
   readonly subject: string
@@ -65,7 +65,7 @@ export interface GroupOptions {
 export class MemberGroup {
   readonly size: number
   /** All accusations since the start, in order of arrival. */
-  readonly words: Word[] = []
+  readonly accusations: AccusationEvent[] = []
   /** Time from the first process's start until every member knew all others. */
   formedMs = Number.NaN
   /** By number: certificate and key of each, made before anything is timed. */
@@ -226,7 +226,7 @@ export class MemberGroup {
         return
       case 'failed':
       case 'suspect':
-        this.words.push({ type: message.type, observer: member.node, subject: message.subject, atMs: message.atMs })
+        this.accusations.push({ type: message.type, observer: member.node, subject: message.subject, atMs: message.atMs })
         return
       case 'listening':
       case 'counted':

@@ -107,6 +107,6 @@ function meanOf(spent: readonly Spent[], peers = 1): Spent {
 
 const healthOf = ({ healthScore }: Spent): string => `(worst health score before and after: ${healthScore})`
 
-function told(figure: string, value: number, words = ''): Row {
-  return { ...toTell(figure, value, null, 'less'), bar: `– ${words}`.trim() }
+function told(figure: string, value: number, label = ''): Row {
+  return { ...toTell(figure, value, null, 'less'), bar: `– ${label}`.trim() }
 }

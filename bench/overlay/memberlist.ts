@@ -93,14 +93,14 @@ class MemberlistGroup {
     await new Promise<void>((resolve, reject) => {
       child.once('exit', (code) => reject(new Error(`memberlist ${name} ended with ${code} before it listened`)))
       createInterface({ input: child.stdout }).on('line', (line) => {
-        const [what, ...words] = line.split(' ')
+        const [what, ...fields] = line.split(' ')
         if (what === 'listening') {
-          running.address = words[0] ?? ''
+          running.address = fields[0] ?? ''
           resolve()
         } else if (what === 'complete') running.isComplete = true
         else if (what === 'failed') {
           running.isComplete = false
-          this.#deaths.push({ observer: name, subject: words[0] ?? '', atMs: Number(words[1]) })
+          this.#deaths.push({ observer: name, subject: fields[0] ?? '', atMs: Number(fields[1]) })
         }
       })
     })

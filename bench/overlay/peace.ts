@@ -10,13 +10,13 @@ export interface Calm {
 
 /** Counts false accusations while `disturb` runs. @throws if a member exits meanwhile */
 export async function watchPeace(group: MemberGroup, disturb: () => Promise<void>): Promise<Calm> {
-  const said = group.words.length
+  const said = group.accusations.length
   const beganMs = performance.now()
   await Promise.race([disturb(), group.broken])
-  const words = group.words.slice(said)
+  const accusations = group.accusations.slice(said)
   return {
-    falseDead: words.filter(({ type }) => type === 'failed').length,
-    suspicions: words.filter(({ type }) => type === 'suspect').length,
+    falseDead: accusations.filter(({ type }) => type === 'failed').length,
+    suspicions: accusations.filter(({ type }) => type === 'suspect').length,
     nodeHours: ((performance.now() - beganMs) * group.size) / 3_600_000,
   }
 }
@@ -67,8 +67,8 @@ export async function untilHealthy(group: Counted, withinMs: number): Promise<vo
     const slow = scores.filter(({ score }) => score > 0)
     if (slow.length === 0) return
     if (performance.now() < endMs) continue
-    const words = slow.map(({ number, score }) => `member ${number} at ${score}`).join(', ')
-    throw new Error(`health scores of all 0: not within ${withinMs / 1000} s, this machine is too busy to count on it (${words})`)
+    const text = slow.map(({ number, score }) => `member ${number} at ${score}`).join(', ')
+    throw new Error(`health scores of all 0: not within ${withinMs / 1000} s, this machine is too busy to count on it (${text})`)
   }
 }
 

@@ -1,4 +1,4 @@
-/** The leader's machine falls silent: in network namespaces, where every packet from and to it is lost without a word. */
+/** The leader's machine falls silent: in network namespaces, where every packet from and to it is dropped. */
 import { type Network, openNamespaces, whyNoNamespaces } from '../../test/chaos/network.js'
 import type { Member } from './cluster.js'
 import { loseLeader } from './failover.js'

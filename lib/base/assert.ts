@@ -4,8 +4,8 @@ export class SkeinBug extends Error {
 }
 
 /** Asserts an internal invariant, also in production. @throws {SkeinBug} */
-export function assert(claim: boolean, words: string): asserts claim {
-  if (!claim) throw new SkeinBug(words)
+export function assert(claim: boolean, message: string): asserts claim {
+  if (!claim) throw new SkeinBug(message)
 }
 
 /** Marks the branch no value can reach; a new union member fails to compile here. @throws {SkeinBug} */

@@ -283,8 +283,8 @@ export function codeOf(error: unknown): unknown {
 /** The error of a batch that is written in parts. A part's own error would suggest that nothing has changed. */
 export function batchError(call: string, done: number, total: number, error: unknown): unknown {
   if (done === 0 || !isSkeinError(error)) return error
-  const words = `${call}: the first ${done} of ${total} items were applied, then the next part failed: ${error.message}`
-  return new SkeinError(error.code, words, error.detail, { cause: error.cause })
+  const message = `${call}: the first ${done} of ${total} items were applied, then the next part failed: ${error.message}`
+  return new SkeinError(error.code, message, error.detail, { cause: error.cause })
 }
 
 export function unexpectedOption(option: string, got: unknown, expected: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {

@@ -9,8 +9,8 @@ export function isReplaced(): boolean {
 }
 
 export function replacedError(who = 'this process', cause?: unknown): SkeinError<'ERR_SKEIN_REPLACED'> {
-  const words = `skein's files were replaced while ${who} ran, so it cannot load more of its code; restart it`
-  return new SkeinError('ERR_SKEIN_REPLACED', words, {}, { cause })
+  const message = `skein's files were replaced while ${who} ran, so it cannot load more of its code; restart it`
+  return new SkeinError('ERR_SKEIN_REPLACED', message, {}, { cause })
 }
 
 /** The package's bundles pass the failure of every `import()` of their own files through this function. @public */

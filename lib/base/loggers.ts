@@ -68,7 +68,7 @@ function textOf(value: unknown): string {
     : messageOf(value)
 }
 
-export const loggerWords = 'expected debug, info, warn and error functions'
+export const invalidLoggerMessage = 'expected debug, info, warn and error functions'
 
 export function isLogger(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false

@@ -42,9 +42,9 @@ function hasFakes(): boolean {
 export function requireRealTimers(): void {
   if (hasFakes()) Object.assign(real, capture())
   if (!hasFakes()) return
-  const words =
+  const message =
     'fake timers were on when skein was imported, and hide the real ones; import skein first, and enable them afterwards'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'timers', reason: 'misconfigured' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'timers', reason: 'misconfigured' })
 }
 
 /** As that of `node:timers/promises`. */

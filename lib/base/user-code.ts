@@ -129,8 +129,8 @@ export function warnAbout(name: string, mistake: string, error?: unknown): void 
 }
 
 /** Writes to stderr, where a developer would look for an uncaught exception. */
-export function warnProcess(words: string, error?: unknown): void {
-  process.emitWarning(words, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
+export function warnProcess(message: string, error?: unknown): void {
+  process.emitWarning(message, { type: 'SkeinWarning', ...(isError(error) && { detail: error.stack ?? '' }) })
 }
 
 /** Unlike `util.types`, the tag also identifies a bound function. */

@@ -21,7 +21,7 @@ export interface DashboardOptions {
   readonly trustedProxies?: readonly string[] | undefined
 }
 
-export const dashboardKeysWords = "expected { listen: 'host:port', tls: { cert, key }, trustedProxies } and no other key"
+export const dashboardKeysMessage = "expected { listen: 'host:port', tls: { cert, key }, trustedProxies } and no other key"
 
 const pem = v.custom<string | Uint8Array>(
   (value) => (typeof value === 'string' || value instanceof Uint8Array) && value.length > 0,
@@ -52,6 +52,6 @@ export function checkDashboardOptions(given: DashboardOptions): DashboardOptions
   const [issue] = issues
   const option = v.getDotPath(issue) ?? 'options'
   const got = option.startsWith('tls') ? '' : `, got ${issue.received}`
-  const words = issue.type === 'strict_object' ? dashboardKeysWords : `${issue.message}${got}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `dashboard: ${option}: ${words}`, { option })
+  const message = issue.type === 'strict_object' ? dashboardKeysMessage : `${issue.message}${got}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `dashboard: ${option}: ${message}`, { option })
 }

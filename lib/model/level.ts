@@ -76,6 +76,6 @@ export function refuseOldManager(
 ): SkeinError<'ERR_SKEIN_WIRE_VERSION'> | undefined {
   const level = levelOf(cluster)
   if (version >= level) return undefined
-  const words = `this manager's release supports feature level ${version}, and the cluster is at level ${level}; start it with the release that the other managers run`
-  return new SkeinError('ERR_SKEIN_WIRE_VERSION', words, { ours: level, theirs: version })
+  const message = `this manager's release supports feature level ${version}, and the cluster is at level ${level}; start it with the release that the other managers run`
+  return new SkeinError('ERR_SKEIN_WIRE_VERSION', message, { ours: level, theirs: version })
 }

@@ -45,37 +45,37 @@ export class OptionWarnings {
 
   /** Warns of a Map or Set whose entries JSON leaves out. @param value Has a JSON form. */
   emptiedCollection(call: string, value: unknown, o?: WarningOptions): void {
-    const words = `${call}: JSON stores a Map or Set as {}, so its entries are lost; convert it with Object.fromEntries(map) or [...set]`
+    const message = `${call}: JSON stores a Map or Set as {}, so its entries are lost; convert it with Object.fromEntries(map) or [...set]`
     JSON.stringify(value, (_key, each: unknown) => {
-      if ((types.isMap(each) || types.isSet(each)) && each.size > 0) this.#warn(call, 'value', words, o)
+      if ((types.isMap(each) || types.isSet(each)) && each.size > 0) this.#warn(call, 'value', message, o)
       return each
     })
   }
 
   /** For a call that has no `onProgress` to take the warning. Each such call warns. */
-  ofResult(words: string, code: WarningCode, o?: WarningOptions): void {
-    if (!delivered(o, code, words)) this.#logger.warn({}, words)
+  ofResult(message: string, code: WarningCode, o?: WarningOptions): void {
+    if (!delivered(o, code, message)) this.#logger.warn({}, message)
   }
 
   /** Logs a warning of a write once, because an app may call `ensure` in a loop. */
-  ofWrite(words: string, o?: WarningOptions): void {
-    if (delivered(o, 'service', words)) return
-    if (!this.#reported.has(words)) this.#logger.warn({}, words)
-    this.#reported.add(words)
+  ofWrite(message: string, o?: WarningOptions): void {
+    if (delivered(o, 'service', message)) return
+    if (!this.#reported.has(message)) this.#logger.warn({}, message)
+    this.#reported.add(message)
   }
 
-  #warn(call: string, option: string, words: string, o?: WarningOptions): void {
-    if (delivered(o, 'option', words)) return
+  #warn(call: string, option: string, message: string, o?: WarningOptions): void {
+    if (delivered(o, 'option', message)) return
     const key = `${call} ${option}`
     if (this.#reported.has(key)) return
     this.#reported.add(key)
-    this.#logger.warn({ call, option }, words)
+    this.#logger.warn({ call, option }, message)
   }
 }
 
 /** True if the call's `onWarning` got the warning, which is then not logged. */
-function delivered(o: WarningOptions | undefined, code: WarningCode, words: string): boolean {
+function delivered(o: WarningOptions | undefined, code: WarningCode, message: string): boolean {
   if (typeof o?.onWarning !== 'function') return false
-  notifySafely('onWarning', o.onWarning, words, { code })
+  notifySafely('onWarning', o.onWarning, message, { code })
   return true
 }

@@ -19,8 +19,8 @@ export function refuseUnknown(call: string, given: unknown, known: readonly stri
     if (option === 'onWarning') checkWarningListener(value)
     if (value === undefined || known.includes(option) || ignored.includes(option)) continue
     const near = nearest(option, known)
-    const words = `${call}: unknown option ${option}; ${near === undefined ? '' : `did you mean ${near}? `}known options: ${known.join(', ')}`
-    throw invalidOption(option, words, undefined)
+    const message = `${call}: unknown option ${option}; ${near === undefined ? '' : `did you mean ${near}? `}known options: ${known.join(', ')}`
+    throw invalidOption(option, message, undefined)
   }
 }
 
@@ -35,6 +35,6 @@ export function checkWarningListener(listener: unknown): void {
     throw invalidOption('onWarning', `onWarning: expected a function, got ${typeof listener}`, undefined)
 }
 
-export function invalidOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, ...(got !== undefined && { got }) })
+export function invalidOption(option: string, message: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option, ...(got !== undefined && { got }) })
 }

@@ -57,12 +57,12 @@ export function check<Schema extends v.GenericSchema>(schema: Schema, value: unk
 }
 
 /** Builds a validation error from the key path, the problem and the value received. */
-export function invalid(where: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_SPEC'> {
+export function invalid(where: string, message: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_SPEC'> {
   // Include only short values, because the error is stored with the command's outcome on every replica.
   const path = where.length <= pathLengthMax ? where : `${where.slice(0, pathLengthMax)}…`
   const brief = typeof got === 'number' || typeof got === 'boolean' || (typeof got === 'string' && got.length <= 256)
   const detail = brief ? { path, got } : { path }
-  return specError(words, detail)
+  return specError(message, detail)
 }
 
 /** An object with only these keys. */
@@ -79,15 +79,15 @@ export function object<Entries extends v.ObjectEntries>(entries: Entries) {
 
 /** An object whose unknown keys are ignored, so that newer peers can add fields. */
 export function openObject<Entries extends v.ObjectEntries>(entries: Entries) {
-  const words = `an object with the keys ${Object.keys(entries).join(', ')}`
-  return v.pipe(v.custom<Record<string, unknown>>(isPlainObject, words), v.object(entries, words))
+  const expected = `an object with the keys ${Object.keys(entries).join(', ')}`
+  return v.pipe(v.custom<Record<string, unknown>>(isPlainObject, expected), v.object(entries, expected))
 }
 
 /** An object used as a map from text to text. */
-export function textMap(keyForm: RegExp, keyWords: string, valueForm: RegExp, valueWords: string) {
+export function textMap(keyForm: RegExp, expectedKey: string, valueForm: RegExp, expectedValue: string) {
   const named = mapOf(
-    v.pipe(v.string(), v.regex(keyForm, keyWords)),
-    v.pipe(v.string(valueWords), v.regex(valueForm, valueWords)),
+    v.pipe(v.string(), v.regex(keyForm, expectedKey)),
+    v.pipe(v.string(expectedValue), v.regex(valueForm, expectedValue)),
   )
   // Caches the frozen maps of stored specs, which every update of a service would otherwise check again.
   const known = new WeakSet<object>()
@@ -116,14 +116,14 @@ export function textMap(keyForm: RegExp, keyWords: string, valueForm: RegExp, va
 export function mapOf<Key extends v.GenericSchema<string, string>, Value extends v.GenericSchema>(key: Key, value: Value) {
   return v.pipe(
     v.custom<Record<string, unknown>>(isPlainObject, 'an object of strings'),
-    v.check((object) => !Object.hasOwn(object, '__proto__'), protoKeyWords),
+    v.check((object) => !Object.hasOwn(object, '__proto__'), protoKeyMessage),
     v.transform((object) => new Map(Object.entries(object))),
     v.map(key, value),
     v.transform((map): Record<string, v.InferOutput<Value>> => Object.fromEntries(map)),
   )
 }
 
-export const protoKeyWords = 'no key __proto__: choose another name'
+export const protoKeyMessage = 'no key __proto__: choose another name'
 
 /** True if the value contains a key `__proto__` at any depth. The wire codec would rename that key. */
 export function hasProtoKey(value: unknown, depth = 0): boolean {
@@ -134,8 +134,8 @@ export function hasProtoKey(value: unknown, depth = 0): boolean {
   return false
 }
 
-export function text(form: RegExp, words: string) {
-  return v.pipe(v.string(words), v.regex(form, words))
+export function text(form: RegExp, expected: string) {
+  return v.pipe(v.string(expected), v.regex(form, expected))
 }
 
 export function flag() {
@@ -143,13 +143,13 @@ export function flag() {
 }
 
 export function wholeNumber(min: number, max: number, unit: string) {
-  const words = `a whole number from ${min} to ${max} (${unit})`
-  return v.pipe(v.number(words), v.safeInteger(words), v.minValue(min, words), v.maxValue(max, words))
+  const expected = `a whole number from ${min} to ${max} (${unit})`
+  return v.pipe(v.number(expected), v.safeInteger(expected), v.minValue(min, expected), v.maxValue(max, expected))
 }
 
 export function number(min: number, max: number, unit: string) {
-  const words = `a number from ${min} to ${max} (${unit})`
-  return v.pipe(v.number(words), v.finite(words), v.minValue(min, words), v.maxValue(max, words))
+  const expected = `a number from ${min} to ${max} (${unit})`
+  return v.pipe(v.number(expected), v.finite(expected), v.minValue(min, expected), v.maxValue(max, expected))
 }
 
 /** Accepts either a string (the short form) or a value of the other schema (the long form). */
@@ -164,10 +164,10 @@ export function flagOr<Other extends v.GenericSchema>(other: Other) {
 }
 
 /** Adds a condition to a schema. The condition sees only values that the schema accepts. */
-export function such<Base extends v.GenericSchema>(base: Base, holds: (value: v.InferOutput<Base>) => boolean, words: string) {
+export function such<Base extends v.GenericSchema>(base: Base, holds: (value: v.InferOutput<Base>) => boolean, expected: string) {
   return v.pipe(
     base,
-    v.check((value) => holds(value), words),
+    v.check((value) => holds(value), expected),
   )
 }
 
@@ -175,8 +175,8 @@ export function oneOf<const Options extends readonly string[]>(options: Options)
   return v.picklist(options, `one of ${options.join(', ')}`)
 }
 
-export function listOf<Item extends v.GenericSchema>(item: Item, itemsMax: number, words: string) {
-  return v.pipe(v.array(item, `a list of ${words}`), v.maxLength(itemsMax, `at most ${itemsMax} ${words}`))
+export function listOf<Item extends v.GenericSchema>(item: Item, itemsMax: number, plural: string) {
+  return v.pipe(v.array(item, `a list of ${plural}`), v.maxLength(itemsMax, `at most ${itemsMax} ${plural}`))
 }
 
 export const optional = v.optional

@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url'
 import { messageOf, SkeinError } from '../base/errors.js'
 import type { RuntimeDriver } from '../runtime/drivers/driver.js'
 
-export const driverModuleWords =
+export const driverModuleMessage =
   "expected the URL of a module whose default export is the list of drivers, such as new URL('./drivers.mjs', import.meta.url)"
 
 export function isModule(drivers: unknown): drivers is URL | string {
@@ -14,10 +14,10 @@ export function isModule(drivers: unknown): drivers is URL | string {
 /** The caller validates the list's items. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export async function loadDrivers(module: URL | string): Promise<readonly RuntimeDriver[]> {
   const got = String(module)
-  const refusal = (words: string, cause?: unknown): SkeinError =>
+  const refusal = (message: string, cause?: unknown): SkeinError =>
     new SkeinError(
       'ERR_SKEIN_INVALID_OPTION',
-      `drivers: ${got} ${words}; ${driverModuleWords}`,
+      `drivers: ${got} ${message}; ${driverModuleMessage}`,
       { option: 'drivers', got },
       { cause },
     )

@@ -93,12 +93,12 @@ export class ManagerPart {
     const { dataKey, certificate } = own
     const { tickMs, electionTicks, votersWanted, expect, logger } = options
     if (dataKey === undefined) {
-      const words = `${options.dir}: keys.json holds no data key, and without it this manager's log and tables do not open; put back the keys.json that belongs to them, or remove the directory and join again as a new node`
-      throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: keyFile })
+      const message = `${options.dir}: keys.json holds no data key, and without it this manager's log and tables do not open; put back the keys.json that belongs to them, or remove the directory and join again as a new node`
+      throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: keyFile })
     }
     if (raftId === undefined || certificate === undefined) {
-      const words = `the identity in ${options.dir} lacks what a manager needs; remove the directory and join again`
-      throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
+      const message = `the identity in ${options.dir} lacks what a manager needs; remove the directory and join again`
+      throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'identity.json' })
     }
     if (dir !== undefined) await refuseLostLog(dir, self())
     const core: ManagerOptions = {

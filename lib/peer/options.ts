@@ -4,10 +4,10 @@ import { abortable } from '../base/async/abort.js'
 import { messageOf, SkeinError } from '../base/errors.js'
 import { makeId } from '../base/ids.js'
 import type { Logger } from '../base/logger.js'
-import { guarded, isLogger, loggerWords, stderrLogger } from '../base/loggers.js'
+import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../base/loggers.js'
 import type { Random } from '../base/random.js'
 import { checkMachines } from '../features/machines/index.js'
-import { type DashboardOptions, dashboardKeysWords, dashboardOptionsSchema } from '../model/dashboard-options.js'
+import { type DashboardOptions, dashboardKeysMessage, dashboardOptionsSchema } from '../model/dashboard-options.js'
 import { checkLabels, checkNodeName } from '../model/nodes/check-node.js'
 import { driverAbilities } from '../model/nodes/driver-abilities.js'
 import { declaredIds, type GenericIds } from '../model/nodes/generic.js'
@@ -171,9 +171,9 @@ const portNumber = v.pipe(
 )
 
 const timing = v.strictObject({ tickMs: v.optional(whole(10, 1_000)), electionTicks: v.optional(whole(3, 100)) })
-const keyIdWords = 'expected the key identifier from the authority (--acme-eab-kid)'
-const hmacKeyWords = 'expected the HMAC key from the authority, in base64url (--acme-eab-hmac-key, or SKEIN_ACME_EAB_HMAC_KEY)'
-const dnsCommandWords = 'expected a program and its arguments, as a list such as ["/usr/local/bin/dns-hook"]'
+const keyIdMessage = 'expected the key identifier from the authority (--acme-eab-kid)'
+const hmacKeyMessage = 'expected the HMAC key from the authority, in base64url (--acme-eab-hmac-key, or SKEIN_ACME_EAB_HMAC_KEY)'
+const dnsCommandMessage = 'expected a program and its arguments, as a list such as ["/usr/local/bin/dns-hook"]'
 
 const schema = v.strictObject({
   dir: v.optional(v.pipe(v.string(), v.nonEmpty('expected a path'))),
@@ -220,7 +220,7 @@ const schema = v.strictObject({
       ),
     ),
   ),
-  logger: v.optional(v.custom<Logger>(isLogger, loggerWords)),
+  logger: v.optional(v.custom<Logger>(isLogger, invalidLoggerMessage)),
   dashboard: v.optional(dashboardOptionsSchema),
   monitoring: v.optional(v.strictObject({ listen: address })),
   signal: v.optional(v.instance(AbortSignal)),
@@ -241,16 +241,16 @@ const schema = v.strictObject({
       externalAccount: v.optional(
         v.strictObject(
           {
-            keyId: v.pipe(v.string(keyIdWords), v.nonEmpty(keyIdWords)),
-            hmacKey: v.pipe(v.string(hmacKeyWords), v.regex(/^[-\w+/]+={0,2}$/, hmacKeyWords)),
+            keyId: v.pipe(v.string(keyIdMessage), v.nonEmpty(keyIdMessage)),
+            hmacKey: v.pipe(v.string(hmacKeyMessage), v.regex(/^[-\w+/]+={0,2}$/, hmacKeyMessage)),
           },
           'expected keyId and hmacKey',
         ),
       ),
       dnsCommand: v.optional(
         v.pipe(
-          v.array(v.pipe(v.string(dnsCommandWords), v.excludes('\0', dnsCommandWords)), dnsCommandWords),
-          v.check(([program]) => Boolean(program), dnsCommandWords),
+          v.array(v.pipe(v.string(dnsCommandMessage), v.excludes('\0', dnsCommandMessage)), dnsCommandMessage),
+          v.check(([program]) => Boolean(program), dnsCommandMessage),
         ),
       ),
       dnsTimeoutMs: v.optional(wholeNumber(1, 3_600_000, 'milliseconds')),
@@ -269,19 +269,19 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
     // Errors get logged and forwarded, so omit the value: it may be a secret, whatever its type.
     if (option === 'join' || option === 'passphrase' || /^(?:acme\.(?:externalAccount|dnsCommand)|dashboard\.tls)/.test(option))
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${issue.message}`, { option })
-    const words = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${words}`, { option, got: issue.received })
+    const message = issue.type === 'strict_object' ? unknownOption(option) : `${issue.message}, got ${issue.received}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${message}`, { option, got: issue.received })
   }
   // Validate as the store does. If a founder's first record were rejected, there would be no cluster.
   if (options.name !== undefined) checkedAs('name', options.name, checkNodeName)
   checkedAs('labels', options.labels ?? {}, checkLabels)
   if (options.listen === nowhere && options.advertise !== undefined) {
-    const words = `advertise: a peer that listens nowhere is reached nowhere; leave it out, or give listen an address`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'advertise', got: options.advertise })
+    const message = `advertise: a peer that listens nowhere is reached nowhere; leave it out, or give listen an address`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'advertise', got: options.advertise })
   }
   if (options.expect !== undefined && options.join === undefined) {
-    const words = 'expect: needs join, with a bootstrap token (skein token new) and the addresses where the others are met'
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'expect', got: options.expect })
+    const message = 'expect: needs join, with a bootstrap token (skein token new) and the addresses where the others are met'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'expect', got: options.expect })
   }
   // Resolve the path now, because the app may change its working directory.
   const dir = options.dir === undefined ? undefined : resolve(options.dir)
@@ -329,7 +329,7 @@ export function resolvePeerOptions(options: PeerOptions, hostname: string, rando
 
 function unknownOption(path: string): string {
   if (/^logs(\.|$)/.test(path)) return 'expected { keepMs, bytesMax } and no other key'
-  if (/^dashboard(\.|$)/.test(path)) return dashboardKeysWords
+  if (/^dashboard(\.|$)/.test(path)) return dashboardKeysMessage
   if (/^monitoring(\.|$)/.test(path)) return "expected { listen: 'host:port' } and no other key"
   const isTiming = path.startsWith('timing.')
   const known = Object.keys(isTiming ? timing.entries : schema.entries)
@@ -375,8 +375,8 @@ export async function askedPassphrase(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (typeof passphrase !== 'function') return passphrase
-  const words: unknown = await abortable(Promise.resolve(passphrase()), signal, 'passphrase')
-  if (typeof words === 'string' && words !== '') return words
+  const value: unknown = await abortable(Promise.resolve(passphrase()), signal, 'passphrase')
+  if (typeof value === 'string' && value !== '') return value
   const refusal = 'passphrase: its function did not return a non-empty string; leave the option out to keep the keys unencrypted'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', refusal, { option: 'passphrase' })
 }
@@ -391,8 +391,8 @@ export async function askedJoin(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (typeof join !== 'function') return join
-  const words: unknown = await abortable(Promise.resolve(join()), signal, 'join')
-  if (typeof words === 'string' && words !== '') return words
+  const value: unknown = await abortable(Promise.resolve(join()), signal, 'join')
+  if (typeof value === 'string' && value !== '') return value
   if (comesBack) return undefined
   const refusal = 'join: its function did not return a non-empty string; leave the option out to bootstrap a cluster'
   throw new SkeinError('ERR_SKEIN_INVALID_OPTION', refusal, { option: 'join' })

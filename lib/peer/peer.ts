@@ -450,8 +450,8 @@ class RunningPeer extends ClusterMembers implements Peer {
     checkLeaveOptions(options)
     if (this.#stopped === undefined) await checkLeave(this)
     if (this.#stopped !== undefined) {
-      const words = `leave: this peer has stopped; remove it with skein node rm ${this.name}`
-      throw new SkeinError('ERR_SKEIN_STOPPED', words, { what: 'peer' })
+      const message = `leave: this peer has stopped; remove it with skein node rm ${this.name}`
+      throw new SkeinError('ERR_SKEIN_STOPPED', message, { what: 'peer' })
     }
     const leaving: { obstacle: unknown } = { obstacle: 'the stop failed' }
     this.#leaving = leaving

@@ -61,8 +61,8 @@ export class WebServers {
       const { role } = this.#deps.peer
       if (operate !== true) return server.link('read')
       if (role === 'manager') return server.link('operate')
-      const words = 'a worker’s key cannot operate the cluster; make this link on a manager'
-      throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role, verb: 'dashboard.link' })
+      const message = 'a worker’s key cannot operate the cluster; make this link on a manager'
+      throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role, verb: 'dashboard.link' })
     }
     return { address: server.address, url: server.url, link }
   }

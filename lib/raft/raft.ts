@@ -404,8 +404,8 @@ function membersOf({ voters, votersOutgoing, learners, learnersNext }: ConfState
 }
 
 function removed(id: RaftId): SkeinError<'ERR_SKEIN_REMOVED'> {
-  const words = `raft id ${id} was removed: a peer that comes back may have forgotten its votes; start it with an empty directory and a new id`
-  return new SkeinError('ERR_SKEIN_REMOVED', words, { node: String(id) })
+  const message = `raft id ${id} was removed: a peer that comes back may have forgotten its votes; start it with an empty directory and a new id`
+  return new SkeinError('ERR_SKEIN_REMOVED', message, { node: String(id) })
 }
 
 function firstVoters(id: RaftId, ids: readonly RaftId[]): ConfState {

@@ -1,7 +1,7 @@
 /** Explains why tasks found no node, by counting nodes per reason. `task why` shows the data, and `service ps` a summary line. */
 
 import { assert } from '../base/assert.js'
-import { dataWords } from '../model/data/volume.js'
+import { describeData } from '../model/data/volume.js'
 import { parseObstacles } from '../model/legacy-text/tasks.js'
 import { isContainer } from '../model/nodes/driver-abilities.js'
 import { describeTaskReason, type PlacementObstacle, type TaskReason } from '../model/reasons/task.js'
@@ -221,7 +221,7 @@ export function describeReason(reason: PlacementReason): string {
     case 'runtime':
       return `on ${nodes} (${reason.names.join(', ')}) ${reason.obstacle}`
     case 'volume':
-      return `${nodes} ${lack} the ${dataWords(reason.home.volume)}, which is on ${reason.home.nodeName}`
+      return `${nodes} ${lack} the ${describeData(reason.home.volume)}, which is on ${reason.home.nodeName}`
     case 'driver':
       return `${nodes} ${lack} the driver '${reason.driver}'`
     case 'constraint':

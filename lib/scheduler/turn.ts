@@ -1,4 +1,4 @@
-/** A pending task's place among those that wait for processors or memory, and how `task why` words it. Pure. */
+/** A pending task's place among those that wait for processors or memory, and how `task why` describes it. Pure. */
 
 /** A service whose tasks wait for room. */
 export interface Waiter {

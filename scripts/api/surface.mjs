@@ -42,11 +42,11 @@ export function commandLines(command, parent = 'command') {
   const flags = command.options.map((option) => [
     [option.short, option.long]
       .filter(Boolean)
-      .map((name) => [!option.required && name, (option.required || option.optional) && valueWords(name, option)]),
+      .map((name) => [!option.required && name, (option.required || option.optional) && expectedValue(name, option)]),
     option.mandatory && `!${option.long}`,
   ])
   const positional = command.registeredArguments.map((argument, at) => [
-    valueWords(`arg${at + 1}`, argument),
+    expectedValue(`arg${at + 1}`, argument),
     argument.required && `!arg${at + 1}`,
   ])
   return [command.name(), ...command.aliases()].flatMap((name) => [
@@ -81,7 +81,7 @@ export function surfaceBreaks(recorded, current) {
   })
 }
 
-function valueWords(name, { argChoices = ['*'], variadic }) {
+function expectedValue(name, { argChoices = ['*'], variadic }) {
   return [argChoices.map((choice) => `${name}=${choice}`), variadic && `${name}...`]
 }
 

@@ -27,7 +27,7 @@ function judge(pattern: Pattern, setup: Setup, seed: number): string | undefined
   }
 }
 
-const words: Record<Outcome, string> = {
+const labels: Record<Outcome, string> = {
   ok: 'nothing lost',
   wait: 'writes stop; [restart the old instances](#restart-the-old-instances)',
   refused: 'new instances fail to start; [change the deploy](#change-the-deploy)',
@@ -37,7 +37,7 @@ const words: Record<Outcome, string> = {
 }
 
 function cellOf(pattern: Pattern, setup: Setup): string {
-  const [clean, killed, withExpect] = [0, 1, 2].map((seed) => words[new Deploy(pattern, setup, seed).play()])
+  const [clean, killed, withExpect] = [0, 1, 2].map((seed) => labels[new Deploy(pattern, setup, seed).play()])
   return [clean, killed !== clean && `**If killed:** ${killed}`, withExpect !== clean && `**With \`expect\`:** ${withExpect}`]
     .filter(Boolean)
     .join('. ')

@@ -108,8 +108,8 @@ const unmount =
 /** `$1` is the first of the arguments. */
 async function run(mounts: Namespace, script: string, args: readonly string[]): Promise<void> {
   const child = spawn(...mounts.command('sh', ['-c', script, 'sh', ...args]), { stdio: ['ignore', 'ignore', 'pipe'] })
-  const words: Buffer[] = []
-  child.stderr.on('data', (part: Buffer) => words.push(part))
+  const output: Buffer[] = []
+  child.stderr.on('data', (part: Buffer) => output.push(part))
   const [code] = (await once(child, 'close')) as [number | null]
-  if (code !== 0) throw new Error(`${script} failed: ${Buffer.concat(words).toString().trim()}`)
+  if (code !== 0) throw new Error(`${script} failed: ${Buffer.concat(output).toString().trim()}`)
 }

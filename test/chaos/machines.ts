@@ -9,7 +9,7 @@ import type { PeerOptions } from '../../lib/index.js'
 import type { Disk, Disks } from './disk.js'
 import type { Network } from './network.js'
 import type { LogLimits, OwnTables } from './own-tables.js'
-import type { Order, Ready, Word } from './peer-process.js'
+import type { Order, PeerProcessMessage, Ready } from './peer-process.js'
 import type { ClockJump } from './shiftable-clock.js'
 
 const peerFile = fileURLToPath(new URL('./peer-process.bundle.js', import.meta.url))
@@ -112,8 +112,8 @@ export class Machines {
       ...(machine.joinString !== undefined && { join: machine.joinString }),
     }
     const { log } = this.#options
-    const words = [peerFile, JSON.stringify(options), ...(log === undefined ? [] : [JSON.stringify(log)])]
-    const placed = this.#network.command(number, process.execPath, words)
+    const argv = [peerFile, JSON.stringify(options), ...(log === undefined ? [] : [JSON.stringify(log)])]
+    const placed = this.#network.command(number, process.execPath, argv)
     const [file, args] = this.#disks?.command(...placed) ?? placed
     const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'pipe'], detached: true })
     machine.process = child
@@ -137,11 +137,11 @@ export class Machines {
     })
     await new Promise<void>((resolve) => {
       createInterface({ input: child.stdout }).on('line', (line) => {
-        const word = JSON.parse(line) as Word
-        if ('restored' in word) this.restored++
-        else if ('tables' in word) this.#askers.get(machine)?.(word.tables ?? undefined)
+        const message = JSON.parse(line) as PeerProcessMessage
+        if ('restored' in message) this.restored++
+        else if ('tables' in message) this.#askers.get(machine)?.(message.tables ?? undefined)
         else {
-          machine.ready = word
+          machine.ready = message
           machine.joinString = undefined
           resolve()
         }

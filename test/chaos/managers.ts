@@ -8,7 +8,7 @@ export interface ManagersDeps {
   readonly invite: string
   /** A client that talks only to this machine. */
   clientOf(machine: Machine): Cluster
-  say(words: string): void
+  say(message: string): void
 }
 
 /** Acts as the cluster's operator: checks on the managers through the public API, and replaces a lost one. */

@@ -118,10 +118,10 @@ async function ip(where: Namespace | undefined, lines: readonly string[]): Promi
   const batch = ['-batch', '-']
   const [file, args] = where?.command('ip', batch) ?? ['ip', batch]
   const child = spawn(file, args, { stdio: ['pipe', 'ignore', 'pipe'] })
-  const words: Buffer[] = []
-  child.stderr.on('data', (part: Buffer) => words.push(part))
+  const output: Buffer[] = []
+  child.stderr.on('data', (part: Buffer) => output.push(part))
   child.stdin.on('error', () => undefined) // it ended at an earlier line, and its exit code says so
   child.stdin.end(`${lines.join('\n')}\n`)
   const [code] = (await once(child, 'close')) as [number | null]
-  if (code !== 0) throw new Error(`ip failed: ${Buffer.concat(words).toString().trim()} (${lines.join('; ')})`)
+  if (code !== 0) throw new Error(`ip failed: ${Buffer.concat(output).toString().trim()} (${lines.join('; ')})`)
 }

@@ -60,7 +60,7 @@ export function differences(tables: ReadonlyMap<string, OwnTables>): readonly st
   const kinds = new Set([...tables.values()].flatMap(({ rows }) => Object.keys(rows)))
   return [...kinds].flatMap((kind) => {
     const told = [...tables].map(([name, { rows }]) => [name, rows[kind] ?? 'none'] as const)
-    return new Set(told.map(([, words]) => words)).size === 1
+    return new Set(told.map(([, summary]) => summary)).size === 1
       ? []
       : [`${kind}: ${told.map((each) => each.join(' has ')).join('; ')}`]
   })

@@ -32,10 +32,10 @@ export async function filterPackets(
   const lines = [table, `delete ${table}`, ...(rules.length > 0 ? [`${table} {`, ...chain, '}'] : [])]
   const [file, args] = network.command(peer, 'nft', ['-f', '-'])
   const child = spawn(file, args, { stdio: ['pipe', 'ignore', 'pipe'] })
-  const words: Buffer[] = []
-  child.stderr.on('data', (part: Buffer) => words.push(part))
+  const output: Buffer[] = []
+  child.stderr.on('data', (part: Buffer) => output.push(part))
   child.stdin.on('error', () => undefined) // it ended before it had read all, and its exit code says so
   child.stdin.end(`${lines.join('\n')}\n`)
   const [code] = (await once(child, 'close')) as [number | null]
-  if (code !== 0) throw new Error(`nft failed: ${Buffer.concat(words).toString().trim()}`)
+  if (code !== 0) throw new Error(`nft failed: ${Buffer.concat(output).toString().trim()}`)
 }

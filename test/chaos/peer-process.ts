@@ -15,9 +15,9 @@ export interface Ready {
 /** Lines on standard input. */
 export type Order = ClockJump | { readonly ask: 'tables' }
 /** Lines on standard output. */
-export type Word = Ready | { readonly restored: true } | { readonly tables: OwnTables | null }
+export type PeerProcessMessage = Ready | { readonly restored: true } | { readonly tables: OwnTables | null }
 
-const say = (word: Word): void => void process.stdout.write(`${JSON.stringify(word)}\n`)
+const say = (message: PeerProcessMessage): void => void process.stdout.write(`${JSON.stringify(message)}\n`)
 const [, , options = '', limits] = process.argv
 
 const jump = shiftClocks()

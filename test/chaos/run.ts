@@ -28,7 +28,7 @@ export interface ChaosOptions {
   /** Kinds of fault to make. Default: all that can be made here. */
   readonly only?: readonly FaultName[]
   /** Receives one line per event. */
-  readonly say?: (words: string) => void
+  readonly say?: (message: string) => void
 }
 
 const clientsPerMachine = 2
@@ -110,7 +110,7 @@ interface RunParts {
   readonly invite: string
   readonly file: WriteStream
   readonly seed: number
-  readonly say: (words: string) => void
+  readonly say: (message: string) => void
 }
 
 /** One chaos run on a cluster that is already founded. */
@@ -130,7 +130,7 @@ class Run {
       machines: parts.machines,
       invite: parts.invite,
       clientOf: ({ number }) => parts.clusters[number * clientsPerMachine] as Cluster,
-      say: (words) => this.#say(words),
+      say: (message) => this.#say(message),
     })
     this.#clients = parts.clusters.map((cluster, at) => {
       const deps: WorkloadDeps = {
@@ -195,7 +195,7 @@ class Run {
       machines: this.#parts.machines,
       leader: () => this.#managers.leader(),
       replace: (machine) => this.#managers.replace(machine),
-      say: (words) => this.#say(words),
+      say: (message) => this.#say(message),
     }
     const repeating = kinds.map(async (name) => {
       // One random stream for each kind and round, so that the timing of one does not change the plans of another.
@@ -253,13 +253,13 @@ class Run {
     return performance.now() - this.#startedMs
   }
 
-  #say(words: string): void {
-    this.#parts.say(`${(this.#elapsedMs() / 1000).toFixed(1)} s  ${words}`)
+  #say(message: string): void {
+    this.#parts.say(`${(this.#elapsedMs() / 1000).toFixed(1)} s  ${message}`)
   }
 }
 
 /** The first founds, the others join as managers; resolves to the join string. */
-async function found(machines: Machines, say: (words: string) => void): Promise<string> {
+async function found(machines: Machines, say: (message: string) => void): Promise<string> {
   const [first, ...others] = machines.all as [Machine, ...Machine[]]
   const { invite } = await machines.startFirst(first)
   if (invite === undefined) throw new Error(`${first.name} gave no join string`)

@@ -108,7 +108,7 @@ t.test('a restore that cannot be done names the reason and the remedy, and chang
   const file = join(home, 'a.backup')
   await writeBackup(file, peer.backup({ passphrase }))
   const dir = join(home, 'new')
-  const restore = (from: string, to: string, words = passphrase) => restoreBackup(from, { dir: to, passphrase: words })
+  const restore = (from: string, to: string, secret = passphrase) => restoreBackup(from, { dir: to, passphrase: secret })
 
   await t.rejects(restore(file, used), {
     code: 'ERR_SKEIN_DIR_IN_USE',
@@ -127,7 +127,7 @@ t.test('a restore that cannot be done names the reason and the remedy, and chang
     [join(full, 'notes.txt'), passphrase, 'ERR_SKEIN_INVALID_OPTION', /not a backup/],
     [join(home, 'none.backup'), passphrase, 'ERR_SKEIN_INVALID_OPTION', /cannot be read/],
   ] as const
-  for (const [from, words, code, message] of bad) await t.rejects(restore(from, dir, words), { code, message })
+  for (const [from, secret, code, message] of bad) await t.rejects(restore(from, dir, secret), { code, message })
   t.same((await readdir(home)).sort(), ['a.backup', 'cut.backup'], 'no directory was made')
 
   const empty = t.testdir({ empty: {} })

@@ -30,19 +30,19 @@ t.test('the demo passes all its checks', { timeout: 180_000 }, async (t) => {
     env: { ...process.env, TMPDIR: temporary },
   })
   let out = ''
-  let words = ''
+  let output = ''
   child.stdout.on('data', (part) => {
     out += part
   })
   child.stderr.on('data', (part) => {
-    words += part
+    output += part
   })
   const [code] = await once(child, 'close')
-  t.equal(code, 0, words)
+  t.equal(code, 0, output)
   const result = JSON.parse(out) as { checks: { passed: number; failed: number }; ms: Record<string, number> }
   t.equal(result.checks.failed, 0)
-  t.match(words, /a rolling update replaces every task \(0 of \d+ requests failed\)/)
-  t.match(words, /grow to 5 by itself \(0 of \d+ requests failed\).*the next request wakes it/s)
+  t.match(output, /a rolling update replaces every task \(0 of \d+ requests failed\)/)
+  t.match(output, /grow to 5 by itself \(0 of \d+ requests failed\).*the next request wakes it/s)
   t.ok(result.checks.passed >= 17, 'every step was checked')
   for (const name of figures) t.type(result.ms[name], 'number', name)
   t.same(readdirSync(temporary), [], 'no directory is left')
@@ -55,21 +55,21 @@ t.test('an interrupted demo stops at once and cleans up', { timeout: 180_000 }, 
     env: { ...process.env, TMPDIR: temporary },
   })
   let out = ''
-  let words = ''
+  let output = ''
   let told = false // a second signal would end it at once
   child.stdout.on('data', (part) => {
     out += part
   })
   child.stderr.on('data', (part) => {
-    words += part
-    if (words.includes('bootstrapped') && !told) {
+    output += part
+    if (output.includes('bootstrapped') && !told) {
       told = true
       child.kill('SIGINT')
     }
   })
   const [code] = await once(child, 'close')
-  t.equal(code, 130, words)
+  t.equal(code, 130, output)
   t.equal((JSON.parse(out) as { checks: { failed: number } }).checks.failed, 1, 'the check it was at')
-  t.match(words, /interrupted by SIGINT/)
+  t.match(output, /interrupted by SIGINT/)
   t.same(readdirSync(temporary), [], 'no directory is left')
 })

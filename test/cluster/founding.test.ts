@@ -62,11 +62,11 @@ t.test(
   async (t) => {
     const ports = await freePorts(3)
     const join = joinString(ports)
-    const words: string[] = []
+    const messages: string[] = []
     const logger = {
       debug: () => undefined,
       info: () => undefined,
-      warn: (_: object, msg: string) => void words.push(msg),
+      warn: (_: object, msg: string) => void messages.push(msg),
       error: () => undefined,
     }
     const start = (at: number): Promise<Peer> =>
@@ -77,11 +77,11 @@ t.test(
       started++
     })
     await eventually('a log line about the missing peer', async () =>
-      words.find((word) => /3 peers have bootstrapped/.test(word)),
+      messages.find((message) => /3 peers have bootstrapped/.test(message)),
     )
     t.equal(started, 0)
     t.ok(
-      words.some((word) => /2 of 3 here/.test(word) && word.includes(`missing: 127.0.0.1:${ports[2]}`)),
+      messages.some((message) => /2 of 3 here/.test(message) && message.includes(`missing: 127.0.0.1:${ports[2]}`)),
       'the line names the peers present and the unreachable address',
     )
     const third = await start(2)

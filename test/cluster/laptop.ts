@@ -14,13 +14,13 @@ const peerFile = fileURLToPath(new URL('../chaos/peer-process.bundle.js', import
 export class Laptop {
   readonly ready: Ready
   /** What it logged. */
-  readonly words: string[]
+  readonly logs: string[]
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>
 
-  private constructor(child: ChildProcessByStdio<Writable, Readable, Readable>, ready: Ready, words: string[]) {
+  private constructor(child: ChildProcessByStdio<Writable, Readable, Readable>, ready: Ready, logs: string[]) {
     this.#child = child
     this.ready = ready
-    this.words = words
+    this.logs = logs
   }
 
   /** @param options `dir: undefined` runs in memory. If `dir` is omitted, the peer gets a fresh directory. */
@@ -34,13 +34,13 @@ export class Laptop {
       child.kill('SIGKILL')
       await once(child, 'exit')
     })
-    const words: string[] = []
-    createInterface({ input: child.stderr }).on('line', (line) => words.push(line))
+    const logs: string[] = []
+    createInterface({ input: child.stderr }).on('line', (line) => logs.push(line))
     const [line] = (await Promise.race([
       once(createInterface({ input: child.stdout }), 'line'),
-      once(child, 'exit').then(() => Promise.reject(new Error(`the laptop ended: ${words.join('\n')}`))),
+      once(child, 'exit').then(() => Promise.reject(new Error(`the laptop ended: ${logs.join('\n')}`))),
     ])) as [string]
-    return new Laptop(child, JSON.parse(line) as Ready, words)
+    return new Laptop(child, JSON.parse(line) as Ready, logs)
   }
 
   kill(): void {

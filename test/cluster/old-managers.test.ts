@@ -36,16 +36,16 @@ t.test(
     await last.end('SIGTERM')
     const own = yard.spawn('0.1.0', 'm1')
     await once(own.child, 'exit')
-    t.match(own.words(), `start it with skein ${firstReleaseOf(releaseLevel)} or newer`, 'its own directory says so')
+    t.match(own.stderr(), `start it with skein ${firstReleaseOf(releaseLevel)} or newer`, 'its own directory says so')
     await yard.start('this', 'm1')
 
     const newcomer = yard.spawn('0.1.0', 'm4', ...join)
     await once(newcomer.child, 'exit')
-    t.match(newcomer.words(), /start it with the release that the other managers run/, 'a newcomer hears it')
+    t.match(newcomer.stderr(), /start it with the release that the other managers run/, 'a newcomer hears it')
 
     await upgraded.end('SIGTERM')
     const copy = yard.spawn('0.1.0', 'old-copy')
-    while (!/start it with the release that the other managers run/.test(copy.words())) await once(copy.child.stderr, 'data')
+    while (!/start it with the release that the other managers run/.test(copy.stderr())) await once(copy.child.stderr, 'data')
     t.pass('the other managers refuse an old copy of the directory')
   },
 )

@@ -33,7 +33,7 @@ export interface ReleasePeer {
   readonly release: Release
   readonly ready: Ready
   /** What it has written to stderr. */
-  words(): string
+  stderr(): string
   end(signal: NodeJS.Signals): Promise<void>
 }
 
@@ -61,16 +61,16 @@ export class ReleaseYard {
     // A restarted peer returns to its first port, so no other process may get that port meanwhile.
     const needsPort = !flags.includes('--listen') && !existsSync(this.peerDir(name))
     const listen = needsPort ? ['--listen', `127.0.0.1:${await freePort()}`] : []
-    const { child, words } = this.spawn(release, name, ...listen, ...flags)
+    const { child, stderr } = this.spawn(release, name, ...listen, ...flags)
     const ended = once(child, 'exit')
     const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })
     const first = await Promise.race([once(lines, 'line'), ended.then(() => undefined)])
-    if (first === undefined) throw new Error(`${name} (${release}) ended: ${words()}`)
+    if (first === undefined) throw new Error(`${name} (${release}) ended: ${stderr()}`)
     const end = async (signal: NodeJS.Signals): Promise<void> => {
       child.kill(signal)
       await ended
     }
-    return { name, release, ready: JSON.parse(String(first[0])) as Ready, words, end }
+    return { name, release, ready: JSON.parse(String(first[0])) as Ready, stderr, end }
   }
 
   /** Starts the process without waiting for it to be ready. */
@@ -83,7 +83,7 @@ export class ReleaseYard {
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       said += text
     })
-    return { child, words: () => said }
+    return { child, stderr: () => said }
   }
 
   async close(): Promise<void> {

@@ -19,24 +19,36 @@ export const peer = await startPeer(t, { dir, httpPort, drivers: [processDriver(
 export const { services } = peer
 const main = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
-/** `words` are split at spaces, and `more` are passed as they are. */
-export function skein(words: string, ...more: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> {
+/** `commandLine` is split at spaces, and `more` are passed as they are. */
+export function skein(commandLine: string, ...more: string[]): Promise<{ code: unknown; stdout: string; stderr: string }> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [main, '--dir', dir, ...words.split(' '), ...more], { cwd: files }, (error, stdout, stderr) =>
-      resolve({ code: error?.code ?? 0, stdout, stderr }),
+    execFile(
+      process.execPath,
+      [main, '--dir', dir, ...commandLine.split(' '), ...more],
+      { cwd: files },
+      (error, stdout, stderr) => resolve({ code: error?.code ?? 0, stdout, stderr }),
     )
   })
 }
 
 /** Runs the command line at the end of a shell's pipe. */
-export function piped(input: string, words: string): Promise<{ stdout: string; stderr: string }> {
-  return promisify(execFile)('sh', ['-c', 'echo "$0" | "$@"', input, process.execPath, main, '--dir', dir, ...words.split(' ')])
+export function piped(input: string, commandLine: string): Promise<{ stdout: string; stderr: string }> {
+  return promisify(execFile)('sh', [
+    '-c',
+    'echo "$0" | "$@"',
+    input,
+    process.execPath,
+    main,
+    '--dir',
+    dir,
+    ...commandLine.split(' '),
+  ])
 }
 
 /** Runs in this process over a real connection, which saves a start of Node. */
-export async function json(words: string, ...more: string[]) {
+export async function json(commandLine: string, ...more: string[]) {
   const deps = fakeDeps({ cwd: files, env: { SKEIN_DIR: dir }, clock: systemClock, random: systemRandom, connect })
-  const code = await run(deps, `--format json ${words}`, ...more)
+  const code = await run(deps, `--format json ${commandLine}`, ...more)
   return { code, ...JSON.parse(deps.out()) }
 }
 

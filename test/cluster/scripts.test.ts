@@ -1,4 +1,4 @@
-/** What a script can rely on: exit codes, JSON and the words of its commands, against a real peer. */
+/** What a script can rely on: exit codes, JSON and the arguments of its commands, against a real peer. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -12,18 +12,18 @@ const sleeper = (name: string, more = {}) =>
 
 await t.test('the words after a command pass unchanged', async (t) => {
   await sleeper('box')
-  const words = 'x -i -type -e A=1 -q -h --help --format json --timeout 1ms -d -- --dir y'
+  const commandLine = 'x -i -type -e A=1 -q -h --help --format json --timeout 1ms -d -- --dir y'
   for (const head of ['task exec box.1 -T', 'task exec box.1 --', 'service run box -e B=1', 'service run -- box'])
-    t.match(await skein(`${head} echo ${words}`), { code: 0, stdout: new RegExp(`^${words}\n$`) }, head)
+    t.match(await skein(`${head} echo ${commandLine}`), { code: 0, stdout: new RegExp(`^${commandLine}\n$`) }, head)
   for (const head of ['service create -d --name words', 'service update words -d --', 'service update -d --name words'])
     t.strictSame(
-      (await json(`${head} true ${head.length} ${words}`)).spec.task.command.join(' '),
-      `true ${head.length} ${words}`,
+      (await json(`${head} true ${head.length} ${commandLine}`)).spec.task.command.join(' '),
+      `true ${head.length} ${commandLine}`,
       head,
     )
   t.strictSame(
-    (await json(`run app@sha256:${'a'.repeat(64)} --name image -d echo ${words}`)).spec.task.command.join(' '),
-    `echo ${words}`,
+    (await json(`run app@sha256:${'a'.repeat(64)} --name image -d echo ${commandLine}`)).spec.task.command.join(' '),
+    `echo ${commandLine}`,
   )
   t.strictSame((await skein('task exec nothing.1 echo --format json')).stdout, '')
   t.equal((await skein('task exec box.1 --no-such-flag echo')).code, 2)
@@ -31,10 +31,10 @@ await t.test('the words after a command pass unchanged', async (t) => {
 })
 
 await t.test('piped input is passed with -i, and is never dropped silently', async (t) => {
-  for (const words of ['task exec -i box.1 cat', 'service run -i box cat'])
-    t.strictSame(await piped('rows', words), { stdout: 'rows\n', stderr: '' }, words)
-  for (const words of ['task exec box.1 cat', 'service run box true'])
-    t.match((await piped('rows', words)).stderr, /stdin is not passed.*-i/, words)
+  for (const commandLine of ['task exec -i box.1 cat', 'service run -i box cat'])
+    t.strictSame(await piped('rows', commandLine), { stdout: 'rows\n', stderr: '' }, commandLine)
+  for (const commandLine of ['task exec box.1 cat', 'service run box true'])
+    t.match((await piped('rows', commandLine)).stderr, /stdin is not passed.*-i/, commandLine)
 })
 
 await t.test('a command that runs past --timeout is stopped', async (t) => {

@@ -74,7 +74,7 @@ function watchStates(t: Teardown, peer: Peer): { readonly of: (isMeant: (name: s
   return { of: (isMeant) => seen.flatMap(([name, state]) => (isMeant(name) ? [`${name} ${state}`] : [])) }
 }
 
-const isAway = (words: readonly string[]): boolean => words.some((word) => word.includes('this host slept'))
+const isAway = (messages: readonly string[]): boolean => messages.some((message) => message.includes('this host slept'))
 const stateOf = async (peer: Peer, name: string): Promise<string> => (await peer.nodes.get(name)).state
 
 t.test('a worker suspended until declared down detects the suspension, accuses no peer and keeps unreplaced tasks', async (t) => {
@@ -109,7 +109,7 @@ t.test('a worker suspended until declared down detects the suspension, accuses n
   town.heal(names)
   laptop.goOn()
 
-  await eventually('it finds out that it slept', async () => isAway(laptop.words))
+  await eventually('it finds out that it slept', async () => isAway(laptop.logs))
   await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
   await eventually('what was kept for it runs there', async () => (await running(first, 'pinned')).length === 1)
   t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
@@ -119,7 +119,7 @@ t.test('a worker suspended until declared down detects the suspension, accuses n
     'nobody else’s task was touched',
   )
   t.same(
-    states.of((name) => name !== 'laptop').filter((word) => !word.endsWith(' ready')),
+    states.of((name) => name !== 'laptop').filter((state) => !state.endsWith(' ready')),
     [],
     'nobody else was doubted',
   )
@@ -157,7 +157,7 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
   )
   laptop.jump({ clock: 'wall', byMs: hourMs })
   laptop.goOn()
-  await eventually('it finds out that it slept', async () => isAway(laptop.words))
+  await eventually('it finds out that it slept', async () => isAway(laptop.logs))
   town.heal(names)
   const read = await reading
   t.not(read, 'old', 'no read from its past')
@@ -166,7 +166,7 @@ t.test('a resumed leader serves no stale read, follows the new leader, and keeps
   t.same(await running(first, 'pinned'), pinned, 'the same task, never restarted')
   t.equal(first.status().leader, leader, 'it disturbed nobody')
   t.same(
-    states.of((name) => name !== 'laptop').filter((word) => !word.endsWith(' ready')),
+    states.of((name) => name !== 'laptop').filter((state) => !state.endsWith(' ready')),
     [],
     'nobody else was doubted',
   )
@@ -195,10 +195,10 @@ t.test('no task is lost when a worker’s clocks jump an hour ahead and back', a
     await eventually('it is ready', async () => (await stateOf(first, 'laptop')) === 'ready')
     t.same(await running(first, 'pinned'), pinned, `${jump.clock} by ${jump.byMs}`)
   }
-  await eventually('its log reports the jump', async () => isAway(laptop.words))
-  t.ok(isAway(laptop.words), 'it noticed')
+  await eventually('its log reports the jump', async () => isAway(laptop.logs))
+  t.ok(isAway(laptop.logs), 'it noticed')
   t.notOk(
-    states.of(() => true).some((word) => word.endsWith(' down')),
+    states.of(() => true).some((state) => state.endsWith(' down')),
     states.of(() => true).join(', '),
   )
 })

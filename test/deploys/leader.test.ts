@@ -153,10 +153,10 @@ t.test('a client that dies before its submission leaves a takeover to the runnin
 
 t.test('skein stack follow reports a release whose client has died, and exits with its outcome', (t) =>
   onSite(6, async (site) => {
-    const follow = async (words: string) => {
+    const follow = async (commandLine: string) => {
       const connect = async () => Object.assign(site.client(), { [Symbol.asyncDispose]: async () => undefined })
       const deps = fakeDeps({ clock: site.time.clock, connect })
-      return { code: await runCli(deps, `stack follow ${words}`), text: deps.out() + deps.err() }
+      return { code: await runCli(deps, `stack follow ${commandLine}`), text: deps.out() + deps.err() }
     }
     await submit(site, { db: 'v0' })
     t.match(await follow('app'), { code: 0, text: /app_db created/ })

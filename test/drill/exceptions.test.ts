@@ -30,8 +30,8 @@ function found<Type extends keyof Findings>(type: Type, second: number, finding:
 
 const outage = (role: string, second: number, more: Partial<Findings['outage']> = {}) =>
   found('outage', second, { needs: [role], startMs: second * 1_000, gapStartMs: 101_000, ...more })
-const command = (words: string, code: string, second = 110, more: Partial<Findings['command']> = {}) =>
-  found('command', second, { command: words, code, startMs: second * 1_000, ...more })
+const command = (commandLine: string, code: string, second = 110, more: Partial<Findings['command']> = {}) =>
+  found('command', second, { command: commandLine, code, startMs: second * 1_000, ...more })
 const blank = { kind: 'host', severity: 'warning', affects: [], isUnknown: false, isYearOver: false, text: '' }
 const alert = (id: string, second: number, more: Partial<Findings['alert']> = {}) =>
   found('alert', second, { ...blank, id, ...more })

@@ -31,7 +31,7 @@ function upgradeObstacle({ steps }: DrillArguments): string | undefined {
   return (steps?.[0]?.action.kind === 'upgrade' && lacksRelease(previousRelease)) || undefined
 }
 
-function refuse(words: string): never {
-  console.error(words)
+function refuse(message: string): never {
+  console.error(message)
   process.exit(2)
 }

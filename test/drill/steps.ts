@@ -95,8 +95,8 @@ export interface Step {
 const seconds = /^\d{1,3}s$/
 const count = /^[1-9]$/
 
-/** The words that follow each kind, in order. */
-const changeWords = {
+/** The arguments that follow each kind, in order. */
+const changeArgs = {
   deploy: { version: versions },
   'change-secret': {},
   'change-label': {},
@@ -118,9 +118,9 @@ const changeWords = {
   'run-job': {},
   tenant: {},
   backup: {},
-} satisfies Record<Change['kind'], Words>
+} satisfies Record<Change['kind'], ArgSpec>
 
-const faultWords = {
+const faultArgs = {
   'restart-peer': { host: targets, tasks: ['keep-tasks', 'stop-tasks', 'crash'] },
   'restart-engine': { host: targets },
   reboot: { host: targets },
@@ -129,22 +129,22 @@ const faultWords = {
   'fill-disk': { host: targets, seconds },
   reinstall: { host: targets },
   'registry-away': { seconds },
-} satisfies Record<Fault['kind'], Words>
+} satisfies Record<Fault['kind'], ArgSpec>
 
-type Words = Readonly<Record<string, readonly string[] | RegExp>>
+type ArgSpec = Readonly<Record<string, readonly string[] | RegExp>>
 
-const wordsByKind = new Map<string, Words>(
-  Object.entries({ ...changeWords, ...faultWords, restore: {}, upgrade: {}, 'upgrade-build': {} }),
+const argsByKind = new Map<string, ArgSpec>(
+  Object.entries({ ...changeArgs, ...faultArgs, restore: {}, upgrade: {}, 'upgrade-build': {} }),
 )
 
-export const kinds = [...wordsByKind.keys()]
+export const kinds = [...argsByKind.keys()]
 
 export function isRenewal(action: Action): action is Renewal {
   return ['restore', 'upgrade', 'upgrade-build'].includes(action.kind)
 }
 
 export function isFault(action: Action): action is Fault {
-  return action.kind in faultWords
+  return action.kind in faultArgs
 }
 
 /**
@@ -162,7 +162,7 @@ export function formatStep({ action, meanwhile }: Step): string {
 
 export function formatAction(action: Action): string {
   const values = new Map(Object.entries(action))
-  const fields = Object.keys(wordsByKind.get(action.kind) ?? {})
+  const fields = Object.keys(argsByKind.get(action.kind) ?? {})
   return [action.kind, ...fields.map((field) => `${values.get(field)}${field === 'seconds' ? 's' : ''}`)].join(' ')
 }
 
@@ -192,12 +192,12 @@ function parseStep(line: string, index: number, lineNumber: number): Step {
   if (isRenewal(action)) refuse(`nothing can overlap ${action.kind}`)
   const delay = seconds.test(second[0] ?? '') ? second.shift() : undefined
   const fault = parseAction(second, refuse)
-  if (!isFault(fault)) return refuse(`the second action must be one of ${Object.keys(faultWords).join(', ')}`)
+  if (!isFault(fault)) return refuse(`the second action must be one of ${Object.keys(faultArgs).join(', ')}`)
   return { action, meanwhile: { afterSeconds: Number.parseInt(delay ?? '0', 10), action: fault } }
 }
 
 function parseAction([kind = '', ...words]: readonly string[], refuse: (reason: string) => never): Action {
-  const fields = Object.entries(wordsByKind.get(kind) ?? refuse(`expected one of ${kinds.join(', ')}`))
+  const fields = Object.entries(argsByKind.get(kind) ?? refuse(`expected one of ${kinds.join(', ')}`))
   const usage = fields.map(([, form]) => (form instanceof RegExp ? (form === seconds ? 'SECONDSs' : '1…9') : form.join('|')))
   const fits = fields.every(([, form], at) =>
     form instanceof RegExp ? form.test(words[at] ?? '') : form.includes(words[at] ?? ''),

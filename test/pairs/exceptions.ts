@@ -237,7 +237,7 @@ export const exceptions: readonly Rule[] = [
     kinds: ['failure'],
     covers({ reason = '', about, version, sinceMs }, { outages, judge, time, ledger }) {
       // A command may follow a rollout whose deadline has been running since an earlier deploy or rollback to that version.
-      const begins = (each: Rollout) => each.version === version && (each.repeat !== undefined || /rollback/.test(each.words))
+      const begins = (each: Rollout) => each.version === version && (each.repeat !== undefined || /rollback/.test(each.label))
       const begun = about === undefined ? judge.progress.rollouts.findLast(begins) : undefined
       const fromMs = Math.min(sinceMs, begun?.sinceMs ?? sinceMs)
       return (

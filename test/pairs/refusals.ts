@@ -7,7 +7,7 @@ import { isGood, names } from './simulation/shapes.js'
 import type { PairSimulation } from './simulation/simulation.js'
 
 export interface Attempt {
-  readonly words: string
+  readonly label: string
   readonly sinceMs: number
   /** The service before the command. Absent for the calls of `insist`. */
   readonly before?: Service
@@ -42,7 +42,7 @@ export const refusals: readonly Refusal[] = [
     reason: 'ROLLED_BACK',
     commands: followers,
     when: 'the operator has aborted the rollout meanwhile',
-    applies: ({ sinceMs }, { judge }) => judge.progress.askedAfter(sinceMs).some(({ words }) => words === 'abort'),
+    applies: ({ sinceMs }, { judge }) => judge.progress.askedAfter(sinceMs).some(({ label }) => label === 'abort'),
   },
   {
     reason: 'VERSION_CONFLICT',
@@ -168,6 +168,6 @@ export function reasonOf(error: SkeinError): string {
 export function findRefusal(reason: string, attempt: Attempt, sim: PairSimulation): Refusal | undefined {
   return refusals.find(
     (each) =>
-      each.reason === reason && each.commands.some((start) => attempt.words.startsWith(start)) && each.applies(attempt, sim),
+      each.reason === reason && each.commands.some((start) => attempt.label.startsWith(start)) && each.applies(attempt, sim),
   )
 }

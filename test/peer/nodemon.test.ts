@@ -16,7 +16,7 @@ t.test('a peer warns only if nodemon watches its files', async (t) => {
     [false, 'nodemon', {}, '../data'],
   ]
   for (const [isWarned, command, settings = {}, dir = 'data/1'] of cases) {
-    const words = nodemonWarning({ dir, commands: ['sh -c node app.js', command], settings: JSON.stringify(settings) })
-    t.equal(words?.includes('--ignore data/1/'), isWarned || undefined, `${command} ${JSON.stringify(settings)} ${dir}`)
+    const message = nodemonWarning({ dir, commands: ['sh -c node app.js', command], settings: JSON.stringify(settings) })
+    t.equal(message?.includes('--ignore data/1/'), isWarned || undefined, `${command} ${JSON.stringify(settings)} ${dir}`)
   }
 })

@@ -96,13 +96,13 @@ class Disk {
   }
 }
 
-const cases: readonly (readonly [words: string, before: Answer, after: Answer])[] = [
+const cases: readonly (readonly [title: string, before: Answer, after: Answer])[] = [
   ['promoted', { role: 'worker', raftId: undefined }, { role: 'manager', raftId: 7 }],
   ['demoted', { role: 'manager', raftId: 3 }, { role: 'worker', raftId: undefined }],
   ['demoted and promoted while it did not look', { role: 'manager', raftId: 3 }, { role: 'manager', raftId: 7 }],
 ]
-for (const [words, before, after] of cases) {
-  t.test(`${words}: after a kill at any write, the next process completes the change`, async (t) => {
+for (const [title, before, after] of cases) {
+  t.test(`${title}: after a kill at any write, the next process completes the change`, async (t) => {
     const whole = new Disk(before)
     t.equal((await whole.run(after)).failed, undefined)
     t.ok(whole.writes >= 3, 'there are steps to be killed between')

@@ -86,7 +86,7 @@ export class Town {
     const pool = await LinkPool.listen(host, { ...options, listen: wishes.listen ?? `${name}:0` })
     if (wishes.lateMs !== undefined) await this.pass(wishes.lateMs)
     const warnings: string[] = []
-    const logger = { ...silentLogger, warn: (_detail: object, words: string) => warnings.push(words) }
+    const logger = { ...silentLogger, warn: (_detail: object, message: string) => warnings.push(message) }
     const knows: { keyring: Keyring } = { keyring: wishes.keyring ?? firstRing }
     const sealing = { node, cluster: this.#isBeside ? 'otherother00' : cluster, epoch, keyring: () => knows.keyring }
     const lane = datagrams === 'on' ? new DatagramLane(this.datagrams.bind(pool.address), sealing) : undefined

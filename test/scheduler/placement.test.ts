@@ -116,7 +116,7 @@ t.test('rules that can never hold are refused by name', async (t) => {
     [reserving({ generic: { gpu: 0.5 } }), /generic.gpu: expected a whole number/],
     [reserving({ generic: { GPU: 1 } }), /small letters/],
   ]
-  for (const [shape, words] of cases) t.throws(() => sim.put('web', shape), words)
+  for (const [shape, message] of cases) t.throws(() => sim.put('web', shape), message)
 })
 
 t.test('generic resources are counted, also through an update and when a node comes back with fewer', async (t) => {

@@ -108,7 +108,7 @@ t.test(
 t.test('no file can silently keep the later files of its process from running', async (t) => {
   const head = `import t from ${JSON.stringify(import.meta.resolve('tap'))}\n`
   const passing = `t.test('a', async (t) => t.pass())\n`
-  for (const [first, words] of [
+  for (const [first, message] of [
     [`${passing}t.end()`, /b\.mjs/],
     [`await ${passing}process.exit(0)`, /before these files: .*b\.mjs/],
     [`t.plan(0, 'needs a moon')`, /before these files: .*b\.mjs/],
@@ -116,6 +116,6 @@ t.test('no file can silently keep the later files of its process from running', 
   ] as const) {
     const dir = t.testdir({ 'a.mjs': head + first, 'b.mjs': head + passing })
     const outcome = await runTapFiles('both', [join(dir, 'a.mjs'), join(dir, 'b.mjs')], { limitMs: 200_000 })
-    t.match(outcome, { failed: 1, words }, JSON.stringify(first))
+    t.match(outcome, { failed: 1, words: message }, JSON.stringify(first))
   }
 })

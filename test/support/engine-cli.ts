@@ -6,7 +6,7 @@ import type { TestEngine } from './engine.js'
 
 export const cliMain = fileURLToPath(new URL('../../npm/cli.js', import.meta.url))
 
-/** Returns a function that runs a line of words against the peer of `dir`. */
+/** Returns a function that runs a command line against the peer of `dir`. */
 export function cliOf(dir: string): (line: string) => Promise<{ readonly code: unknown; readonly text: string }> {
   return (line) =>
     new Promise((resolve) => {

@@ -197,6 +197,6 @@ export function start(name: Program): ChildProcess {
   return child
 }
 
-export function lastWordsOf(name: Program): string {
+export function lastOutputOf(name: Program): string {
   return readFileSync(`${home}/${name}.log`, 'utf8').slice(-2_000)
 }

@@ -9,8 +9,8 @@ t.test(
   'process substitution is a pipe whose writer may be gone already',
   { skip: !existsSync('/bin/bash') && 'needs bash' },
   (t) => {
-    const words = `sleep 0 | true; "$0" "$1" stack deploy shop --connect skein://x@127.0.0.1:1 --timeout 60s -c <(printf 'services: {a: {comand: x}}')`
-    const { stderr } = spawnSync('/bin/bash', ['-c', words, process.execPath, cli], { encoding: 'utf8', timeout: 60_000 })
+    const commandLine = `sleep 0 | true; "$0" "$1" stack deploy shop --connect skein://x@127.0.0.1:1 --timeout 60s -c <(printf 'services: {a: {comand: x}}')`
+    const { stderr } = spawnSync('/bin/bash', ['-c', commandLine, process.execPath, cli], { encoding: 'utf8', timeout: 60_000 })
     t.match(stderr, /unknown key; did you mean `command`/)
     t.end()
   },

@@ -28,8 +28,8 @@ t.test(
     // From the other namespace: exits 0 for an echo, 3 when nothing came for a while.
     const ask = `const c=require('net').connect(${port},'${host}',()=>c.write('x'));c.on('data',()=>process.exit(0));c.on('error',()=>process.exit(2));setTimeout(()=>process.exit(3),1500)`
     const echoed = async (): Promise<number> => {
-      const [command, words] = network.command(1, process.execPath, ['-e', ask])
-      const [code] = (await once(spawn(command, words, { stdio: 'inherit' }), 'exit')) as [number]
+      const [command, args] = network.command(1, process.execPath, ['-e', ask])
+      const [code] = (await once(spawn(command, args, { stdio: 'inherit' }), 'exit')) as [number]
       return code
     }
     t.equal(await echoed(), 0)
@@ -54,8 +54,8 @@ t.test(
     const machine = await Namespace.open()
     t.teardown(() => machine.close())
     const inside = (command: string, args: readonly string[], input = ''): string => {
-      const [file, words] = machine.command(command, args)
-      return execFileSync(file, words, { input, encoding: 'utf8' })
+      const [file, argv] = machine.command(command, args)
+      return execFileSync(file, argv, { input, encoding: 'utf8' })
     }
     inside('nft', ['-f', '-'], 'table inet docker {\nchain forward {\ntype filter hook forward priority 0; policy drop;\n}\n}\n')
     // Without br_netfilter the kernel does not ask these rules about a bridge: then nothing is dropped anyway.

@@ -21,7 +21,7 @@ t.test(
     // Each run uses a new seed. A failure prints the seed, and `npm run chaos -- --seed` repeats the faults.
     const seed = process.pid
     const said: string[] = []
-    report = await runChaos({ seed, durationMs, historyFile, say: (words) => said.push(words) })
+    report = await runChaos({ seed, durationMs, historyFile, say: (message) => said.push(message) })
     const { verdict, crashes, recoveries, operations, history, faults: made } = report
     const told = { story: said.join('\n') }
     t.equal(verdict.outcome, 'linearizable', `seed ${seed}: ${'witness' in verdict ? verdict.witness : ''}`, told)

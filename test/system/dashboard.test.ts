@@ -15,11 +15,11 @@ t.test('in a browser', { skip: noBrowser }, async (t) => {
   const confirm = async (button: string, typed = 'Tab'): Promise<string> => {
     await press(button)
     await page.locator('dialog [type=submit]:enabled').waitFor()
-    const words = await page.getByRole('dialog').textContent()
+    const text = await page.getByRole('dialog').textContent()
     await page.keyboard.press(typed)
     await page.keyboard.press('Enter')
     await page.locator('dialog').waitFor({ state: 'detached' })
-    return String(words)
+    return String(text)
   }
   const go = (address: string) => page.goto(`${url.split('#')[0]}#/${address}`)
   const scripts: string[] = []

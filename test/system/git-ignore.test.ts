@@ -10,7 +10,7 @@ const skip = spawnSync('git', ['--version']).error !== undefined && 'needs git'
 t.test('git sees no file of a peer, and every other file', { skip }, async (t) => {
   const cwd = t.testdir({ project: { 'app.js': '' }, own: { '.gitignore': '*\n' } })
   const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: '1' }
-  const git = (...words: string[]) => execFileSync('git', words, { cwd, env, encoding: 'utf8', stdio: 'pipe' })
+  const git = (...args: string[]) => execFileSync('git', args, { cwd, env, encoding: 'utf8', stdio: 'pipe' })
   git('init')
   for (const name of ['new', 'project', 'own']) {
     const peer = await createPeer({ dir: join(cwd, name), listen: '127.0.0.1:0', logger: silentLogger })

@@ -17,10 +17,10 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
   t.teardown(() => network.close())
   const group = await MemberGroup.form({ members, network })
   t.teardown(() => group.stop())
-  const failedSince = (start: number) => group.words.slice(start).filter(({ type }) => type === 'failed')
+  const failedSince = (start: number) => group.accusations.slice(start).filter(({ type }) => type === 'failed')
 
   await t.test('twenty seconds in which a fifth of all packets is lost kill nobody', async (t) => {
-    const start = group.words.length
+    const start = group.accusations.length
     await Promise.all(all.map((peer) => filterPackets(network, peer, { lossRate: 0.2 })))
     await wait(20_000)
     await Promise.all(all.map((peer) => filterPackets(network, peer, {})))
@@ -28,7 +28,7 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
   })
 
   await t.test('a member that can send but not receive gets no other member declared dead, and recovers', async (t) => {
-    const start = group.words.length
+    const start = group.accusations.length
     const deaf = group.members[members - 1]?.node
     const accusersOf = (isMeant: (subject: string) => boolean): Set<string> =>
       new Set(failedSince(start).flatMap(({ observer, subject }) => (isMeant(subject) ? [observer] : [])))
@@ -43,14 +43,14 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
   })
 
   await t.test('a member that stalls for ten seconds is not declared dead', async (t) => {
-    const start = group.words.length
+    const start = group.accusations.length
     await stopInTurn(group, group.members.slice(1, 2), 10_000, 1000)
     await group.untilComplete()
     t.strictSame(failedSince(start), [])
   })
 
   await t.test('where datagrams are blocked all say so, watch over links, and find a death and a newcomer', async (t) => {
-    const start = group.words.length
+    const start = group.accusations.length
     await Promise.all(all.map((peer) => filterPackets(network, peer, { datagrams: 'drop' })))
     const streamOnly = async (): Promise<number> => {
       const counts = await Promise.all(group.members.map((member) => group.counts(member)))
@@ -63,8 +63,8 @@ t.test('members whose packets are filtered', { skip: whyNoNamespaces() ?? whyNoP
     if (victim === undefined) throw new Error('no member 2')
     group.signal(victim, 'SIGKILL')
     const knowing = (): Set<string> => {
-      const words = failedSince(start).filter(({ subject }) => subject === victim.node)
-      return new Set(words.map(({ observer }) => observer))
+      const accusations = failedSince(start).filter(({ subject }) => subject === victim.node)
+      return new Set(accusations.map(({ observer }) => observer))
     }
     await until('all know that it died', () => knowing().size === members - 1)
     await group.start(victim.number)

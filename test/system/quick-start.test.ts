@@ -14,14 +14,14 @@ t.test('the quick start with processes ends at a URL that answers', { skip, time
   const opened: Terminal[] = []
   const finished: Terminal[] = []
   try {
-    for (const [lines, words] of [
+    for (const [lines, message] of [
       [first, 'is a manager'],
       [second, 'is a worker'],
     ] as const) {
       const peer = open(lines)
       opened.unshift(peer)
-      await peer.prints(words)
-      t.match(peer.out, words, peer.err)
+      await peer.prints(message)
+      t.match(peer.out, message, peer.err)
     }
     const operator = open(third)
     finished.push(operator)

@@ -21,8 +21,8 @@ t.test(
     const { stdout } = spawnSync('unshare', ['--mount', 'sh', '-c', inSmallMemory, process.execPath, program], {
       encoding: 'utf8',
     })
-    const [words, isLeft] = stdout.split('\n')
-    t.match(words, /take 1\.7 MiB, and \/dev\/shm has room for 1\.0 MiB; .*--shm-size/)
+    const [message, isLeft] = stdout.split('\n')
+    t.match(message, /take 1\.7 MiB, and \/dev\/shm has room for 1\.0 MiB; .*--shm-size/)
     t.equal(isLeft, 'false', 'what was written of them is gone')
   },
 )

@@ -138,9 +138,9 @@ async function compare(test: Pick<typeof t, 'equal' | 'not' | 'match'>, batch: s
   const [swarm, skein] = [await play('swarm', batch, cases), await play('skein', batch, cases)]
   for (const [id, expected] of [...swarm.seen].sort(([a], [b]) => a.localeCompare(b))) {
     const [name = '', key = ''] = id.split('/')
-    const [found, words] = [skein.seen.get(id), cases[name]?.named?.[key]]
-    if (words !== undefined) test.match(skein.output, words, `the deploy names ${id}`)
-    if (words === undefined && !harmless.some(({ covers }) => covers.includes(id)))
+    const [found, message] = [skein.seen.get(id), cases[name]?.named?.[key]]
+    if (message !== undefined) test.match(skein.output, message, `the deploy names ${id}`)
+    if (message === undefined && !harmless.some(({ covers }) => covers.includes(id)))
       test.equal(found, expected, `${id}: ${expected}`)
     else test.not(found, expected, `${id} still differs: ${expected} on Swarm, ${found} on skein`)
   }

@@ -18,8 +18,8 @@ export interface Terminal {
   readonly out: string
   readonly err: string
   readonly exitCode: Promise<unknown>
-  /** Resolves when the output has the words, or the shell has ended. */
-  prints(words: string): Promise<unknown>
+  /** Resolves when the output has the text, or the shell has ended. */
+  prints(text: string): Promise<unknown>
   /** Presses Ctrl-C, and resolves to the exit code. */
   interrupt(): Promise<unknown>
 }
@@ -42,7 +42,7 @@ export function terminalsOf(t: Test, variables: Readonly<Record<string, string>>
       if (shell.exitCode === null && shell.pid !== undefined) process.kill(-shell.pid, 'SIGINT')
       return terminal.exitCode
     }
-    const prints = (words: string) => eventually(words, () => terminal.out.includes(words) || shell.exitCode !== null)
+    const prints = (text: string) => eventually(text, () => terminal.out.includes(text) || shell.exitCode !== null)
     return Object.assign(terminal, { interrupt, prints })
   }
 }

@@ -53,13 +53,13 @@ async function up(name: string, { machine, socket, dir: home }: TestEngine) {
   return child
 }
 
-/** Waits until the page shows the words, and returns the page. */
-function page({ machine }: TestEngine, path: string, words: string, method = 'GET'): Promise<string> {
-  return eventually(`${path} shows ${words}`, async () => {
+/** Waits until the page shows the text, and returns the page. */
+function page({ machine }: TestEngine, path: string, detail: string, method = 'GET'): Promise<string> {
+  return eventually(`${path} shows ${detail}`, async () => {
     const text = await fetch(`http://${machine.address}${path}`, { method })
       .then((response) => response.text())
       .catch(() => '')
-    return text.includes(words) && text
+    return text.includes(detail) && text
   })
 }
 

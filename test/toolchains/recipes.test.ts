@@ -11,16 +11,16 @@ import { run, runPrinted, slow } from './support.js'
 
 const used = new Set<string>()
 
-function blockOf(guide: string, words: string): string {
-  const code = ['js', 'ts'].flatMap((language) => blocks(page(`guides/${guide}`), language)).find((each) => each.includes(words))
-  if (code === undefined) throw new Error(`${guide}.md has no block with ${words}`)
+function blockOf(guide: string, text: string): string {
+  const code = ['js', 'ts'].flatMap((language) => blocks(page(`guides/${guide}`), language)).find((each) => each.includes(text))
+  if (code === undefined) throw new Error(`${guide}.md has no block with ${text}`)
   used.add(code)
   return code
 }
 
 /** The last install command before a block. */
-function commandOf(guide: string, words: string): string {
-  const [before = ''] = page(`guides/${guide}`).split(blockOf(guide, words))
+function commandOf(guide: string, text: string): string {
+  const [before = ''] = page(`guides/${guide}`).split(blockOf(guide, text))
   return blocks(before, 'sh').findLast((code) => code.startsWith('npm install')) ?? ''
 }
 
@@ -33,9 +33,9 @@ async function install(t: Test, file: string, scaffold = ''): Promise<string> {
   let command = ''
   const code = read(`test/data/toolchains/recipes/${file}`).replace(
     /^\/\/ recipe (.+?): (.+)$/gm,
-    (_, guide: string, words: string) => {
-      command = commandOf(guide, words)
-      return blockOf(guide, words)
+    (_, guide: string, text: string) => {
+      command = commandOf(guide, text)
+      return blockOf(guide, text)
     },
   )
   writeFileSync(join(dir, file), code)

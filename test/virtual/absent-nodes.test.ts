@@ -245,7 +245,7 @@ for (const story of ['worker', 'expired worker', 'retired root', 'only manager',
     const stored = () => new KeyStore(node.dir).read(undefined)
     const before = await stored()
     const [said, giveUp] = [[] as unknown[], new AbortController()]
-    const logger = { ...silentLogger, warn: (...words: unknown[]) => void said.push(words) }
+    const logger = { ...silentLogger, warn: (...args: unknown[]) => void said.push(args) }
     const join = await (role === 'manager' ? manager.peer.tokens.rotate('worker') : manager.peer.invite('worker'))
     const started = node.start({ join, logger, signal: giveUp.signal }).catch((error: Error) => said.push(error.message))
     await pass(15_000)

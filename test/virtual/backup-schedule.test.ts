@@ -170,9 +170,9 @@ t.test('below level 6 a run and a schedule are refused by name, before anything 
   }
   const [peer] = (await Promise.all(addresses.map((listen) => startPeer(t, { ...options, listen })))) as [Peer]
   const { dir, spec } = targetIn(t)
-  const words = /an off-site backup: this needs every manager to understand level 6/
-  await t.rejects(peer.backups.run({ url: spec.url, passphrase }), words)
-  await t.rejects(peer.backups.schedule(spec), words)
+  const message = /an off-site backup: this needs every manager to understand level 6/
+  await t.rejects(peer.backups.run({ url: spec.url, passphrase }), message)
+  await t.rejects(peer.backups.schedule(spec), message)
   t.same(readdirSync(dir, { recursive: true }), ['runs'])
 })
 

@@ -55,7 +55,7 @@ async function deployment(t: Teardown, codes: readonly (Code | undefined)[]) {
   const join = `skein://${makeFoundingToken()}@${seeds.join(',')}`
   const dirs = codes.map(() => freshDir(t))
   const errors: string[] = []
-  const logger = { ...silentLogger, error: (_: object, words: string) => void errors.push(words) }
+  const logger = { ...silentLogger, error: (_: object, message: string) => void errors.push(message) }
   const apps: { readonly peer: Peer; readonly till: Till }[] = []
   const deploy = async (at: number, code: Code | undefined, dir = dirs[at] as string): Promise<void> => {
     await apps[at]?.peer.stop()
@@ -162,14 +162,14 @@ t.test('a first version takes over the state of code without one', async (t) => 
 t.test('a version that is not a whole number from 1 is ignored, with one warning for each process', async (t) => {
   for (const version of ['1.2.3', '2', 0, 1.5]) {
     const warnings: string[] = []
-    const logger = { ...silentLogger, warn: (_: object, words: string) => void warnings.push(words) }
+    const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
     const till = new Till({ version, fee: 0 })
     await using peer = await createPeer({ machines: { till }, logger })
     await using client = await connect(await peer.invite('worker'), { logger })
     for (const each of [peer, client, peer, client]) await (await each.replicate('till', till)).propose(1)
     t.equal(till.sum, 4)
     t.equal((await peer.machines.list()).items[0]?.version, undefined)
-    t.equal(warnings.filter((words) => words.startsWith('machine till: codec.version is ignored')).length, 2)
+    t.equal(warnings.filter((message) => message.startsWith('machine till: codec.version is ignored')).length, 2)
   }
 })
 

@@ -24,8 +24,8 @@ t.test('retries of a rollback and of a removal apply once', async (t) => {
   for (const name of ['shop', 'blog']) {
     const deploy = (V: string) => stacks.deploy(stackOf({ web: service({ environment: { V } }) }, name))
     for (const version of ['1', '2']) await deploy(version)
-    for (const words of ['the call', 'its retry'])
-      t.match(await stacks.rollback(name, o), { release: 3, rollbackTo: 1, converged: true }, words)
+    for (const title of ['the call', 'its retry'])
+      t.match(await stacks.rollback(name, o), { release: 3, rollbackTo: 1, converged: true }, title)
     t.strictSame((await stacks.remove(name, o)).removed, [`${name}_web`])
     t.strictSame((await stacks.remove(name, o)).removed, [])
     await deploy('3')

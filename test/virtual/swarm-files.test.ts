@@ -63,7 +63,7 @@ t.test('each difference comes with its edit', async (t) => {
       /routes: \[\]/,
     ],
   ] as const
-  for (const [service, words] of cases) t.match(await differences(service), words)
+  for (const [service, message] of cases) t.match(await differences(service), message)
   const on = (host: string) => ({ volumes: ['data:/data'], deploy: { placement: { constraints: [`node.hostname==${host}`] } } })
   t.match(await differences(on('h1'), on('h2')), /^a, b: .*Service.Name/)
   t.equal(await differences(on('h1'), on('h1')), '')

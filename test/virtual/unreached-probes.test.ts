@@ -11,9 +11,9 @@ import { connect, eventually, pass, startCluster, startPeer, type Teardown } fro
 type Exec = (options: ExecOptions) => Promise<number>
 const hang: Exec = ({ signal }) => once(signal, 'abort').then(() => 1)
 const failure =
-  (words: string): Exec =>
+  (message: string): Exec =>
   (options) =>
-    Promise.reject(blamed(new Error(words), 'pod', options))
+    Promise.reject(blamed(new Error(message), 'pod', options))
 const noRoute = 'connect EHOSTUNREACH 10.0.0.2:80 - Local (0.0.0.0:0)'
 const noHost: Exec = () => Promise.reject(Object.assign(new Error('connect EHOSTUNREACH 10.0.0.2:80'), { code: 'EHOSTUNREACH' }))
 const check = { command: ['true'], intervalMs: 500, timeoutMs: 500, retries: 1 }
@@ -53,24 +53,26 @@ t.test("a probe that does not reach its task has no result, and shows as the nod
     [noRoute]: () => Promise.reject(new Error(noRoute)),
     'the engine hangs': (options) => options.onDelay?.('the engine hangs') ?? hang(options),
   }
-  for (const [words, exec] of Object.entries(outages)) {
+  for (const [title, exec] of Object.entries(outages)) {
     far.exec = exec
-    await eventually('the node shows it', async () => (await why()) === `probes do not reach their tasks: ${words}`)
-    t.hasStrict(await client.services.get('web'), { running: 1, ready: 1 }, words)
+    await eventually('the node shows it', async () => (await why()) === `probes do not reach their tasks: ${title}`)
+    t.hasStrict(await client.services.get('web'), { running: 1, ready: 1 }, title)
     await client.services.create({ name: 'other', task }, { wait: true })
     await client.services.remove('other')
     far.exec = async () => 0
     await eventually('the trouble ends', async () => !(await why()).includes('probes'))
   }
   t.equal((await client.tasks.list({ service: 'web' })).items.length, 1)
-  for (const [words, exec] of Object.entries({
+  for (const [message, exec] of Object.entries({
     'no response': hang,
     EHOSTUNREACH: noHost,
     OCI: failure('OCI runtime exec failed'),
   })) {
     far.exec = exec
     await eventually('a fault of the task still fails it', async () =>
-      (await client.tasks.list({ service: 'web' })).items.some((each) => each.observed === 'failed' && each.why.includes(words)),
+      (await client.tasks.list({ service: 'web' })).items.some(
+        (each) => each.observed === 'failed' && each.why.includes(message),
+      ),
     )
   }
 })

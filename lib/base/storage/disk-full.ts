@@ -11,6 +11,6 @@ export function diskFull(file: string, cause: unknown): SkeinError<'ERR_SKEIN_ST
     code === 'EDQUOT' ||
     /No space left on device|Disk quota exceeded|not enough space on the disk/.test(messageOf(cause))
   if (!isFull) return undefined
-  const words = `${file}: the disk is full (${code === 'EDQUOT' ? code : 'ENOSPC'}): free some space there, then start this peer again`
-  return new SkeinError('ERR_SKEIN_STORAGE', words, { file }, { cause })
+  const message = `${file}: the disk is full (${code === 'EDQUOT' ? code : 'ENOSPC'}): free some space there, then start this peer again`
+  return new SkeinError('ERR_SKEIN_STORAGE', message, { file }, { cause })
 }

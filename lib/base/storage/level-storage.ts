@@ -76,8 +76,8 @@ export class LevelStorage implements Storage {
       throw corrupt(dir, 'CURRENT is missing')
     // Load lazily, so that in-memory peers and clients start without the native module.
     const { ClassicLevel } = await import('classic-level').catch((cause: unknown) => {
-      const words = `dir needs the native module of classic-level, which cannot be loaded. Install it for this platform, and keep it out of a bundle, as with esbuild's --external:classic-level (${messageOf(cause).split('\n')[0]})`
-      throw new SkeinError('ERR_SKEIN_MODULE_MISSING', words, { module: 'classic-level' }, { cause })
+      const message = `dir needs the native module of classic-level, which cannot be loaded. Install it for this platform, and keep it out of a bundle, as with esbuild's --external:classic-level (${messageOf(cause).split('\n')[0]})`
+      throw new SkeinError('ERR_SKEIN_MODULE_MISSING', message, { module: 'classic-level' }, { cause })
     })
     const level: Bytes = new ClassicLevel(dir, { keyEncoding: 'view', valueEncoding: 'view' })
     try {
@@ -219,8 +219,8 @@ function openError(dir: string, error: unknown): SkeinError {
 }
 
 function unusable(dir: string, cause: unknown): SkeinError {
-  const words = `cannot use the directory ${dir}: ${messageOf(cause)}; give one this process may create, read and write`
-  return diskFull(dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir }, { cause })
+  const message = `cannot use the directory ${dir}: ${messageOf(cause)}; give one this process may create, read and write`
+  return diskFull(dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir }, { cause })
 }
 
 /**

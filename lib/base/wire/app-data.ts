@@ -7,7 +7,7 @@ import { encodeKeepingMarks } from './leading-mark.js'
 import { depthMax } from './scan.js'
 
 export interface DataFault {
-  readonly words: string
+  readonly message: string
   /** Set if the value is too large. */
   readonly sizeBytes?: number
 }
@@ -22,14 +22,14 @@ export function packData(value: unknown, name: string, bytesMax: number): Uint8A
   try {
     const bytes = encodeKeepingMarks(copier.copy(value))
     if (bytes.length <= bytesMax) return bytes
-    return { words: `${name}: ${bytes.length} bytes, at most ${bytesMax}`, sizeBytes: bytes.length }
+    return { message: `${name}: ${bytes.length} bytes, at most ${bytesMax}`, sizeBytes: bytes.length }
   } catch (error) {
     const { sizeBytes, path } = copier
-    if (sizeBytes > bytesMax) return { words: `${name}: at least ${sizeBytes} bytes, at most ${bytesMax}`, sizeBytes }
+    if (sizeBytes > bytesMax) return { message: `${name}: at least ${sizeBytes} bytes, at most ${bytesMax}`, sizeBytes }
     const why =
       error instanceof Rejection ? error.message : `a getter or toJSON threw${isError(error) ? `: ${error.message}` : ''}`
     return {
-      words: `${name}${path.slice(0, pathStepsMax).map(stepText).join('')}${path.length > pathStepsMax ? '…' : ''}: ${why}`,
+      message: `${name}${path.slice(0, pathStepsMax).map(stepText).join('')}${path.length > pathStepsMax ? '…' : ''}: ${why}`,
     }
   }
 }

@@ -89,6 +89,6 @@ function withMaps(value: unknown): unknown {
   return new Map(fields.map(([key, field]) => [key, withMaps(field)]))
 }
 
-function refusal(words: string, cause?: unknown): SkeinError {
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `message does not decode: ${words}`, { path: '' }, { cause })
+function refusal(message: string, cause?: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `message does not decode: ${message}`, { path: '' }, { cause })
 }

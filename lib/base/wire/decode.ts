@@ -65,13 +65,13 @@ export const bytes: Reader<Uint8Array> = (value, path) => {
 export const anything: Reader<unknown> = (value) => value
 
 /** One of these strings. */
-export function oneOf<const Words extends readonly string[]>(...words: Words): Reader<Words[number]> {
-  // The result is our own copy of the word, which V8 compares and looks up by its address.
-  const known = new Map<unknown, string>(words.map((word) => [word, word]))
+export function oneOf<const Choices extends readonly string[]>(...choices: Choices): Reader<Choices[number]> {
+  // The result is our own copy of the string, which V8 compares and looks up by its address.
+  const known = new Map<unknown, string>(choices.map((choice) => [choice, choice]))
   return (value, path) => {
-    const word = known.get(value)
-    if (word !== undefined) return word
-    throw badMessage(path, `one of ${words.join(', ')}`, value)
+    const choice = known.get(value)
+    if (choice !== undefined) return choice
+    throw badMessage(path, `one of ${choices.join(', ')}`, value)
   }
 }
 
@@ -141,7 +141,7 @@ function plainObject(value: unknown, path: string): Readonly<Record<string, unkn
   throw badMessage(path, 'an object', value)
 }
 
-/** A few words about a value; never its whole content, which may be large or secret. */
+/** A short description of a value; never its whole content, which may be large or secret. */
 function kindOf(value: unknown): string {
   if (value === null || value === undefined) return 'nothing'
   if (Array.isArray(value)) return `an array of ${value.length}`

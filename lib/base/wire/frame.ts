@@ -106,6 +106,6 @@ function joinLent(parts: readonly Uint8Array[], sizeBytes: number): Uint8Array {
   return lent.subarray(0, at)
 }
 
-export function badFrame(path: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `frame ${path}: ${words}`, { path: `frame.${path}` })
+export function badFrame(path: string, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `frame ${path}: ${message}`, { path: `frame.${path}` })
 }

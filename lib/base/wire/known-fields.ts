@@ -36,6 +36,6 @@ export function knownFields(value: unknown, known: object, path: string): unknow
 }
 
 function unknownField(name: string, path: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
-  const words = `${path}: this release does not know the field ${JSON.stringify(name.slice(0, 80))}; upgrade this peer, or ask another one`
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: `${path}.${name.slice(0, 80)}` })
+  const message = `${path}: this release does not know the field ${JSON.stringify(name.slice(0, 80))}; upgrade this peer, or ask another one`
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: `${path}.${name.slice(0, 80)}` })
 }

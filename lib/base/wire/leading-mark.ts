@@ -6,7 +6,7 @@ const intactBytesMax = 64
 const mark = '\uFEFF'
 const markBytes = Buffer.from(mark)
 
-export const leadingMarkWords = 'expected no byte order mark (U+FEFF) at the start'
+export const leadingMarkMessage = 'expected no byte order mark (U+FEFF) at the start'
 
 export function losesLeadingMark(text: string): boolean {
   return text.startsWith(mark) && Buffer.byteLength(text) > intactBytesMax

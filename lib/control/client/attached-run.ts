@@ -65,8 +65,8 @@ async function awaitTask(
 /** The task would stay pending until an upgrade. */
 function refuseOlderNodes({ reason, why }: Task): void {
   if (reason?.code !== 'unschedulable' || !reason.obstacles.includes('node-outdated')) return
-  const words = `a command with input or a terminal needs release 0.8.0 on its node: ${why}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'driver', reason: 'upgrade-required' })
+  const message = `a command with input or a terminal needs release 0.8.0 on its node: ${why}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'driver', reason: 'upgrade-required' })
 }
 
 function exitOf({ observed, exitCode, why }: Task): JobExit {

@@ -24,6 +24,6 @@ function holdMsOf({ wait, timeoutMs, deadlineMs = deadlineMsMax }: DrainCall): n
   // Leave half of the caller's deadline for stopping the tasks.
   if (timeoutMs === undefined) return wait === true ? Math.min(defaultDrainTimeoutMs, Math.floor(deadlineMs / 2)) : undefined
   if (Number.isInteger(timeoutMs) && timeoutMs >= 0 && timeoutMs <= deadlineMsMax) return timeoutMs
-  const words = `timeoutMs: expected a whole number of milliseconds from 0 to ${deadlineMsMax}, got ${timeoutMs}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'timeoutMs', got: timeoutMs })
+  const message = `timeoutMs: expected a whole number of milliseconds from 0 to ${deadlineMsMax}, got ${timeoutMs}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'timeoutMs', got: timeoutMs })
 }

@@ -56,8 +56,8 @@ function history<Item>(
     if (stale === true && items.length === 0 && !follow) {
       // An empty answer has no event that could carry the mark.
       const { voters, reachable } = (await caller.call('status', {}, headOf(name, withoutRequestId(o)))).quorum
-      const words = `${name} refused: the manager has no quorum, and may lack the events of that time. Bring managers back`
-      throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, { voters, reachable })
+      const message = `${name} refused: the manager has no quorum, and may lack the events of that time. Bring managers back`
+      throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, { voters, reachable })
     }
     after = Math.max(after, newest) // a manager without quorum may be behind
     yield* stale === true ? items.map((event) => ({ ...event, stale })) : items

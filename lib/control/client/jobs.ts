@@ -85,8 +85,8 @@ async function start(deps: JobsDeps, spec: JobSpec, o: JobRunOptions): Promise<J
       const waited = signal === undefined ? ended : abortable(ended, signal, 'job.wait')
       if (deadlineMs === undefined || (await settlesWithin(waited, deps.clock, Math.min(deadlineMs, timerMaxMs))))
         return await waited
-      const words = `job ${job.name} has not finished after ${deadlineMs} ms, and continues`
-      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'job', timeoutMs: deadlineMs })
+      const message = `job ${job.name} has not finished after ${deadlineMs} ms, and continues`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'job', timeoutMs: deadlineMs })
     },
   }
 }
@@ -140,8 +140,8 @@ function payloadText(payload: unknown): string {
   const text = typeof payload === 'string' ? payload : JSON.stringify(plainData(payload, 'payload'))
   const size = Buffer.byteLength(text)
   if (size <= payloadBytesMax) return text
-  const words = `payload: ${size} bytes, at most ${payloadBytesMax}; give larger data as a config`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'payload', size, limit: payloadBytesMax })
+  const message = `payload: ${size} bytes, at most ${payloadBytesMax}; give larger data as a config`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'payload', size, limit: payloadBytesMax })
 }
 
 /** Yields the output until the job has ended. After a leader change the output resumes without repeating a line. */

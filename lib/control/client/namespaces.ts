@@ -1,4 +1,4 @@
-import { allNamespaces, namespaceForm, namespaceWords } from '../../model/tenants/namespace.js'
+import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { ControlCaller, Params } from '../../protocol/contract/control.js'
 import type { Namespaces } from '../../protocol/contract/namespaces.js'
@@ -30,7 +30,7 @@ export function namespacesOver(calls: Calls): Namespaces {
 /** Makes the calls in a namespace, except those that name their own. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function callerIn(namespace: string, caller: ControlCaller): ControlCaller {
   if (typeof namespace !== 'string' || (namespace !== allNamespaces && !namespaceForm.test(namespace)))
-    throw invalidOption('namespace', `namespace ${JSON.stringify(namespace)}: expected ${namespaceWords}`, namespace)
+    throw invalidOption('namespace', `namespace ${JSON.stringify(namespace)}: expected ${expectedNamespace}`, namespace)
   const { stopping } = caller
   return {
     ...(stopping && { stopping }),

@@ -19,8 +19,8 @@ export function payloadsOver({ call }: Calls): Pick<Cluster, 'secrets' | 'config
         const answer: unknown = await call('secrets.matches', { ref, data: checkPayload('secret', toBytes(data)) }, o)
         if (typeof answer === 'boolean') return answer
         // Without a quorum, a manager of release 0.4.0 answers `{ stale: true }`, which a caller would take for a match.
-        const words = 'secrets.matches refused: the manager has no quorum. Bring managers back'
-        throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, (await call('status', {}, withoutRequestId(o))).quorum)
+        const message = 'secrets.matches refused: the manager has no quorum. Bring managers back'
+        throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, (await call('status', {}, withoutRequestId(o))).quorum)
       },
       list: async (filter = {}, o) => await call('secrets.list', ...byFilter('secrets.list', filter, o)),
       async update(ref, change, o) {

@@ -47,12 +47,12 @@ async function unfinished({ call }: Calls, name: string, timeoutMs: number): Pro
   // The list only explains the timeout.
   const left = await call('namespaces.contents', { name }, { deadlineMs: 2_000 }).catch(() => [])
   const list = left.length === 0 ? '' : ` (${left.map((each) => contentLine(each, 5)).join('; ')})`
-  const words = `namespace ${name} is not gone yet${list}; the purge continues in the background; if a node is down, bring it back or remove it with skein node rm --force`
-  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'purge', timeoutMs })
+  const message = `namespace ${name} is not gone yet${list}; the purge continues in the background; if a node is down, bring it back or remove it with skein node rm --force`
+  return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'purge', timeoutMs })
 }
 
 function refuseOlderManager(cause: unknown): never {
   if (!isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) throw cause
-  const words = 'a purge needs feature level 6, and a manager runs an earlier release; see skein level show'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
+  const message = 'a purge needs feature level 6, and a manager runs an earlier release; see skein level show'
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
 }

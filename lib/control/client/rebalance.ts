@@ -34,6 +34,6 @@ export async function rebalance({ call, clock }: Calls, ref: string, o: WaitingC
   }
 }
 
-function unfinished({ name, running, desired }: Service, words: string): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {
-  return new SkeinError('ERR_SKEIN_NOT_CONVERGED', `${name}: the rebalance ${words}`, { service: name, running, desired })
+function unfinished({ name, running, desired }: Service, message: string): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {
+  return new SkeinError('ERR_SKEIN_NOT_CONVERGED', `${name}: the rebalance ${message}`, { service: name, running, desired })
 }

@@ -81,8 +81,8 @@ async function explained(
 ): Promise<unknown> {
   // The request was checked here, so only a manager that does not know its type refuses it.
   if (isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') && request.type !== 'exec' && leader === undefined) {
-    const words = `${name} needs feature level 8, and a manager runs an earlier release; see skein level show`
-    return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
+    const message = `${name} needs feature level 8, and a manager runs an earlier release; see skein level show`
+    return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
   }
   const before = retryClassOf(cause) && (await leader)
   if (before === undefined) return cause

@@ -50,6 +50,6 @@ export function changedSpec(change: (spec: ServiceSpec) => ServiceSpec, spec: Se
   return copyInput(changed)
 }
 
-function invalidChange(words: string): Error {
-  return invalidOption('change', `services.update: change: ${words}`, undefined)
+function invalidChange(message: string): Error {
+  return invalidOption('change', `services.update: change: ${message}`, undefined)
 }

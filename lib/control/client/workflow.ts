@@ -99,8 +99,8 @@ export class Workflow<in Event = never> {
   }
 
   #timedOut(timeoutMs: number): SkeinError {
-    const words = `${this.name}: the time ran out before the first write; nothing was changed`
-    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.name, timeoutMs })
+    const message = `${this.name}: the time ran out before the first write; nothing was changed`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: this.name, timeoutMs })
   }
 
   /** A listener's mistake must not leave a change half done. A listener that returns a promise is not waited for. */

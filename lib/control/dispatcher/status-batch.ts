@@ -40,8 +40,8 @@ export class StatusBatch<Key, Status> {
     if (this.#closed !== undefined) return Promise.reject(this.#closed)
     if (statuses.length === 0) return Promise.resolve()
     if (this.#waiting.size + statuses.length > this.#o.waitingMax) {
-      const words = `${this.#waiting.size} statuses wait already, at most ${this.#o.waitingMax}; report again later`
-      return Promise.reject(new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'waitingMax' }))
+      const message = `${this.#waiting.size} statuses wait already, at most ${this.#o.waitingMax}; report again later`
+      return Promise.reject(new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'waitingMax' }))
     }
     for (const [key, next] of statuses) {
       const was = this.#waiting.get(key)

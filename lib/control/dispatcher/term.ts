@@ -207,8 +207,8 @@ export class Term {
     if (retryAfterMs !== undefined) {
       // A registration attempt shows that the node is alive, so waiting for admission does not count as silence.
       this.#sessions.heard(node, clock.now())
-      const words = `too many workers register at once; ask again in ${retryAfterMs} ms`
-      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'sessions', retryAfterMs })
+      const message = `too many workers register at once; ask again in ${retryAfterMs} ms`
+      throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'sessions', retryAfterMs })
     }
     // Opening a session commits an entry, which confirms this leader. The reply therefore resets the node's self-fencing timer.
     this.#contacts.answer(node)
@@ -541,8 +541,8 @@ export class Term {
         node,
       })
     }
-    const words = `node ${node}: this cluster has no record of it; start it with an empty directory and a join string`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: node })
+    const message = `node ${node}: this cluster has no record of it; start it with an empty directory and a join string`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'node', ref: node })
   }
 }
 

@@ -11,15 +11,21 @@ export type NodeAnswer = ProxyAnswer & { readonly node: Node; readonly isUnknown
 
 /** Two rounds of questions fit into a call's default deadline. */
 const answerMs = 4_000
-const words = v.pipe(v.string(), v.maxLength(4_096))
+const textSchema = v.pipe(v.string(), v.maxLength(4_096))
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const requestCount = v.object({ requests: count, errors: count, unanswered: v.optional(count) })
-const canaryReport = v.object({ service: words, period: words, counter: words, canary: requestCount, old: requestCount })
+const canaryReport = v.object({
+  service: textSchema,
+  period: textSchema,
+  counter: textSchema,
+  canary: requestCount,
+  old: requestCount,
+})
 const answerSchema = v.object({
   canaries: v.optional(v.array(canaryReport)),
   idleMs: v.optional(v.array(count)),
-  problem: v.optional(words),
-  addresses: v.optional(v.array(words)),
+  problem: v.optional(textSchema),
+  addresses: v.optional(v.array(textSchema)),
 })
 
 /** The leader's access to the proxies of the nodes. A failed request is returned as the node's `problem`. */

@@ -1,6 +1,6 @@
 /** Explains why a task is held in desired state `ready`. Pure. */
 
-import { dataWords, waitsForData } from '../../model/data/volume.js'
+import { describeData, waitsForData } from '../../model/data/volume.js'
 import { instantReports } from '../../model/tasks/reports.js'
 import { isTerminal, type Task, taskId } from '../../model/tasks/task.js'
 import { placementHold } from '../../protocol/store/nouns/stack/queries.js'
@@ -22,7 +22,7 @@ export function waitsFor(view: View, task: Task, silence: Silence, nowMs: number
   if (hold !== undefined) return hold
   const transfer = task.observed === 'pending' ? transferHolding(view, task) : undefined
   if (transfer !== undefined)
-    return `waits for the ${transfer.kind} of its ${dataWords(transfer.names[0] ?? '')} to ${transfer.to.nodeName}`
+    return `waits for the ${transfer.kind} of its ${describeData(transfer.names[0] ?? '')} to ${transfer.to.nodeName}`
   if (task.observed === 'pending' && task.desired === 'running') return parkedText(view, task)
   if (isServing(task)) return scaleDownText(view, task, silence, nowMs)
   if (task.desired !== 'ready' || isTerminal(task.observed)) return undefined

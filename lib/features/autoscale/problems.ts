@@ -7,7 +7,7 @@ import type { Service } from '../../model/spec/service.js'
 import { namespaceOf, qualifiedName } from '../../model/tenants/namespace.js'
 
 /** The remedies take the service's name. */
-const obstacleWords = {
+const blockerMessages = {
   max: ['needs more replicas than its maximum', (name) => `skein service autoscale ${name} changes its bounds and targets`],
   quota: [
     'needs more replicas than its quota allows',
@@ -32,8 +32,8 @@ function ofAutoscaler(service: Service): Found | undefined {
   const obstacle = spec.autoscale && autoscaled?.obstacle
   if (obstacle === undefined || service.stopped) return undefined
   const { kind, text } = obstacle
-  const [words, remedyFor] = obstacleWords[kind]
-  const title = `${qualifiedName(service, spec.name)} ${words}`
+  const [message, remedyFor] = blockerMessages[kind]
+  const title = `${qualifiedName(service, spec.name)} ${message}`
   return {
     id: `autoscale/${id}`,
     kind: 'autoscale',

@@ -51,8 +51,8 @@ async function targetOf(file: string): Promise<string> {
     if (isError(error) && 'code' in error && error.code === 'ENOENT') return file
     throw notWritten(file, error)
   }
-  const words = `${file}: this path exists and is not a regular file; choose another name for the backup`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file })
+  const message = `${file}: this path exists and is not a regular file; choose another name for the backup`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file })
 }
 
 async function written<T>(file: string, act: Promise<T>): Promise<T> {
@@ -66,9 +66,9 @@ async function written<T>(file: string, act: Promise<T>): Promise<T> {
 function notWritten(file: string, cause: unknown): SkeinError {
   const { code, syscall } = cause as NodeJS.ErrnoException
   if (code === 'ENOENT' || code === 'ENOTDIR') {
-    const words = `${file}: its directory does not exist; create it, or name another`
-    return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause })
+    const message = `${file}: its directory does not exist; create it, or name another`
+    return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file }, { cause })
   }
-  const words = `${file}: the backup could not be written: ${messageOf(cause)}; free some space there, or name a file that this user can write`
-  return new SkeinError('ERR_SKEIN_STORAGE', words, { file, ...(syscall !== undefined && { syscall }) }, { cause })
+  const message = `${file}: the backup could not be written: ${messageOf(cause)}; free some space there, or name a file that this user can write`
+  return new SkeinError('ERR_SKEIN_STORAGE', message, { file, ...(syscall !== undefined && { syscall }) }, { cause })
 }

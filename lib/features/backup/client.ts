@@ -84,7 +84,7 @@ export async function* backup(caller: ControlCaller, o: BackupOptions): AsyncGen
 }
 
 function ofOlderRelease(cause: unknown): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  const words =
+  const message =
     'backup: the manager that was asked runs release 0.1.0, which makes no backups; exchange one manager for a newer release, and ask that one: skein backup FILE --dir DIR on its machine'
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release', reason: 'upgrade-required' }, { cause })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'release', reason: 'upgrade-required' }, { cause })
 }

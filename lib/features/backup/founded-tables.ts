@@ -150,8 +150,8 @@ export class FoundedTables {
     })
     const broken = brokenInvariants(tables)
     if (broken.length === 0) return tables
-    const words = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
-    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+    const message = `${file}: the backup is inconsistent: ${broken.join('; ')}; restore an older one`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file })
   }
 }
 

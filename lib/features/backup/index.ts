@@ -4,7 +4,7 @@
  */
 export { FoundedTables, type Founder, type RunFacts } from './founded-tables.js'
 export { type BackupHead, headBytes, readHead } from './head.js'
-export { missingWords } from './missing.js'
+export { missingBlobWarnings } from './missing.js'
 export { BackupReader } from './reader.js'
 export { restoreWarnings } from './restore-warnings.js'
 export { type BackupSource, backupBytes, backupWithCopies, type CopyPart } from './writer.js'

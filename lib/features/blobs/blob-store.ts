@@ -218,8 +218,8 @@ async function checkRoom(dir: string, sizeBytes: number): Promise<void> {
   const [freeBytes, keptBytes] = [bavail * bsize, Math.min(spareBytes, (blocks * bsize) / 20)]
   // Some file systems report no size.
   if (blocks === 0 || freeBytes - sizeBytes >= keptBytes) return
-  const words = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + keptBytes)} are needed`
-  throw new SkeinError('ERR_SKEIN_STORAGE', words, { file: dir })
+  const message = `its disk is full: ${memory(freeBytes)} are free, and ${memory(sizeBytes + keptBytes)} are needed`
+  throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: dir })
 }
 
 /** The node needs the room more than the next attempt needs the part. */
@@ -243,6 +243,6 @@ function explained(cause: unknown): unknown {
   const { code, syscall, path: file = '' } = cause as NodeJS.ErrnoException
   if (syscall === undefined) return cause
   if (code === 'ENOENT') return new SkeinError('ERR_SKEIN_NOT_FOUND', 'its copy is gone', { kind: 'blob', ref: file }, { cause })
-  const words = isFull(cause) ? `its disk is full (${code})` : `its disk failed (${messageOf(cause)})`
-  return new SkeinError('ERR_SKEIN_STORAGE', words, { file, syscall }, { cause })
+  const message = isFull(cause) ? `its disk is full (${code})` : `its disk failed (${messageOf(cause)})`
+  return new SkeinError('ERR_SKEIN_STORAGE', message, { file, syscall }, { cause })
 }

@@ -42,8 +42,8 @@ export function send({ call, clock }: Calls, what: string, sources: readonly Sou
 export function failureOf(what: string): (cause: unknown) => never {
   return (cause) => {
     if (isSkeinError(cause, 'ERR_SKEIN_UNKNOWN_METHOD')) {
-      const words = `${what}: this needs every manager to support feature level ${blobsLevel}; upgrade the managers, then try again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
+      const message = `${what}: this needs every manager to support feature level ${blobsLevel}; upgrade the managers, then try again`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
     }
     throw cause instanceof SkeinError ? new SkeinError(cause.code, `${what}: ${cause.message}`, cause.detail, { cause }) : cause
   }

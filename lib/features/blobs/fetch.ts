@@ -41,7 +41,7 @@ export async function* fetchPieces(
   const hash = createHash('sha256')
   let [index, advancedAtMs] = [0, clock.now()]
   for (let blob = await locate(false); ; blob = await locate(false)) {
-    const failures: { readonly words: string; readonly isLasting: boolean }[] = []
+    const failures: { readonly message: string; readonly isLasting: boolean }[] = []
     for (const { name, ...holder } of blob.holders) {
       try {
         const chunks = bulk.read(holder, { name: blob.file, offset: sealedOffsetOf(index) }, signal)
@@ -54,18 +54,18 @@ export async function* fetchPieces(
       } catch (error) {
         signal.throwIfAborted()
         const isLasting = isOneOf(error, ['ERR_SKEIN_CORRUPT', 'ERR_SKEIN_NOT_FOUND'])
-        failures.push({ words: `${name}: ${messageOf(error)}`, isLasting })
+        failures.push({ message: `${name}: ${messageOf(error)}`, isLasting })
         if (isLasting) await locate(true)
         continue
       }
       if (`sha256:${hash.digest('hex')}` === blob.digest) return
       throw damaged(blob, 'its bytes have another digest')
     }
-    const why = failures.map(({ words }) => words).join('; ')
+    const why = failures.map(({ message }) => message).join('; ')
     if (failures.length > 0 && failures.every(({ isLasting }) => isLasting)) throw damaged(blob, why)
     if (clock.now() - advancedAtMs >= stalledMs) {
-      const words = `blob ${shortDigest(blob.digest)} cannot be fetched (${why}); bring its holders back, or deploy or push it again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob', reason: 'data-unavailable' })
+      const message = `blob ${shortDigest(blob.digest)} cannot be fetched (${why}); bring its holders back, or deploy or push it again`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'blob', reason: 'data-unavailable' })
     }
     await pause(clock, retryMs, signal)
     signal.throwIfAborted()
@@ -73,8 +73,8 @@ export async function* fetchPieces(
 }
 
 function damaged({ digest }: BlobLocation, why: string): SkeinError {
-  const words = `blob ${shortDigest(digest)} is damaged (${why}); deploy or push it again`
-  return new SkeinError('ERR_SKEIN_CORRUPT', words, { file: digest })
+  const message = `blob ${shortDigest(digest)} is damaged (${why}); deploy or push it again`
+  return new SkeinError('ERR_SKEIN_CORRUPT', message, { file: digest })
 }
 
 /** The blobs as the drivers of `node` get them. */

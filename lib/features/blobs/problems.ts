@@ -4,7 +4,7 @@ import { type Answer, closed, headOf, recovered, unknown } from '../../control/m
 import { type Facts, type Found, nodeProblemId, type ProblemId } from '../../control/manager/problem-facts.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
-import { type BlobUse, blobUses, wordsOfUses } from '../../protocol/store/nouns/blob/queries.js'
+import { type BlobUse, blobUses, describeBlobUses } from '../../protocol/store/nouns/blob/queries.js'
 import { blobStoresOf, liveHolders, takersOf } from './leader/placement.js'
 
 /** A second copy of a large image needs this long. */
@@ -31,7 +31,7 @@ function* findBlobs({ view }: Facts): Generator<Found> {
       kind: 'copies',
       severity: 'warning',
       title: `${isLost ? 'No node that is up holds' : 'Only one node holds'} some of the stored images and files`,
-      detail: listOf(wordsOfUses(uses)),
+      detail: listOf(describeBlobUses(uses)),
       remedy: isLost
         ? 'bring back the nodes that are down, or deploy or push again'
         : "the leader's log explains why there is no second replica",

@@ -108,8 +108,8 @@ async function write(port: BlobPort, source: Source, offset: number, length: num
   throw new SkeinError('ERR_SKEIN_PRECONDITION', 'it changed while it was sent; try again', { what: 'digest', reason: 'changed' })
 }
 
-function interrupted(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'interrupted' })
+function interrupted(message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'interrupted' })
 }
 
 function sum(numbers: Iterable<number>): number {

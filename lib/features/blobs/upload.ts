@@ -93,8 +93,8 @@ export async function sendUpload(
   }
   const unpackable = (cause: unknown): never => {
     if (cause instanceof SkeinError) throw cause
-    const words = `${folder.name} cannot be packed in ${tmpdir()}: ${messageOf(cause)}; free space there, or set TMPDIR`
-    throw new SkeinError('ERR_SKEIN_STORAGE', words, { file: tmpdir() }, { cause })
+    const message = `${folder.name} cannot be packed in ${tmpdir()}: ${messageOf(cause)}; free space there, or set TMPDIR`
+    throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: tmpdir() }, { cause })
   }
   const dir = await mkdtemp(join(tmpdir(), 'skein-send-')).catch(unpackable)
   try {

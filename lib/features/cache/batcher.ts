@@ -72,8 +72,8 @@ export class Batcher {
     if (this.#waiting.length >= waitingMax.ops || this.#waitingBytes + bytesOf(op) > waitingMax.bytes) {
       await pause(this.clock, busyPauseMs)
       if (mayMiss(op)) return null
-      const words = `cache: ${waitingMax.ops} calls or ${waitingMax.bytes} bytes are still unsent; await earlier calls first`
-      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'calls' })
+      const message = `cache: ${waitingMax.ops} calls or ${waitingMax.bytes} bytes are still unsent; await earlier calls first`
+      throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'calls' })
     }
     const result = await new Promise<CacheResult>((resolve, reject) => {
       this.#waiting.push({ op, patience, resolve, reject, tick: this.#tick, isSettled: false, isInDoubt: false })
@@ -197,12 +197,12 @@ export class Batcher {
   #lateError({ op: { op }, patience, isInDoubt }: Waiting): unknown {
     const cause = this.#failure
     if (isInDoubt && op !== 'keys') {
-      const words = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; the old value may still be readable, so try again`
-      return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId: patience.requestId }, { cause })
+      const message = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; the old value may still be readable, so try again`
+      return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId: patience.requestId }, { cause })
     }
     if (cause !== undefined && retryClassOf(cause) !== 'unknown') return cause
-    const words = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; try again`
-    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'cache', timeoutMs: patience.deadlineMs }, { cause })
+    const message = `cache.${op}: no leader responded within ${patience.deadlineMs} ms; try again`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'cache', timeoutMs: patience.deadlineMs }, { cause })
   }
 
   #dropSettled(): void {

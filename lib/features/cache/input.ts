@@ -19,15 +19,15 @@ export function checkedKey(call: string, key: string): string {
     throw invalidOption('key', `${call}: expected a key or prefix as text of whole characters`, undefined)
   const size = Buffer.byteLength(key)
   if (size <= keyBytesMax) return key
-  const words = `${call}: the key has ${size} bytes, at most ${keyBytesMax}; use a hash of it`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'key', size, limit: keyBytesMax })
+  const message = `${call}: the key has ${size} bytes, at most ${keyBytesMax}; use a hash of it`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'key', size, limit: keyBytesMax })
 }
 
 export function checkedKeys(call: string, keys: readonly string[]): readonly string[] {
   if (!Array.isArray(keys)) throw invalidOption('keys', `${call}: expected an array of keys`, undefined)
   if (keys.length <= keysMax) return Array.from(keys, (key) => checkedKey(call, key))
-  const words = `${call}: ${keys.length} keys, at most ${keysMax}; split them into several calls`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'keys', size: keys.length, limit: keysMax })
+  const message = `${call}: ${keys.length} keys, at most ${keysMax}; split them into several calls`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'keys', size: keys.length, limit: keysMax })
 }
 
 export function lifetimeOf(call: string, o: CacheDefaults | undefined): { readonly ttlMs?: number } {
@@ -42,7 +42,7 @@ export function lifetimeOf(call: string, o: CacheDefaults | undefined): { readon
 export function packed(call: string, value: unknown): Uint8Array | undefined {
   if (value === undefined) return undefined
   const bytes = packData(value, 'value', valueBytesMax)
-  if (!('words' in bytes)) return bytes
+  if (!('message' in bytes)) return bytes
   if (bytes.sizeBytes !== undefined) return undefined
-  throw invalidOption('value', `${call}: ${bytes.words}`, undefined)
+  throw invalidOption('value', `${call}: ${bytes.message}`, undefined)
 }

@@ -138,10 +138,10 @@ export function durableBackend(kv: KV, scope: string, call: CacheCall): Backend 
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE, ERR_SKEIN_INVALID_OPTION */
 function encoded({ key, value: data, ttlMs }: Entry): Entry<Uint8Array> {
   const value = data === undefined ? undefined : packData(data, 'value', valueBytesMax)
-  if (value === undefined || !('words' in value)) return { key, value, ttlMs }
-  if (value.sizeBytes === undefined) throw invalidOption('value', `keyvStore: ${value.words}`, undefined)
-  const words = `keyvStore: ${value.words}; nothing was changed. Split the value across several keys`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size: value.sizeBytes, limit: valueBytesMax })
+  if (value === undefined || !('message' in value)) return { key, value, ttlMs }
+  if (value.sizeBytes === undefined) throw invalidOption('value', `keyvStore: ${value.message}`, undefined)
+  const message = `keyvStore: ${value.message}; nothing was changed. Split the value across several keys`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'value', size: value.sizeBytes, limit: valueBytesMax })
 }
 
 /** Earlier transactions are not undone after a failure, because other processes may have read or overwritten their keys. */

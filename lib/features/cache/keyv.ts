@@ -74,8 +74,8 @@ export function keyvStore(cluster: Pick<Cluster, 'duties' | 'kv'>, options: Keyv
   if (holder === undefined) throw invalidOption('cluster', 'keyvStore: expected a peer or a client; await it first', undefined)
   refuseUnknown('keyvStore', options, ['durable', 'name', 'ttlMs', 'deadlineMs'])
   if (typeof options?.durable !== 'boolean') {
-    const words = 'keyvStore: durable: expected true for data that must last, such as logins, or false for a cache'
-    throw invalidOption('durable', words, undefined)
+    const message = 'keyvStore: durable: expected true for data that must last, such as logins, or false for a cache'
+    throw invalidOption('durable', message, undefined)
   }
   const { durable, name = 'default', deadlineMs } = options
   const call = { deadlineMs }

@@ -276,8 +276,8 @@ export class Coordinator {
   #refuseTaken(label: string, name: string): void {
     const kind = this.#named.get(name)?.offer.wanted.kind
     if (kind === undefined) return
-    const words = `${label}: this process already has a ${kind} with this name; stop it first, or choose another name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+    const message = `${label}: this process already has a ${kind} with this name; stop it first, or choose another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind, name })
   }
 
   async #list(call: string, filter: { readonly only?: 'lock' }, o: Call | undefined): Promise<List<Duty>> {

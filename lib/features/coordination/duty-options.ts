@@ -2,11 +2,11 @@
 import { inspect } from 'node:util'
 import { timerMaxMs } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
-import { leadingMarkWords, losesLeadingMark } from '../../base/wire/leading-mark.js'
+import { leadingMarkMessage, losesLeadingMark } from '../../base/wire/leading-mark.js'
 import { cronFault, defaultTimezone, nextCronMs, timezoneFault } from '../../model/apps/cron.js'
 import { type ClaimKind, leaderDuty, leaseMsMax, leaseMsMin, type Timetable } from '../../model/apps/lease.js'
 import type { CronOptions, LeaseOptions } from '../../protocol/contract/apps/leases.js'
-import { claimNameWords, isClaimName } from '../../protocol/contract/apps/leases.js'
+import { claimNameMessage, isClaimName } from '../../protocol/contract/apps/leases.js'
 import type { LeaseTerms } from './lease-pool.js'
 
 export const defaultTerms: LeaseTerms = { ttlMs: 10_000, mayExtend: true }
@@ -15,8 +15,8 @@ export const leaderTerms: LeaseTerms = { ttlMs: 5_000, mayExtend: true }
 
 /** Checks the name, and returns the label for messages, such as `lock invoice:42`. */
 export function labelOf(kind: ClaimKind, name: unknown): string {
-  if (!isClaimName(name)) throw unexpected(kind, 'name', claimNameWords, name)
-  if (losesLeadingMark(name)) throw unexpected(kind, 'name', leadingMarkWords, name)
+  if (!isClaimName(name)) throw unexpected(kind, 'name', claimNameMessage, name)
+  if (losesLeadingMark(name)) throw unexpected(kind, 'name', leadingMarkMessage, name)
   if (name === leaderDuty) throw invalid(kind, 'name', `${leaderDuty} is reserved for onLeader; choose another name`)
   return `${kind} ${name}`
 }
@@ -65,6 +65,6 @@ function checkText(label: string, option: string, text: unknown, faultOf: (text:
   if (fault !== undefined) throw invalid(label, option, fault)
 }
 
-export function invalid(label: string, option: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${label}: ${option}: ${words}`, { option })
+export function invalid(label: string, option: string, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${label}: ${option}: ${message}`, { option })
 }

@@ -171,8 +171,8 @@ export class DutyRunner {
     let error: SkeinError | undefined
     const cancel = this.deps.clock.after(timeoutMs, () => {
       if (run.signal.aborted) return
-      const words = `the run timed out after ${timeoutMs} ms; if it needs longer, raise timeoutMs`
-      error = new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: this.offer.label, timeoutMs })
+      const message = `the run timed out after ${timeoutMs} ms; if it needs longer, raise timeoutMs`
+      error = new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: this.offer.label, timeoutMs })
       run.abort(error)
     })
     return {
@@ -259,13 +259,13 @@ export class DutyRunner {
     }
   }
 
-  warn(words: string, error?: unknown): void {
+  warn(message: string, error?: unknown): void {
     const { label, wanted } = this.offer
     // The stack of a lost lease shows only skein's timers.
     const hasStack = error instanceof Error && !isSkeinError(error, 'ERR_SKEIN_LEASE_LOST')
     const cause =
       error === undefined ? {} : { error: messageOf(error), ...(hasStack && { stack: handlerStack(messageOf(error.stack)) }) }
-    this.deps.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${words}`)
+    this.deps.logger.warn({ duty: wanted.name, ...cause }, `${label}: ${message}`)
   }
 }
 

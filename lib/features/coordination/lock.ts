@@ -40,11 +40,11 @@ export async function acquireLock(
   )
   const endWait = own.waits(givenUp)
   let cancelTimer: (() => void) | undefined
-  const limit = (afterMs: number, timeoutMs: number, reason: Reason, words: string): void => {
+  const limit = (afterMs: number, timeoutMs: number, reason: Reason, message: string): void => {
     cancelTimer?.()
     if (afterMs > timerMaxMs) return
     cancelTimer = clock.after(Math.max(0, afterMs), () =>
-      givenUp.abort(timeout(label, timeoutMs, { reason }, `${label}: ${words}`)),
+      givenUp.abort(timeout(label, timeoutMs, { reason }, `${label}: ${message}`)),
     )
   }
   const awaitAnswer = (): void =>
@@ -117,6 +117,6 @@ function namesLock(error: unknown, label: string): boolean {
   return isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')
 }
 
-function timeout(what: string, timeoutMs: number, why: { reason: Reason; holder?: string }, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what, timeoutMs, ...why })
+function timeout(what: string, timeoutMs: number, why: { reason: Reason; holder?: string }, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what, timeoutMs, ...why })
 }

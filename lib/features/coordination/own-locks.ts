@@ -86,7 +86,7 @@ export class OwnLocks {
     const [first, ...others] = left()
     if (first === undefined) return
     const label = `lock ${first.name}${others.length > 0 ? ` and ${others.length} more` : ''}`
-    const words = `${label}: not released ${settleMs} ms after the stop aborted the signal, so another process may take over. Release a lock when its signal aborts`
-    logger.warn({ lock: first.name }, words)
+    const message = `${label}: not released ${settleMs} ms after the stop aborted the signal, so another process may take over. Release a lock when its signal aborts`
+    logger.warn({ lock: first.name }, message)
   }
 }

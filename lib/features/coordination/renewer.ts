@@ -50,8 +50,8 @@ export async function openLease(deps: HolderDeps, terms: LeaseTerms, stopping: A
       if (!isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) throw error
     }
   }
-  const words = `the cluster takes longer to respond than a lease of ${terms.ttlMs} ms lasts; raise leaseMs`
-  throw new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: terms.ttlMs })
+  const message = `the cluster takes longer to respond than a lease of ${terms.ttlMs} ms lasts; raise leaseMs`
+  throw new SkeinError('ERR_SKEIN_LEASE_LOST', message, { leaseMs: terms.ttlMs })
 }
 
 class Renewer implements LeaseRenewal {

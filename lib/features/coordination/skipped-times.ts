@@ -74,7 +74,7 @@ export class SkippedTimes {
   }
 
   /** Logs the first, second, fourth… report of one run, so that a hung run of a fast schedule does not flood the log. */
-  #log(words: string): void {
-    if (Number.isInteger(Math.log2(++this.#reports))) this.#runner.warn(words)
+  #log(message: string): void {
+    if (Number.isInteger(Math.log2(++this.#reports))) this.#runner.warn(message)
   }
 }

@@ -93,8 +93,8 @@ export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Hand
       const { username, password } = credentials
       const refusal = await checkLogin(engines, id, credentials, context.deadlineMs)
       if (refusal?.type === 'denied') {
-        const words = `${id} rejected the credentials of ${username} (${refusal.why}); check the user name and the password`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'login', reason: 'credentials-rejected' })
+        const message = `${id} rejected the credentials of ${username} (${refusal.why}); check the user name and the password`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'login', reason: 'credentials-rejected' })
       }
       const key = loginIdOf(context.namespace, id)
       // Warn only at the first login, so that a scheduled renewal stays quiet.
@@ -138,6 +138,6 @@ function tasksAwaiting(view: View, node: string, image: string, namespace: strin
 function builderOf(nodes: readonly Node[], asked: string): Node {
   const node = nodes.find(({ id }) => id === asked) ?? nodes.find(({ availability }) => availability === 'active')
   if (node !== undefined) return node
-  const words = 'no ready node has a Docker engine to build with; start a peer on a machine that runs one'
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine', reason: 'engine-failed' })
+  const message = 'no ready node has a Docker engine to build with; start a peer on a machine that runs one'
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'engine', reason: 'engine-failed' })
 }

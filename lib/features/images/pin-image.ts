@@ -5,7 +5,7 @@ import { settlesWithin } from '../../base/pause.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { type Engines, lookUpMs } from '../../control/manager/engines/engines.js'
 import type { SpecWrite } from '../../control/manager/feature.js'
-import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, refusalWords } from '../../model/data/image.js'
+import { type Credentials, dockerHub, isLoopbackRegistry, parseImage, registryErrorMessage } from '../../model/data/image.js'
 import { abilitiesOf, driverOf } from '../../model/nodes/driver-abilities.js'
 import { declarationsIn } from '../../model/nodes/driver-status.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -94,7 +94,9 @@ export async function findImagePin(
   const pinned = { ...spec, task: { ...task, ...pin } }
   if (answer?.type === 'found' || (answer === undefined && (pin !== undefined || asked.length === 0))) return { spec: pinned }
   const why =
-    answer === undefined ? 'no engine responds' : refusalWords(registry, answer, store.view().registry(registry, namespace))
+    answer === undefined
+      ? 'no engine responds'
+      : registryErrorMessage(registry, answer, store.view().registry(registry, namespace))
   if (pin === undefined && was !== undefined && isPinned(was) && !acceptMissingImage)
     throw new SkeinError('ERR_SKEIN_PRECONDITION', `${spec.name} was not changed: image ${image}: ${why}`, {
       what: 'image',

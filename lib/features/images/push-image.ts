@@ -39,8 +39,8 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
   try {
     const found = await inspectImage(engine, name, signal).catch(ofEngine)
     if (found === undefined) {
-      const words = `image ${name}: the engine at ${socket} has none; build or pull it first`
-      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'image', ref: name })
+      const message = `image ${name}: the engine at ${socket} has none; build or pull it first`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'image', ref: name })
     }
     const misfitOf = async (platform: string): Promise<SkeinError | undefined> => {
       if (o.platform !== undefined) return wrongPlatform(name, platform, o.platform)
@@ -70,8 +70,8 @@ export async function pushImage(calls: Calls, image: string, o: PushOptions = {}
 function wrongPlatform(name: string, platform: string, wanted: string): SkeinError | undefined {
   const [Os = '', Architecture = ''] = platform.split('/')
   if (fitOf({ Os, Architecture }, wanted) === 'exact') return undefined
-  const words = `image ${name}: wrong platform: it is built for ${platform}, not for ${wanted}`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform', reason: 'wrong-platform' })
+  const message = `image ${name}: wrong platform: it is built for ${platform}, not for ${wanted}`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'platform', reason: 'wrong-platform' })
 }
 
 function misfitOrFailure(name: string): (cause: unknown) => SkeinError {

@@ -53,8 +53,8 @@ export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Wri
         const tag = store.view().imageTag(name, context.namespace)
         const users = tag === undefined || force ? [] : usersOf(store.view(), tag)
         if (users.length > 0) {
-          const words = `image ${name} is in use by ${users.join(', ')}; remove or update those, or force the removal of the name`
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image in use', reason: 'in-use' })
+          const message = `image ${name} is in use by ${users.join(', ')}; remove or update those, or force the removal of the name`
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'image in use', reason: 'in-use' })
         }
         await submit([{ op: 'image.untag', ...inNamespace(context.namespace), name }], context)
       }),

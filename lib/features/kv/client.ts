@@ -15,7 +15,7 @@ import { transactionBytesMax, transactionItemsMax, wholeMs } from '../../model/a
 import { numberedIds } from '../../model/apps/put-run.js'
 import type { OptionWarnings } from '../../model/option-warnings.js'
 import type { KeyCheck, KeyLifetime, KeyWrite, KV } from '../../protocol/contract/apps/kv.js'
-import { ttlSchema, ttlWords } from '../../protocol/contract/apps/kv.js'
+import { ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -64,8 +64,8 @@ export function kvOver(
     const endMs = clock.now() + head.deadlineMs
     const opened = processLease(head)
     if (!(await settlesWithin(opened, clock, head.deadlineMs))) {
-      const words = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
-      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'lease', timeoutMs: head.deadlineMs })
+      const message = `no leader granted a lease for the ephemeral key within ${head.deadlineMs} ms; nothing was written`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'lease', timeoutMs: head.deadlineMs })
     }
     const lease = await opened
     ephemeralKeys.willWrite(firstKey, lease.signal)
@@ -143,28 +143,28 @@ function checkPutWithLifetime(
   ttlMs: unknown,
   ephemeral: unknown,
 ): void {
-  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `${name}: ttlMs: ${ttlWords}`, ttlMs)
+  if (!v.is(ttlSchema, ttlMs)) throw invalidOption('ttlMs', `${name}: ttlMs: ${ttlMessage}`, ttlMs)
   if (typeof ephemeral !== 'boolean') throw invalidOption('ephemeral', `${name}: ephemeral: expected true or false`, ephemeral)
   // A condition repeats the key.
   const size = Buffer.byteLength(key) * (ifVersion === undefined ? 1 : 2) + value.length
   if (size <= transactionBytesMax) return
-  const words = `${name}: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'value', size, limit: transactionBytesMax })
+  const message = `${name}: ${size} bytes of key and value, at most ${transactionBytesMax} with a lifetime; store a smaller value`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'value', size, limit: transactionBytesMax })
 }
 
 function itemsOf<T>(what: 'checks' | 'writes', items: readonly T[]): readonly T[] {
   if (!Array.isArray(items))
     throw invalidOption(what, `kv.transaction: ${what}: expected an array, which may be empty`, undefined)
   if (items.length <= transactionItemsMax) return items
-  const words = `kv.transaction: ${items.length} ${what}, at most ${transactionItemsMax}; split it into several transactions`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: items.length, limit: transactionItemsMax })
+  const message = `kv.transaction: ${items.length} ${what}, at most ${transactionItemsMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what, size: items.length, limit: transactionItemsMax })
 }
 
 function refuseTooLarge(items: readonly Pick<WireWrite, 'key' | 'value'>[]): void {
   const size = items.reduce((sum, { key, value }) => sum + Buffer.byteLength(key) + (value?.length ?? 0), 0)
   if (size <= transactionBytesMax) return
-  const words = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'transaction', size, limit: transactionBytesMax })
+  const message = `kv.transaction: ${size} bytes of keys and values, at most ${transactionBytesMax}; split it into several transactions`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'transaction', size, limit: transactionBytesMax })
 }
 
 function checkOf(check: KeyCheck, at: number): unknown {

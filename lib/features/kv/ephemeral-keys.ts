@@ -33,8 +33,8 @@ export class EphemeralKeys {
 
   #report(reason: unknown): void {
     if (!isSkeinError(reason, 'ERR_SKEIN_LEASE_LOST')) return // the process is stopping
-    const words = `the ephemeral keys of this process, such as ${this.#latestKey}, are deleted; write them again in kv.onLost`
-    this.#logger.warn({ key: this.#latestKey, error: reason.message }, words)
+    const message = `the ephemeral keys of this process, such as ${this.#latestKey}, are deleted; write them again in kv.onLost`
+    this.#logger.warn({ key: this.#latestKey, error: reason.message }, message)
     for (const listener of [...this.#listeners]) void this.#call(listener, reason)
   }
 

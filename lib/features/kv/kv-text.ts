@@ -12,8 +12,8 @@ export function parsed<T>(key: string, text: string | undefined): T | undefined 
     return text === undefined ? undefined : JSON.parse(text)
   } catch {
     // The parser's message quotes the value, which may be private.
-    const words = `kv.getJson: the value of key ${key} is not JSON; write it with putJson, or read it with getText`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'json', reason: 'wrong-value' })
+    const message = `kv.getJson: the value of key ${key} is not JSON; write it with putJson, or read it with getText`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'json', reason: 'wrong-value' })
   }
 }
 

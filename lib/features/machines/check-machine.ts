@@ -1,6 +1,6 @@
 /** Validates the machines that an app passes. */
 import { types } from 'node:util'
-import { isMachineName, machineNameWords, machinesMax } from '../../model/apps/machine.js'
+import { isMachineName, machineNameMessage, machinesMax } from '../../model/apps/machine.js'
 import { invalidOption } from '../../model/options.js'
 import type { AnyMachine, Codec, MachineMaker } from '../../protocol/contract/apps/machines.js'
 
@@ -29,14 +29,14 @@ export function isMaker(value: unknown): value is MachineMaker {
 
 function checkMaker(name: string, make: MachineMaker): MachineMaker {
   if (!types.isAsyncFunction(make) && !/^class\b/.test(Function.prototype.toString.call(make))) return make
-  const words = `machines.${name}: expected a machine, or a synchronous function that returns one, such as () => new Ledger()`
-  throw invalidOption(`machines.${name}`, words, undefined)
+  const message = `machines.${name}: expected a machine, or a synchronous function that returns one, such as () => new Ledger()`
+  throw invalidOption(`machines.${name}`, message, undefined)
 }
 
 export function checkName(option: string, name: unknown): string {
   if (isMachineName(name)) return name
   const got = typeof name === 'string' ? JSON.stringify(name.slice(0, 80)) : typeof name
-  throw invalidOption(option, `${option}: the name of a machine: ${machineNameWords}; got ${got}`, got)
+  throw invalidOption(option, `${option}: the name of a machine: ${machineNameMessage}; got ${got}`, got)
 }
 
 /** True if the value is meant as a machine, and not only as the holder of a codec. */

@@ -10,7 +10,7 @@ import { checkCodec, checkMachine, checkName, isWhole } from './check-machine.js
 import { versionWarner } from './codec-version.js'
 import { handleOf, keyOf, type MachineHandleDeps, refuseIfStopped } from './handle.js'
 
-export const noThreadWords =
+export const noThreadMessage =
   "a state machine shares the app's memory, so it cannot run with thread: true; leave thread out on this peer"
 
 export function machinesClient(deps: MachineHandleDeps & { readonly logger: Logger }): Replication {
@@ -24,7 +24,7 @@ export function machinesClient(deps: MachineHandleDeps & { readonly logger: Logg
       refuseIfStopped(deps, name)
       warnOfVersion(name, codec)
       if (isWhole(machine)) {
-        if (deps.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadWords}`, undefined)
+        if (deps.refusesMachines) throw invalidOption('machine', `replicate ${name}: ${noThreadMessage}`, undefined)
         const whole = checkMachine(`replicate ${name}`, machine)
         if (deps.namespace === allNamespaces)
           throw invalidOption('namespace', `replicate ${name}: name one namespace`, allNamespaces)

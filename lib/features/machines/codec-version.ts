@@ -16,7 +16,7 @@ export function versionWarner(logger: Logger): (name: string, codec: Codec<unkno
     if (version === undefined || versionOf(codec) !== undefined || warned.has(name)) return
     warned.add(name)
     const got = typeof version === 'number' ? version : typeof version === 'string' ? `'${version.slice(0, 80)}'` : typeof version
-    const words = `machine ${name}: codec.version is ignored: expected a whole number from 1, got ${got}; set one to keep new code from replaying old commands`
-    logger.warn({ machine: name }, words)
+    const message = `machine ${name}: codec.version is ignored: expected a whole number from 1, got ${got}; set one to keep new code from replaying old commands`
+    logger.warn({ machine: name }, message)
   }
 }

@@ -11,7 +11,7 @@ import type { View } from '../../protocol/store/view.js'
 import { CatchUp } from './catch-up.js'
 import { versionOf } from './codec-version.js'
 import { Digests } from './digests.js'
-import { machineFailed, wordsOf } from './failure.js'
+import { machineFailed, thrownMessage } from './failure.js'
 import { type CopyState, nextStep, type Step } from './next-step.js'
 import { ownBytes } from './plain-data.js'
 import { differs, outdated, unreplayable } from './replay-errors.js'
@@ -54,7 +54,7 @@ export const briefRestoreMs = 500
 const confirmMs = 5_000
 /** A copy that differs or has stopped repeats its log line at most this often. */
 const repeatMs = 60_000
-const restartWords = 'correct the machine, then restart this peer'
+const restartHint = 'correct the machine, then restart this peer'
 
 export class Copy {
   readonly name: string
@@ -226,7 +226,7 @@ export class Copy {
         command = this.decode(stored)
       } catch (cause) {
         // The leader decoded this command before it wrote it. Skipping it would make this copy differ from the others.
-        this.#fail(record, 'decode', `codec.decode threw for the command at index ${index}: ${wordsOf(cause)}`, cause)
+        this.#fail(record, 'decode', `codec.decode threw for the command at index ${index}: ${thrownMessage(cause)}`, cause)
         return
       }
       const at = version === undefined ? { index, term } : { index, term, version }
@@ -267,7 +267,7 @@ export class Copy {
       return
     }
     const failure = error ?? unreplayable(record, this.version)
-    this.#stuck = wordsOf(failure)
+    this.#stuck = thrownMessage(failure)
     this.#log('waits', failure)
     this.#waiters.failAll(failure)
   }
@@ -276,7 +276,7 @@ export class Copy {
     const nowMs = this.#clock.now()
     if (nowMs - (this.#loggedMs.get(kind) ?? Number.NEGATIVE_INFINITY) < repeatMs) return
     this.#loggedMs.set(kind, nowMs)
-    this.#logger.error({ machine: this.name }, wordsOf(error))
+    this.#logger.error({ machine: this.name }, thrownMessage(error))
   }
 
   async #restore(source: Source, { record, checkpoint }: Extract<Step, { type: 'restore' }>): Promise<void> {
@@ -297,7 +297,7 @@ export class Copy {
       this.#position = { id: record.id, index: checkpoint.index }
       this.#failed = this.#difference = this.#stuck = undefined
     } catch (cause) {
-      this.#fail(record, 'restore', `restore threw: ${wordsOf(cause)}`, cause)
+      this.#fail(record, 'restore', `restore threw: ${thrownMessage(cause)}`, cause)
     }
     cancel()
     unwatch()
@@ -317,15 +317,15 @@ export class Copy {
       return { index, pieces: await takeSnapshot(this.machine, this.#results, this.#clock, source.ended) }
     } catch (cause) {
       if (source.ended.aborted) throw this.#stopped()
-      throw machineFailed(this.name, 'snapshot', `snapshot failed: ${wordsOf(cause)}; ${restartWords}`, { cause })
+      throw machineFailed(this.name, 'snapshot', `snapshot failed: ${thrownMessage(cause)}; ${restartHint}`, { cause })
     } finally {
       this.#inside = undefined
       this.wake()
     }
   }
 
-  #fail({ checkpoint }: Machine, step: 'decode' | 'restore', words: string, cause: unknown): void {
-    const error = machineFailed(this.name, step, `${words}; this manager's replica has stopped: ${restartWords}`, { cause })
+  #fail({ checkpoint }: Machine, step: 'decode' | 'restore', message: string, cause: unknown): void {
+    const error = machineFailed(this.name, step, `${message}; this manager's replica has stopped: ${restartHint}`, { cause })
     this.#failed = { checkpoint: checkpoint?.id, error }
     this.#logger.error({ machine: this.name }, error.message)
   }
@@ -338,8 +338,8 @@ export class Copy {
       this.#log(why, error)
       return error
     }
-    const words = `machine ${plainName(this.name)}: it was removed from the cluster; to begin anew, restart the managers with new objects`
-    return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
+    const message = `machine ${plainName(this.name)}: it was removed from the cluster; to begin anew, restart the managers with new objects`
+    return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
   }
 
   #late(timeoutMs: number): SkeinError {
@@ -348,9 +348,9 @@ export class Copy {
         ? "this manager's replica still waits for a checkpoint by the older version; allow a longer deadlineMs"
         : this.#inside === undefined
           ? "this manager's replica is still behind the log; allow a longer deadlineMs"
-          : `its ${this.#inside}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartWords}`
-    const words = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${why}`
-    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'machine', timeoutMs })
+          : `its ${this.#inside}() has not finished; allow a longer deadlineMs, or if it hangs, ${restartHint}`
+    const message = `machine ${plainName(this.name)}: after ${Math.round(timeoutMs)} ms, ${why}`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'machine', timeoutMs })
   }
 
   #stopped(): SkeinError {

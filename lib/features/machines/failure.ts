@@ -11,19 +11,19 @@ const thrownCharsMax = 600
 export function machineFailed(
   machine: string,
   step: MachineStep,
-  words: string,
+  message: string,
   { cause, code }: { readonly cause?: unknown; readonly code?: string | undefined } = {},
 ): SkeinError<'ERR_SKEIN_MACHINE_FAILED'> {
   const detail = { machine: plainName(machine), step, ...(code !== undefined && { code }) }
   return new SkeinError(
     'ERR_SKEIN_MACHINE_FAILED',
-    `machine ${plainName(machine)}: ${words}`,
+    `machine ${plainName(machine)}: ${message}`,
     detail,
     cause === undefined ? {} : { cause },
   )
 }
 
 /** The message of whatever an app threw. Never throws. */
-export function wordsOf(thrown: unknown): string {
+export function thrownMessage(thrown: unknown): string {
   return messageOf(thrown).slice(0, thrownCharsMax)
 }

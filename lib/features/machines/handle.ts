@@ -9,9 +9,9 @@ import type { Codec, MachineAnswer, ReadOptions, Replicated } from '../../protoc
 import { countdown, headOf, invalidOption } from '../../protocol/contract/call-options.js'
 import type { ControlCaller } from '../../protocol/contract/control.js'
 import { versionOf } from './codec-version.js'
-import { machineFailed, wordsOf } from './failure.js'
+import { machineFailed, thrownMessage } from './failure.js'
 import type { OwnMachines } from './own-machines.js'
-import { copyPlain, decodePlain, encodePlain, plainDataWords } from './plain-data.js'
+import { copyPlain, decodePlain, encodePlain, plainDataHint } from './plain-data.js'
 import type { Result } from './results.js'
 import type { Wait } from './waiters.js'
 
@@ -50,8 +50,8 @@ export function handleOf(deps: MachineHandleDeps, name: string, codec: Codec<unk
       if (result?.type === 'threw') throw machineFailed(name, 'apply', result.words, { cause: result.own, code: result.code })
       if (answer.type !== 'missing') return opened(name, 'apply', answer)
       const { requestId } = head
-      const words = `machine ${name}: ${answer.words}. A retry with requestId ${requestId} does not apply it again`
-      throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId })
+      const message = `machine ${name}: ${answer.words}. A retry with requestId ${requestId} does not apply it again`
+      throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId })
     },
     async query(message, o) {
       const head = headOf('query', o)
@@ -89,8 +89,8 @@ async function read<T>(deps: MachineHandleDeps, name: string, look: () => T, o: 
   const copy = deps.own?.get(keyOf(deps, name))
   if (copy === undefined || replica === undefined) {
     const why = replica === undefined ? 'this process is not a manager' : 'this manager has only the codec'
-    const words = `machine ${name}: read needs a manager's own replica, and ${why}; use query(message), which the machine's query method answers`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'unsupported' })
+    const message = `machine ${name}: read needs a manager's own replica, and ${why}; use query(message), which the machine's query method answers`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'unsupported' })
   }
   if (consistency === 'stale') return await copy.at(0, look, left())
   await replica.confirm(left())
@@ -113,8 +113,8 @@ async function ownResult(deps: MachineHandleDeps, name: string, index: number, w
 
 /** A manager of an earlier release does not know the parameter. */
 function versionUnknown(name: string, cause: unknown): SkeinError {
-  const words = `codec.version of machine ${name}: this needs every manager to support feature level 5; upgrade the managers, then try again`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
+  const message = `codec.version of machine ${name}: this needs every manager to support feature level 5; upgrade the managers, then try again`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
 }
 
 function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): Uint8Array {
@@ -122,21 +122,21 @@ function encodedCommand(name: string, codec: Codec<unknown>, command: unknown): 
   try {
     data = codec.encode(command)
   } catch (cause) {
-    throw machineFailed(name, 'encode', `codec.encode threw: ${wordsOf(cause)}; nothing was written`, { cause })
+    throw machineFailed(name, 'encode', `codec.encode threw: ${thrownMessage(cause)}; nothing was written`, { cause })
   }
   if (!types.isUint8Array(data)) throw machineFailed(name, 'encode', notBytes(data))
   // The call may be sent again later, and the app may reuse its buffer.
   if (data.length <= messageBytesMax) return new Uint8Array(data)
-  const words = `machine ${name}: the command has ${data.length} bytes, at most ${messageBytesMax}; split it into several`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'command', size: data.length, limit: messageBytesMax })
+  const message = `machine ${name}: the command has ${data.length} bytes, at most ${messageBytesMax}; split it into several`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'command', size: data.length, limit: messageBytesMax })
 }
 
 function encodedQuery(name: string, message: unknown): Uint8Array {
   const copied = copyPlain(message)
   if (copied.ok) return encodePlain(copied.value)
-  const [words, size] = [`machine ${name}: the query cannot be serialized because it ${copied.why}`, copied.sizeBytes]
-  if (size > messageBytesMax) throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'query', size, limit: messageBytesMax })
-  throw invalidOption('message', `${words}; ${plainDataWords}`, undefined)
+  const [text, size] = [`machine ${name}: the query cannot be serialized because it ${copied.why}`, copied.sizeBytes]
+  if (size > messageBytesMax) throw new SkeinError('ERR_SKEIN_TOO_LARGE', text, { what: 'query', size, limit: messageBytesMax })
+  throw invalidOption('message', `${text}; ${plainDataHint}`, undefined)
 }
 
 function opened(name: string, method: 'apply' | 'query', answer: Exclude<MachineAnswer, { type: 'missing' }>): unknown {

@@ -3,9 +3,9 @@
  * @module
  */
 export { checkMachines } from './check-machine.js'
-export { noThreadWords } from './client.js'
+export { noThreadMessage } from './client.js'
 export { briefRestoreMs, type Copy, type CopyReport } from './copy.js'
-export { machineFailed, wordsOf } from './failure.js'
+export { machineFailed, thrownMessage } from './failure.js'
 export { OwnMachines } from './own-machines.js'
 export { decodePlain } from './plain-data.js'
 export { answerOf, resultOf } from './results.js'

@@ -12,7 +12,7 @@ import type { Store } from '../../protocol/store/store.js'
 import { checkMachine, isMaker } from './check-machine.js'
 import { versionWarner } from './codec-version.js'
 import { Copy, type Source } from './copy.js'
-import { wordsOf } from './failure.js'
+import { thrownMessage } from './failure.js'
 import { type Wait, Waiters } from './waiters.js'
 
 export interface OwnMachinesDeps {
@@ -84,8 +84,8 @@ export class OwnMachines {
     const [known, tenant] = [this.#entries.get(name), tenantOf(name)]
     if (known?.copy.machine === machine) return
     if (known !== undefined && (tenant === undefined || !this.#isOutlived(known))) {
-      const words = `machine ${plainName(name)}: this peer has another object under this name; pass that object, or only { codec }`
-      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'machine', name: plainName(name) })
+      const message = `machine ${plainName(name)}: this peer has another object under this name; pass that object, or only { codec }`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'machine', name: plainName(name) })
     }
     this.#refuseShared(name, machine)
     if (known !== undefined) this.#drop(known)
@@ -173,7 +173,7 @@ export class OwnMachines {
       this.#refuseShared(name, machine)
       return this.#enter(name, machine, { isMade: true })
     } catch (error) {
-      this.#deps.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${wordsOf(error)}`)
+      this.#deps.logger.error({ machine: name }, `machine ${name}: its function gave no usable object: ${thrownMessage(error)}`)
       return undefined
     }
   }
@@ -269,6 +269,6 @@ export class OwnMachines {
 const late = new SkeinError('ERR_SKEIN_TIMEOUT', 'the wait is over', { what: 'machine', timeoutMs: 0 })
 
 function sharedObject(name: string): SkeinError {
-  const words = `machine ${plainName(name)}: this object already serves another name or manager; make a new object for each, and for each namespace`
-  return invalidOption('machines', words, plainName(name))
+  const message = `machine ${plainName(name)}: this object already serves another name or manager; make a new object for each, and for each namespace`
+  return invalidOption('machines', message, plainName(name))
 }

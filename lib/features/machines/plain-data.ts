@@ -14,7 +14,7 @@ export type Copied =
   | { readonly ok: true; readonly value: unknown; readonly sizeBytes: number }
   | { readonly ok: false; readonly why: string; readonly sizeBytes: number }
 
-export const plainDataWords = 'use null, booleans, numbers, strings, dates, bytes, and arrays and plain objects of these'
+export const plainDataHint = 'use null, booleans, numbers, strings, dates, bytes, and arrays and plain objects of these'
 
 class NotPlain extends Error {}
 

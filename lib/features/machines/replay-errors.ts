@@ -17,11 +17,11 @@ export function differs(name: string, { from, to, by }: Digest, version: number)
 
 export function outdated(record: Machine, version: number): SkeinError {
   const [newest, own] = [newestVersion(record), version === 0 ? 'no version' : `version ${version}`]
-  const words = `version ${newest} has changed the state, and the code here has ${own}, so ${stopped}; deploy version ${newest} here. To roll back, deploy the old code as version ${newest + 1}`
-  return machineFailed(record.name, 'replay', words)
+  const message = `version ${newest} has changed the state, and the code here has ${own}, so ${stopped}; deploy version ${newest} here. To roll back, deploy the old code as version ${newest + 1}`
+  return machineFailed(record.name, 'replay', message)
 }
 
 export function unreplayable({ name, version: written, tailCommands }: Machine, version: number): SkeinError {
-  const words = `version ${written} applied the last ${tailCommands} commands, and version ${version} might give them another effect, so ${stopped}. No running manager has version ${written}; start one with it, and stop it in order, which leaves a checkpoint`
-  return machineFailed(name, 'replay', words)
+  const message = `version ${written} applied the last ${tailCommands} commands, and version ${version} might give them another effect, so ${stopped}. No running manager has version ${written}; start one with it, and stop it in order, which leaves a checkpoint`
+  return machineFailed(name, 'replay', message)
 }

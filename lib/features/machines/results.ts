@@ -6,8 +6,8 @@ import { decode } from '../../base/wire/codec.js'
 import { encodeKeepingMarks } from '../../base/wire/leading-mark.js'
 import { messageBytesMax } from '../../model/apps/machine.js'
 import type { MachineAnswer } from '../../protocol/contract/apps/machines.js'
-import { wordsOf } from './failure.js'
-import { copyPlain, encodePlain, plainDataWords } from './plain-data.js'
+import { thrownMessage } from './failure.js'
+import { copyPlain, encodePlain, plainDataHint } from './plain-data.js'
 
 /** As `MachineAnswer`, before it travels. `own` is the app's value or exception, and exists only where the method ran. */
 export type Result = { readonly sizeBytes: number } & (
@@ -32,12 +32,12 @@ export function resultOf(method: 'apply' | 'query', run: () => unknown): Result 
       return { type: 'threw', words: `${method} returned a promise; make it synchronous`, sizeBytes: opaqueBytes }
     const copied = copyPlain(own)
     if (copied.ok) return { type: 'value', value: copied.value, sizeBytes: copied.sizeBytes }
-    const remedy = copied.sizeBytes > messageBytesMax ? 'return less at a time' : plainDataWords
-    const words = `${method} ran, but its result cannot be serialized because it ${copied.why}; ${remedy}`
-    return { type: 'local', words, own, sizeBytes: opaqueBytes + copied.sizeBytes }
+    const remedy = copied.sizeBytes > messageBytesMax ? 'return less at a time' : plainDataHint
+    const message = `${method} ran, but its result cannot be serialized because it ${copied.why}; ${remedy}`
+    return { type: 'local', words: message, own, sizeBytes: opaqueBytes + copied.sizeBytes }
   } catch (own) {
     const code = isError(own) && 'code' in own && typeof own.code === 'string' ? { code: own.code.slice(0, 128) } : {}
-    return { type: 'threw', words: `${method} threw: ${wordsOf(own)}`, ...code, own, sizeBytes: opaqueBytes }
+    return { type: 'threw', words: `${method} threw: ${thrownMessage(own)}`, ...code, own, sizeBytes: opaqueBytes }
   }
 }
 

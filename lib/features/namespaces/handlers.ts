@@ -101,6 +101,6 @@ function present({ createdAtMs, updatedAtMs, ...rest }: NamespaceRecord): Namesp
 
 export function refuseDefault(name: string, done: 'changed' | 'removed'): void {
   if (name !== defaultNamespace) return
-  const words = `namespace default cannot be ${done}: it has no isolation or quotas, and holds every resource that does not specify a namespace`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default', reason: 'not-applicable' })
+  const message = `namespace default cannot be ${done}: it has no isolation or quotas, and holds every resource that does not specify a namespace`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is the default', reason: 'not-applicable' })
 }

@@ -47,8 +47,8 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
       if (store.view().webhook() === undefined) throw noWebhook()
       const failure = await monitor.test()
       if (failure === undefined) return null
-      const words = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'webhook', reason: 'webhook-failed' })
+      const message = `the webhook's test failed: ${failure}; check the URL, and that the managers reach it`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'webhook', reason: 'webhook-failed' })
     },
     'webhook.alarm': () => monitor.alarm(),
   }

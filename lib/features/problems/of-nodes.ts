@@ -169,7 +169,7 @@ export function* findHosts(facts: Facts, troubled: ReadonlyMap<string, Found>): 
         ...about(check),
         ...(isPast(measure, value, 'stop') && { severity: 'critical' }),
         title: measureTitles[check](name),
-        detail: `${name} ${measure.words(value, load)}`,
+        detail: `${name} ${measure.describe(value, load)}`,
         remedy: measure.remedy,
         ...(check === 'log' && { graceMs: slowLogMs[isPast(measure, value, 'stop') ? 'stop' : 'watch'] }),
         isLive: true,

@@ -140,14 +140,14 @@ export class Adder {
   #late(pending: Pending): SkeinError {
     if (pending.state === 'sent') return this.#unknown(pending)
     const timeoutMs = pending.addition.head.deadlineMs
-    const words = `queue ${this.#queue}: add: earlier jobs were still being sent after ${timeoutMs} ms; nothing was added`
-    return new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'queues.add', timeoutMs })
+    const message = `queue ${this.#queue}: add: earlier jobs were still being sent after ${timeoutMs} ms; nothing was added`
+    return new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'queues.add', timeoutMs })
   }
 
   #unknown({ addition }: Pending, cause?: unknown): SkeinError {
     const { requestId } = addition.head
-    const words = `queue ${this.#queue}: add: no response came; it may have happened. A retry with requestId ${requestId} is safe`
-    return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId }, { cause })
+    const message = `queue ${this.#queue}: add: no response came; it may have happened. A retry with requestId ${requestId} is safe`
+    return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, { cause })
   }
 
   #aborted({ signal }: CallHead): SkeinError {

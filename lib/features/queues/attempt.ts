@@ -33,7 +33,7 @@ export interface AttemptDeps {
   /** The async context in which `work` was called. */
   readonly scope: AsyncResource
   /** @param kind Warnings of one kind are limited in rate. */
-  readonly warn: (kind: string, id: string, words: string, stack?: string) => void
+  readonly warn: (kind: string, id: string, message: string, stack?: string) => void
 }
 
 /** How long an aborted handler may take to return. Its job and its slot wait for that, so a longer time delays the retry. */
@@ -215,8 +215,8 @@ export class Attempt {
 
   #timeOut(): void {
     const timeoutMs = this.taken[4]
-    const words = `the attempt took longer than its timeoutMs of ${timeoutMs}`
-    this.abort(new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'job', timeoutMs }), 'timeout')
+    const message = `the attempt took longer than its timeoutMs of ${timeoutMs}`
+    this.abort(new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'job', timeoutMs }), 'timeout')
   }
 
   #ownSignal(): AbortSignal {
@@ -234,13 +234,13 @@ export class Attempt {
   }
 
   #warnOfHandler(afterMs: number, consequence: string): void {
-    const words = `the handler ignores its signal: it still runs ${afterMs} ms after the abort (${messageOf(this.#aborted?.reason)})`
-    this.#deps.warn('ignored', this.taken[0], `${words}; ${consequence}`)
+    const message = `the handler ignores its signal: it still runs ${afterMs} ms after the abort (${messageOf(this.#aborted?.reason)})`
+    this.#deps.warn('ignored', this.taken[0], `${message}; ${consequence}`)
   }
 
   #setProgress(value: unknown): void {
     const fault = this.#openNotes()?.setProgress(value)
-    if (fault !== undefined) this.#deps.warn('progress', this.taken[0], `dropped its ${fault.words}`)
+    if (fault !== undefined) this.#deps.warn('progress', this.taken[0], `dropped its ${fault.message}`)
   }
 
   #openNotes(): AttemptNotes | undefined {
@@ -260,8 +260,8 @@ export class Attempt {
   #stage(changes: Parameters<typeof keyChangesOf>[1]): void {
     const label = `queue ${this.#deps.queue}: commit`
     if (this.#phase === 'over' && (this.#aborted === undefined || this.#aborted.cause === 'over')) {
-      const words = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'attempt is over', reason: 'not-applicable' })
+      const message = `${label}: the handler of job ${this.taken[0]} has already returned; await the work that calls commit`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'attempt is over', reason: 'not-applicable' })
     }
     // A write also has the shape of a check, so `commit(writes)` would fail later as a conflict.
     if (changes.writes === undefined)
@@ -277,8 +277,8 @@ export class Attempt {
     const ending: Ending = this.#keys === undefined ? { outcome: 'completed' } : { outcome: 'completed', keys: this.#keys }
     if (value === undefined) return ending
     const result = packData(value, 'result', resultBytesMax)
-    if (!('words' in result)) return { ...ending, result }
-    const error = errorText(result.words)
+    if (!('message' in result)) return { ...ending, result }
+    const error = errorText(result.message)
     this.#deps.warn('completed', this.taken[0], `completed without its ${error}`)
     return { ...ending, error }
   }

@@ -13,8 +13,8 @@ export function errorText(thrown: unknown): string {
   try {
     let text = ownText(thrown)
     for (let [cause, depth] = [causeOf(thrown), 0]; cause !== undefined && depth < causesMax; cause = causeOf(cause), depth++) {
-      const words = ownText(cause)
-      if (!text.includes(words)) text += `: ${words}`
+      const detail = ownText(cause)
+      if (!text.includes(detail)) text += `: ${detail}`
     }
     return text.slice(0, errorCharsMax).toWellFormed()
   } catch {

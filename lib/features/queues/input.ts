@@ -4,9 +4,17 @@ import * as v from 'valibot'
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
 import { packData } from '../../base/wire/app-data.js'
-import { leadingMarkWords, losesLeadingMark } from '../../base/wire/leading-mark.js'
+import { leadingMarkMessage, losesLeadingMark } from '../../base/wire/leading-mark.js'
 import { wholeMs } from '../../model/apps/kv.js'
-import { dataBytesMax, isInRange, isName, type NewJob, nameWords, type ranges, rangeWords } from '../../model/apps/queue.js'
+import {
+  dataBytesMax,
+  isInRange,
+  isName,
+  type NewJob,
+  queueNameMessage,
+  rangeMessage,
+  type ranges,
+} from '../../model/apps/queue.js'
 import { keyChangesSchema } from '../../protocol/contract/apps/queues.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Params } from '../../protocol/contract/control.js'
@@ -24,12 +32,12 @@ export function numberOf(label: string, option: keyof typeof ranges, value: unkn
   if (option === 'delayMs' && typeof value === 'number' && value < 0) return 0
   const whole = option.endsWith('Ms') ? wholeMs(value) : value
   if (isInRange(option, whole)) return whole
-  throw unexpected(label, option, rangeWords(option), value)
+  throw unexpected(label, option, rangeMessage(option), value)
 }
 
 export function nameOf(label: string, option: string, value: unknown): string {
-  if (!isName(value)) throw unexpected(label, option, nameWords, value)
-  if (losesLeadingMark(value)) throw unexpected(label, option, leadingMarkWords, value)
+  if (!isName(value)) throw unexpected(label, option, queueNameMessage, value)
+  if (losesLeadingMark(value)) throw unexpected(label, option, leadingMarkMessage, value)
   return value
 }
 
@@ -59,10 +67,10 @@ export function isReplacing(label: string, { id, replace = false }: JobOptions):
 
 function dataOf(label: string, data: unknown): Uint8Array {
   const packed = packData(data, 'data', dataBytesMax)
-  if (!('words' in packed)) return packed
-  if (packed.sizeBytes === undefined) throw invalidOption('data', `${label}: ${packed.words}`, undefined)
-  const words = `${label}: ${packed.words}; store it elsewhere, and give the job its name`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'data', size: packed.sizeBytes, limit: dataBytesMax })
+  if (!('message' in packed)) return packed
+  if (packed.sizeBytes === undefined) throw invalidOption('data', `${label}: ${packed.message}`, undefined)
+  const message = `${label}: ${packed.message}; store it elsewhere, and give the job its name`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'data', size: packed.sizeBytes, limit: dataBytesMax })
 }
 
 /** Undefined if there is neither a check nor a write. @param earlier Comes before the new changes. */
@@ -84,8 +92,8 @@ function writeOf(label: string, write: JobWrite, at: number): unknown {
   const { delete: isDelete, ...rest }: { delete?: unknown; value?: unknown; increment?: unknown; ttlMs?: unknown } = { ...write }
   if (Number(isDelete === true) + Number(rest.value !== undefined) + Number(rest.increment !== undefined) === 1)
     return withOwnBytes({ ...rest, ...(rest.ttlMs !== undefined && { ttlMs: wholeMs(rest.ttlMs) }) })
-  const words = `${label}: writes.${at}: expected { key, value }, { key, increment } or { key, delete: true }`
-  throw invalidOption(`writes.${at}`, words, undefined)
+  const message = `${label}: writes.${at}: expected { key, value }, { key, increment } or { key, delete: true }`
+  throw invalidOption(`writes.${at}`, message, undefined)
 }
 
 /** The app may reuse a buffer as soon as its call has returned. */

@@ -81,17 +81,17 @@ export function createQueue<Data = unknown, Result = unknown>(
   const warned = new Set<string>()
   /** Logs once for each state, because an app may rely on this for thousands of ids. */
   const warnOfEnded = (id: string, state: string, onWarning: QueueCall['onWarning']): void => {
-    const words = `${label}: job ${id} was not added and will not run, because a ${state} job has its id; pass { replace: true } to add it anyway`
-    if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: words })
+    const message = `${label}: job ${id} was not added and will not run, because a ${state} job has its id; pass { replace: true } to add it anyway`
+    if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: message })
     else if (!warned.has(state)) {
       warned.add(state)
-      holder.deps.logger.warn({ queue: name, id }, words)
+      holder.deps.logger.warn({ queue: name, id }, message)
     }
   }
   const warnOfFinished = (id: string, onWarning: QueueCall['onWarning']): void => {
-    const words = `${label}: schedule ${id} has finished and adds no more jobs; to restart it, call unschedule first, or raise runsMax`
-    if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: words })
-    else holder.deps.logger.warn({ queue: name, id }, words)
+    const message = `${label}: schedule ${id} has finished and adds no more jobs; to restart it, call unschedule first, or raise runsMax`
+    if (onWarning !== undefined) passWarnings({ onWarning }, 'queue', { warning: message })
+    else holder.deps.logger.warn({ queue: name, id }, message)
   }
   /** @param replaces One for each job. */
   const send = async (

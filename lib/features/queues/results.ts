@@ -143,6 +143,6 @@ function resultOf(queue: string, { id, state, result, error, stack }: JobEnding)
       what: 'result',
       reason: 'result-lost',
     })
-  const words = `${label} was never added, was removed, or is no longer retained; see keepCompleted and keepMs`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'job', ref: id })
+  const message = `${label} was never added, was removed, or is no longer retained; see keepCompleted and keepMs`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'job', ref: id })
 }

@@ -174,8 +174,8 @@ export class WorkerSession {
       for (const [at, job] of jobs.entries()) this.#start(job, turn, at < take)
     } catch (error) {
       // Renewals would keep the unreported jobs for ever.
-      const words = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
-      void this.lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', words, { leaseMs: 0 }, { cause: error }))
+      const message = `the lease is lost: the report of queue ${queue} was refused: ${messageOf(error)}`
+      void this.lease.close(new SkeinError('ERR_SKEIN_LEASE_LOST', message, { leaseMs: 0 }, { cause: error }))
       this.#reportLate(reports)
     }
     this.#taking = 0

@@ -181,7 +181,7 @@ export class Worker {
     }
   }
 
-  #warn(kind: string, id: string | undefined, words: string, stack?: string): void {
+  #warn(kind: string, id: string | undefined, message: string, stack?: string): void {
     const [{ clock, logger }, { queue }] = [this.#holder.deps, this.#terms]
     const last = this.#warned.get(kind)
     // The level stays the same for days, so one warning about it is enough.
@@ -190,7 +190,7 @@ export class Worker {
     const more = last?.leftOut ? ` (${last.leftOut} such warnings were left out)` : ''
     logger.warn(
       { queue, ...(id !== undefined && { job: id }), ...(stack && { stack }) },
-      `queue ${queue}: ${id === undefined ? '' : `job ${id}: `}${words}${more}`,
+      `queue ${queue}: ${id === undefined ? '' : `job ${id}: `}${message}${more}`,
     )
   }
 }

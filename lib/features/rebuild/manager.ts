@@ -5,7 +5,7 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { recovered } from '../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
-import { dataWords, isPath, sourceOf } from '../../model/data/volume.js'
+import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import type { rebuildVerbs } from '../../protocol/contract/data/rebuild.js'
 import { findService } from '../../protocol/store/index.js'
@@ -58,7 +58,7 @@ async function machinesOf({ store, engines }: FeatureDeps): Promise<ReadonlyMap<
 }
 
 function* findRebuild({ view }: Facts): Generator<Found> {
-  const lost = lostBindings(view).map(({ name }) => dataWords(name))
+  const lost = lostBindings(view).map(({ name }) => describeData(name))
   const isAwaited = lost.length > leftOverData(view).size
   if (lost.length > 0)
     yield {

@@ -27,7 +27,7 @@ export async function openWithNewer(target: Target, o: Parameters<typeof openRun
 }
 
 /** One warning for each backup that has the newest data of some volume. It names all of them. Pure. */
-export function newerDataWords(restored: Pick<Manifest, 'startedAtMs'>, newer: readonly Manifest[]): readonly string[] {
+export function newerDataWarnings(restored: Pick<Manifest, 'startedAtMs'>, newer: readonly Manifest[]): readonly string[] {
   const named = new Set<string>()
   return newer.flatMap(({ run, startedAtMs, volumes, missing }) => {
     const labels = volumes.map(labelOf).filter((label) => !named.has(label))

@@ -9,7 +9,7 @@ import type { RunFacts } from '../backup/founded-tables.js'
 import type { RunVolume } from '../backup/off-site/manifest.js'
 import { openTarget } from '../backup/off-site/open-target.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
-import { newerDataWords, openWithNewer } from './newer-data.js'
+import { newerDataWarnings, openWithNewer } from './newer-data.js'
 
 /** @param call The public name, for messages. @throws {SkeinError} as `openRun` */
 export async function openSource(call: string, source: RunSource, clock: Clock, open = openWithNewer): Promise<OpenRun> {
@@ -37,7 +37,7 @@ export function importedAs({ namespace, name, binding }: RunVolume): string {
   return namespace === undefined ? binding : name
 }
 
-export function passedOverWords({ name, passedOver }: OpenRun): readonly string[] {
+export function skippedBackupWarnings({ name, passedOver }: OpenRun): readonly string[] {
   return passedOver.map((newer) => `the newer backup ${newer.name} is ${newer.state}, so ${name} is restored`)
 }
 
@@ -45,8 +45,8 @@ export function passedOverWords({ name, passedOver }: OpenRun): readonly string[
 export function warningsOf(run: OpenRun): readonly string[] {
   const { missing, leftOut, skipped = [] } = run.manifest
   return [
-    ...passedOverWords(run),
-    ...newerDataWords(run.manifest, run.newer ?? []),
+    ...skippedBackupWarnings(run),
+    ...newerDataWarnings(run.manifest, run.newer ?? []),
     ...missing.map(({ name, why }) => `the backup lacks ${name}, so its tasks will wait: ${why}`),
     ...leftOut.map(({ service, mount }) => `the backup does not hold ${mount} of ${service}`),
     ...skipped.map((name) => `${name} has the backup mode skip, so it starts empty`),

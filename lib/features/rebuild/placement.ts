@@ -5,7 +5,7 @@ import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { absenceOf, unsuitabilityOf } from '../../control/orchestrator/volumes/targets.js'
 import { isLost, oldNodeOf } from '../../model/data/rebuild.js'
 import { isWithin, overlaps } from '../../model/data/transfer.js'
-import { bindCommand, dataWords, isPath, shellName, slotOfPath, sourceOf, unscopedData } from '../../model/data/volume.js'
+import { bindCommand, describeData, isPath, shellName, slotOfPath, sourceOf, unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
 import { meetsConstraints } from '../../model/spec/constraints.js'
 import { type StackNode, stackConstraintOf, stackMoveCommand } from '../../model/stacks/stack-node.js'
@@ -99,7 +99,7 @@ export function planRebuild(view: View, archives: readonly Archive[], machines: 
       ...group.archives.map(({ binding }) =>
         placementOf(view, binding, { ...outcome, ...(shared.includes(binding) && { isShared: true }) }),
       ),
-      ...lacking.map((name) => placementOf(view, name, { why: lackWords(name) })),
+      ...lacking.map((name) => placementOf(view, name, { why: missingDataMessage(name) })),
     ]
   })
   return { volumes, ...(stacks.length > 0 && { stacks }), unmet: unmetConstraints(view) }
@@ -206,7 +206,7 @@ function existingData(view: View, { names }: Group, sites: readonly Site[]): str
       !sources.some((each) => overlaps(each, source)) && occupantOf(view, node.id, source) === undefined
     const name = names.find((each) => machine?.found.includes(sourceOf(each)) && isForeign(sourceOf(each)))
     if (name !== undefined)
-      return `${node.name} already has a ${dataWords(name)}; remove it there, or keep it with \`${bindCommand(name, node.name)}\``
+      return `${node.name} already has a ${describeData(name)}; remove it there, or keep it with \`${bindCommand(name, node.name)}\``
   }
   return undefined
 }
@@ -257,7 +257,7 @@ function placementOf(view: View, name: string, outcome: Omit<VolumePlacement, 'n
   return { name: shown, ...inNamespace(namespace), from: binding ? oldNodeOf(binding) : '', ...outcome }
 }
 
-function lackWords(name: string): string {
+function missingDataMessage(name: string): string {
   const other = `skein volume restore ${shellName(name)} --from URL --run RUN`
   return `the backup lacks it; take it from another with \`${other}\`, or start without it with \`${bindCommand(name)} --empty\``
 }

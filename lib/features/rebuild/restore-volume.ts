@@ -11,7 +11,7 @@ import type { ImportCall, VolumeTransfer } from '../../protocol/contract/data/tr
 import { labelOf, type Manifest, type RunVolume, type SavedFiles } from '../backup/off-site/manifest.js'
 import type { OpenRun } from '../backup/off-site/read-run.js'
 import { openNewestWith } from './newest-with-volume.js'
-import { archiveOf, importedAs, openSource, passedOverWords } from './open-source.js'
+import { archiveOf, importedAs, openSource, skippedBackupWarnings } from './open-source.js'
 import { restoreFiles } from './restore-files.js'
 
 export async function restoreVolume(
@@ -47,7 +47,7 @@ export async function restoreVolume(
   const { volumes, misplaced = [] } = run.manifest
   const offered = source.run === undefined ? volumes : [...volumes, ...misplaced]
   const [volume, holder] = findVolume({ ...run.manifest, volumes: offered }, namespace, name)
-  for (const text of [...passedOverWords(run), ...holder.omissions]) warn(text)
+  for (const text of [...skippedBackupWarnings(run), ...holder.omissions]) warn(text)
   const lacking = run.manifest.missing.filter(({ binding }) => binding !== volume.binding).map(labelOf)
   if (lacking.length > 0) warn(`${name} is restored from the backup ${run.name}, which lacks ${listOf(lacking)}`)
   for (const each of filesIn(run.manifest).filter(({ services }) => services.some((own) => volume.services.includes(own))))
@@ -73,7 +73,7 @@ async function restoreAwaited(deps: ClientDeps, run: OpenRun, files: SavedFiles,
 /** No transfer is recorded for project files, so the result only describes what was done. */
 async function restorePath(deps: ClientDeps, run: OpenRun, files: SavedFiles, o: ImportCall): Promise<VolumeTransfer> {
   const [{ path, archive }, startedAt] = [files, new Date(deps.clock.wallMs())]
-  passedOverWords(run).forEach(warnerOf(o, 'backup'))
+  skippedBackupWarnings(run).forEach(warnerOf(o, 'backup'))
   const { node, isWritten } = await restoreFiles(deps, run, files, {
     to: o.to,
     isNamed: true,
@@ -81,8 +81,8 @@ async function restorePath(deps: ClientDeps, run: OpenRun, files: SavedFiles, o:
     warn: warnerOf(o, 'files'),
   })
   if (!isWritten) {
-    const words = `${node} already has ${path}; project files are restored only where missing, so remove or rename it there first`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'volume', name: path })
+    const message = `${node} already has ${path}; project files are restored only where missing, so remove or rename it there first`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name: path })
   }
   const sizes = { copiedBytes: archive.sizeBytes, totalBytes: archive.sizeBytes }
   const ends = { ...inNamespace(files.namespace), from: node, to: node }
@@ -101,18 +101,18 @@ export function findVolume(
     const held = listOf(own.map((each) => each.name)) || 'none'
     const label = labelOf({ ...inNamespace(namespace), name })
     const why = skipped?.includes(label) ? 'it had the backup mode skip' : missing.find((each) => labelOf(each) === label)?.why
-    const words = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${why ?? `it has ${held}`}. \`skein backups ls\` lists the other backups`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'volume', ref: name })
+    const message = `the backup ${run} has no volume ${name} in namespace ${namespace}; ${why ?? `it has ${held}`}. \`skein backups ls\` lists the other backups`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'volume', ref: name })
   }
   if (others.length > 0) {
     const candidates = [volume, ...others].map((each) => each.name)
-    const words = `the backup ${run} has ${name} for several slots; name one of ${listOf(candidates)}`
-    throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: name, candidates })
+    const message = `the backup ${run} has ${name} for several slots; name one of ${listOf(candidates)}`
+    throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: name, candidates })
   }
   const holder = volumes.find(({ binding }) => binding === volume.heldBy) ?? volume
   if (sourceOf(holder.binding) === sourceOf(volume.binding)) return [volume, holder]
-  const words = `${name} is inside ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume', reason: 'not-applicable' })
+  const message = `${name} is inside ${namedSourceOf(holder.name)}, which is restored as a whole; name ${holder.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
 }
 
 function isNamed(volume: RunVolume, name: string): boolean {

@@ -49,14 +49,14 @@ export async function restoreVolumes(deps: ClientDeps, o: RestoreVolumesOptions)
     const leftMs = Math.max(0, endMs - flow.clock.now())
     await pause(flow.clock, Math.min(ms, leftMs), signal)
     if (ms < leftMs || signal?.aborted) return
-    const words = `${flow.name}: not all data is back after ${deadlineMs} ms; call it again to continue`
-    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'rebuild', timeoutMs: deadlineMs ?? 0 })
+    const message = `${flow.name}: not all data is back after ${deadlineMs} ms; call it again to continue`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'rebuild', timeoutMs: deadlineMs ?? 0 })
   }
   const status = await flow.cluster.rebuild.status(flow.call)
   if (status === null) {
-    const words =
+    const message =
       'this cluster was not restored from an off-site backup; `skein volume restore NAME --from URL` restores one volume'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild', reason: 'not-applicable' })
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebuild', reason: 'not-applicable' })
   }
   // A finished rebuild must not depend on its target any more.
   const run = status.waiting === 0 ? undefined : await openSource(flow.name, { ...source, run: status.run }, flow.clock)
@@ -162,6 +162,6 @@ function keyOf(volume: Pick<VolumePlacement, 'name' | 'namespace'>): string {
 
 function incomplete(volumes: readonly VolumePlacement[], failures: ReadonlyMap<string, Failure>): Error {
   const [failure] = volumes.flatMap((each) => failures.get(keyOf(each)) ?? [])
-  const words = `not restored: ${listOf(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; fix the cause, and repeat the command`
-  return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebuild', reason: 'transfer-failed' })
+  const message = `not restored: ${listOf(volumes.map(keyOf))}; ${volumes[0]?.why}. Their tasks wait; fix the cause, and repeat the command`
+  return failure?.error ?? new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebuild', reason: 'transfer-failed' })
 }

@@ -80,7 +80,7 @@ export class AcmeKeeper {
   /** Why the last order for the host failed. */
   failureOf(host: string): string | undefined {
     const namespace = this.#spentOf.get(host)
-    return namespace === undefined ? this.#failures.get(host)?.why : quotaWords(namespace)
+    return namespace === undefined ? this.#failures.get(host)?.why : quotaMessage(namespace)
   }
 
   isRenewing(host: string): boolean {
@@ -94,7 +94,7 @@ export class AcmeKeeper {
     const [nowMs, namespace] = [this.#deps.clock.wallMs(), this.#hosts().get(host)]
     const { notBeforeMs = 0 } = this.#failures.get(host) ?? {}
     if (notBeforeMs > nowMs) return `the certificate authority accepts no orders before ${new Date(notBeforeMs).toISOString()}`
-    if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaWords(namespace)
+    if (namespace !== undefined && this.#allowedMs(namespace) > nowMs) return quotaMessage(namespace)
     const lack = lackOf(this.#deps.acme, host)
     if (lack !== undefined) return lack
     this.#asked.add(host)
@@ -302,6 +302,6 @@ function lackOf(acme: AcmeOptions | undefined, host: string): string | undefined
   return 'a wildcard needs a DNS command, and the leader has none; start every manager with --acme-dns-command, or the option acme.dnsCommand'
 }
 
-function quotaWords(namespace: string): string {
+function quotaMessage(namespace: string): string {
   return `namespace ${namespace} has used its quota acmeOrders for these three hours; wait, or ask the cluster's admin to raise it`
 }

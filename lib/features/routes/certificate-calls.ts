@@ -26,8 +26,8 @@ export function certificatesOver({ call, clock }: Calls): Certificates {
         if (now.renewing !== true)
           throw failed(now.problem ?? `the leader changed during the order for ${before.host}; renew the certificate again`)
       }
-      const words = `the certificate for ${before.host} is still being ordered; see skein certificate ls`
-      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'certificates.renew', timeoutMs: o.deadlineMs ?? 0 })
+      const message = `the certificate for ${before.host} is still being ordered; see skein certificate ls`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'certificates.renew', timeoutMs: o.deadlineMs ?? 0 })
     },
   }
 }

@@ -37,8 +37,8 @@ export function certificateHandlers(
       const all = list(context).filter((each) => each.host === host)
       const found = all.find(({ source }) => source === 'acme')
       if (all.length === 0) {
-        const words = `no route has a certificate for ${host}; see skein certificate ls`
-        throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'certificate', ref: host })
+        const message = `no route has a certificate for ${host}; see skein certificate ls`
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'certificate', ref: host })
       }
       const refusal = (why: string) =>
         new SkeinError('ERR_SKEIN_PRECONDITION', `the certificate for ${host} cannot be ordered: ${why}`, {

@@ -67,7 +67,7 @@ export async function runDnsCommand(action: 'present' | 'cleanup', record: DnsRe
   signal.removeEventListener('abort', abort)
   for (const pipe of pipes) pipe?.destroy()
   if (ending === undefined) return
-  const words = `the DNS command ${fault ?? ending} at "${action} ${record.name}"`
-  if (!signal.aborted) logger.warn({ program, error: output.trim() }, words)
-  throw new Error(`${words}; the cluster's admin finds its output in the leader's log`)
+  const message = `the DNS command ${fault ?? ending} at "${action} ${record.name}"`
+  if (!signal.aborted) logger.warn({ program, error: output.trim() }, message)
+  throw new Error(`${message}; the cluster's admin finds its output in the leader's log`)
 }

@@ -27,8 +27,8 @@ export function routeHandlers(
     'routes.hold': async ({ ref, forMs }, context) => {
       const { id, spec, specVersion } = findService(within(store.view(), context), ref)
       if (!isReachable(store.view().spec(id, specVersion)?.task ?? {})) {
-        const words = `service ${spec.name} has no routes or ports, so there are no requests to hold`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'hold', reason: 'not-applicable' })
+        const message = `service ${spec.name} has no routes or ports, so there are no requests to hold`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'hold', reason: 'not-applicable' })
       }
       const answers = await proxies.askAll({ type: 'hold', service: id, forMs })
       const missed = answers.filter(({ node, problem }) => problem !== undefined && node.state !== 'down')

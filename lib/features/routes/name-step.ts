@@ -20,10 +20,10 @@ export function judgeName(host: string, addresses: readonly string[], reached: r
   const step = 'name'
   if (addresses.length === 0)
     return { step, state: 'broken', text: `${host} does not resolve; add a DNS record that points to a node` }
-  const words = `${host} is ${addresses.join(', ')}`
+  const message = `${host} is ${addresses.join(', ')}`
   const unless = "that is right only if a balancer, a router or your provider's NAT forwards it to a node"
-  if (reached.length === 0) return { step, state: 'warning', text: `${words}, where no node listens; ${unless}` }
-  const text = `${words}: node ${reached.map(({ node }) => node.name).join(', ')}`
+  if (reached.length === 0) return { step, state: 'warning', text: `${message}, where no node listens; ${unless}` }
+  const text = `${message}: node ${reached.map(({ node }) => node.name).join(', ')}`
   // `localhost` has both loopback addresses without any DNS record.
   const foreign = addresses.filter(
     (address) => !['::1', '127.0.0.1'].includes(address) && !reached.some((each) => isAt(each, address)),

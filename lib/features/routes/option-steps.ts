@@ -30,12 +30,12 @@ export function optionSteps(
 
 function judgeRateLimit(view: View, limit: RateLimit): PathStep {
   const { requests, periodMs, burst } = resolveRateLimit(limit)
-  const words = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
+  const message = `each node has a rate limit for each client: ${requests} in ${periodMs / 1000} s, and ${burst} at once; further requests get 429`
   const { level } = routeOptionFields.rateLimit
   const older = [...view.nodes()].filter((node) => node.state !== 'down' && nodeLevelOf(node, level) < level)
-  if (older.length === 0) return step(words)
+  if (older.length === 0) return step(message)
   return step(
-    `${words}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,
+    `${message}; nodes of an earlier release apply no limit, so upgrade ${listed(older.map(({ name }) => name))}`,
     'warning',
   )
 }
@@ -45,11 +45,13 @@ function judgeForwardAuth(view: View, asker: Service, url: URL): PathStep {
   const service = findService(view, asker, url.hostname)
   if (service === undefined)
     return step(`forward auth asks ${url.hostname}, and no service has that name; requests get 503`, 'broken')
-  const words = `forward auth asks service ${service.spec.name}`
+  const message = `forward auth asks service ${service.spec.name}`
   const isServing = [...view.tasksOfService(service.id)].some(
     (task) => task.desired === 'running' && task.observed === 'running' && !isFailing(task),
   )
-  return isServing ? step(`${words} about each request`) : step(`${words}, which has no healthy task; requests get 503`, 'broken')
+  return isServing
+    ? step(`${message} about each request`)
+    : step(`${message}, which has no healthy task; requests get 503`, 'broken')
 }
 
 /** In the order in which a proxy looks: in the asker's stack, by full name, and on the asker's networks. */

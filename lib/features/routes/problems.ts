@@ -17,12 +17,12 @@ function* findCertificates({ view, certificates }: Facts): Generator<Found> {
     const { host, source, state, notAfter, problem: detail } = certificate
     if (detail === undefined) continue
     const service = view.serviceByName(certificate.service, certificate.namespace)?.id
-    const words = state === 'expired' ? 'has expired' : state === 'expiring' ? 'expires soon' : 'cannot be obtained'
+    const status = state === 'expired' ? 'has expired' : state === 'expiring' ? 'expires soon' : 'cannot be obtained'
     yield {
       id: `certificate/${source}/${host}`,
       kind: 'certificate',
       severity: state === 'expired' || notAfter === undefined ? 'critical' : 'warning',
-      title: `The certificate for ${host} ${words}`,
+      title: `The certificate for ${host} ${status}`,
       detail,
       remedy: source === 'acme' ? `fix the cause, then run skein certificate renew ${host}` : 'name a new secret in the route',
       scope: namespaceOf(certificate),

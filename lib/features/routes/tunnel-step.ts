@@ -40,13 +40,13 @@ export async function tunnelSteps(
   const failed = ways.filter(({ problem, isUnknown }) => problem !== undefined && !isUnknown)
   const named = failed.length > 0 ? failed : ways.filter(({ isUnknown }) => isUnknown)
   if (named.length === 0) return []
-  const words = `${listOf(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
-  if (failed.length === 0) return [{ step: 'tunnel', state: 'warning', unknown: true, text: `not checked ${words}` }]
+  const message = `${listOf(named.map(({ node, to }) => `from ${node.name} to ${to.name}`))}: ${named[0]?.problem}`
+  if (failed.length === 0) return [{ step: 'tunnel', state: 'warning', unknown: true, text: `not checked ${message}` }]
   const ends = failed.flatMap(({ node, to }) => [node, to]).map(({ id, name }) => ({ name, load: load(id) }))
   const blocked = failed.filter(({ node, to }) => !isLagging(load(node.id)) && !isLagging(load(to.id)))
   const listening = [...new Set(blocked.map(({ to }) => to))].filter(({ address }) => address !== '')
   const portRemedy = listening.length > 0 ? dialRemedy(listening) : 'of two nodes, one must be able to dial the other'
   const remedy = [overloadRemedy(ends), blocked.length > 0 && portRemedy].filter(Boolean).join('; ')
   const state = failed.length === entries.length * taskOn.size ? 'broken' : 'warning'
-  return [{ step: 'tunnel', state, text: `no connection passes ${words}; ${remedy}` }]
+  return [{ step: 'tunnel', state, text: `no connection passes ${message}; ${remedy}` }]
 }

@@ -146,16 +146,16 @@ function withoutHolder(answer: NodeAnswer): NodeAnswer {
 function judgeListeners(port: number, answers: readonly NodeAnswer[]): PathStep {
   const count = answers.filter(({ problem }) => problem === undefined).length
   if (count === 0) return found('listening node', 'broken', `no node listens on port ${port}: ${listProblems(answers)}`)
-  const words = `port ${port} is open on ${count} of ${answers.length} nodes`
+  const message = `port ${port} is open on ${count} of ${answers.length} nodes`
   return count === answers.length
-    ? found('listening node', 'ok', words)
-    : found('listening node', 'warning', `${words}; ${listProblems(answers)}`)
+    ? found('listening node', 'ok', message)
+    : found('listening node', 'warning', `${message}; ${listProblems(answers)}`)
 }
 
 function missingRoute({ host, path, port }: UrlTarget, others: readonly OwnedRoute[], { namespace }: Visibility): PathStep {
   const known = [...new Set(others.map((route) => route.host + route.path))].slice(0, 5)
-  const words = `no route matches ${host}${path}, and no service publishes port ${port}${namespace === defaultNamespace ? '' : ` in namespace ${namespace}`}`
-  return found('route', 'broken', known.length === 0 ? words : `${words}; there are routes for ${known.join(', ')}`)
+  const message = `no route matches ${host}${path}, and no service publishes port ${port}${namespace === defaultNamespace ? '' : ` in namespace ${namespace}`}`
+  return found('route', 'broken', known.length === 0 ? message : `${message}; there are routes for ${known.join(', ')}`)
 }
 
 function judgeCertificate(
@@ -172,17 +172,17 @@ function judgeCertificate(
   if (pem === undefined)
     return found('certificate', 'broken', `${host} has no certificate yet: ${failure ?? 'it is being ordered'}`)
   const fault = certificateFault(pem, host, wallMs)
-  const words = `the certificate ${fault ?? `is valid until ${new Date(validityOf(pem).toMs).toISOString()}`}`
+  const message = `the certificate ${fault ?? `is valid until ${new Date(validityOf(pem).toMs).toISOString()}`}`
   if (isInterim)
     return found(
       'certificate',
       fault ? 'broken' : 'warning',
-      `${words}, and serves until ACME has issued its replacement: ${failure ?? 'it is being ordered'}`,
+      `${message}, and serves until ACME has issued its replacement: ${failure ?? 'it is being ordered'}`,
     )
   return found(
     'certificate',
     fault ? 'broken' : failure ? 'warning' : 'ok',
-    failure ? `${words}; its renewal failed: ${failure}` : words,
+    failure ? `${message}; its renewal failed: ${failure}` : message,
   )
 }
 
@@ -231,8 +231,10 @@ async function walkTasks(deps: WalkDeps, { service, port }: Backend, entries: re
 function judgeProbes(answers: readonly NodeAnswer[]): PathStep {
   const count = answers.filter(({ problem }) => problem === undefined).length
   if (count === 0) return found('port', 'broken', listProblems(answers.slice(0, 1)))
-  const words = `${count} of ${answers.length} tasks accept a connection`
-  return count === answers.length ? found('port', 'ok', words) : found('port', 'warning', `${words}; ${listProblems(answers)}`)
+  const message = `${count} of ${answers.length} tasks accept a connection`
+  return count === answers.length
+    ? found('port', 'ok', message)
+    : found('port', 'warning', `${message}; ${listProblems(answers)}`)
 }
 
 /** A step is unknown if all that speaks against it is the silence of nodes. */

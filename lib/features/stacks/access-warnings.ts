@@ -5,7 +5,7 @@ import { droppedGuardWarnings } from '../../model/traffic/route-guards.js'
 import type { Remark } from '../../protocol/contract/waiting.js'
 import type { DeployPlan } from './compose/deploy-plan.js'
 
-/** A rollback names the rules that it removes in its own words. */
+/** A rollback names the rules that it removes in its own message. */
 export function accessWarnings(
   { create, update }: DeployPlan<{ readonly spec: ServiceSpec }>,
   { isRollback }: { readonly isRollback?: boolean },

@@ -56,8 +56,8 @@ export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }:
       })
     const level = levelOf(view().cluster)
     if (level >= releasesLevel) return found
-    const words = `the history of a stack needs feature level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = `the history of a stack needs feature level ${releasesLevel}, and the cluster is at level ${level}; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   const numberOf = (of: OfStack, id: string) =>
     view()
@@ -199,13 +199,13 @@ function targetOf(stack: string, releases: readonly Release[], to: number | unde
   if (target !== undefined && target.services.length > 0) return target
   const numbers = releases.flatMap(({ number, services }) => (services.length > 0 ? number : [])).join(', ')
   if (to !== undefined && numbers !== '') {
-    const words = `to: expected a retained release of ${stack} that has services (${numbers}), got ${to}; see skein stack history ${stack}`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: to })
+    const message = `to: expected a retained release of ${stack} that has services (${numbers}), got ${to}; see skein stack history ${stack}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'to', got: to })
   }
   const remedy =
     numbers === '' ? 'its next deploy begins its history' : `to restore another, name it with --to (the option to): ${numbers}`
-  const words = `rollback: stack ${stack} has no earlier release that succeeded; ${remedy}; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier release', reason: 'no-rollback' })
+  const message = `rollback: stack ${stack} has no earlier release that succeeded; ${remedy}; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier release', reason: 'no-rollback' })
 }
 
 /** Shows no spec, because a viewer may not see the values of variables. */

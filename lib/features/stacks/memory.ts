@@ -26,6 +26,6 @@ export async function prepareImages(
 /** @param what The feature that needs the memory. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export async function refuseWithoutMemory(flow: Workflow, what: string): Promise<void> {
   if (!(await isBelowLevel(flow, keptServicesLevel))) return
-  const words = `${what} needs feature level ${keptServicesLevel}; upgrade the managers (skein level show); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  const message = `${what} needs feature level ${keptServicesLevel}; upgrade the managers (skein level show); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

@@ -31,8 +31,8 @@ export async function moveStack(deps: ClientDeps, stack: string, node: string, o
   if (!wait) return { ...move, ...(first && { transfer: first }) }
   const transfer = first && (await awaitTransfer(deps, first, { ...rest(), onProgress: o.onProgress }))
   while (await hasTasksElsewhere(deps, begun, o)) {
-    const words = `stack ${stack} is still leaving ${move.from}, and continues in the background`
-    if (clock.now() >= endMs) throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'move', timeoutMs: deadlineMs ?? 0 })
+    const message = `stack ${stack} is still leaving ${move.from}, and continues in the background`
+    if (clock.now() >= endMs) throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'move', timeoutMs: deadlineMs ?? 0 })
     await pause(clock, pollMs, o.signal)
   }
   const goals = services.map(({ id, name }) => ({ name, goal: { type: 'converged', service: id, acceptsPause: true } as const }))

@@ -41,8 +41,8 @@ export async function getStack(cluster: Cluster, name: string, o: Call | undefin
   ])
   const stale = lists.some((list) => list.stale)
   if (lists.every(({ items }) => items.length === 0)) {
-    const words = `no stack "${name}"; skein stack ls lists what there is`
-    if (!stale) throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: name })
+    const message = `no stack "${name}"; skein stack ls lists what there is`
+    if (!stale) throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
     // The stack may exist in entries that this manager lacks.
     const { voters, reachable } = (await cluster.clusterStatus(call)).quorum
     const refusal = `stack "${name}": the manager has no quorum, and cannot tell whether it exists. Bring managers back`

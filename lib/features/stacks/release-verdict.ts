@@ -57,8 +57,8 @@ function judge(view: View, release: Release, nowMs: number, moment: Moment): Rel
   const [failed, ...others] = services.filter((_, at) => states[at] === 'failed')
   if (failed !== undefined) {
     const why = whyFailed(view, failed)
-    const words = `${failed.name} has failed${others.length > 0 ? ', and others' : ''}`
-    return { outcome: 'failed', reason: clipped(why ? `${words}: ${why}` : words), code: codeOfFailure(view, failed) }
+    const message = `${failed.name} has failed${others.length > 0 ? ', and others' : ''}`
+    return { outcome: 'failed', reason: clipped(why ? `${message}: ${why}` : message), code: codeOfFailure(view, failed) }
   }
   return { outcome: states.includes('superseded') ? 'superseded' : 'under-way', reason: '' }
 }

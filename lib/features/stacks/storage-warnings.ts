@@ -25,10 +25,10 @@ export function storageWarnings(spec: ServiceSpec): readonly string[] {
 }
 
 function isRabbitMq(spec: ServiceSpec): boolean {
-  const words = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
-  return words.length === 0
+  const args = [...(spec.task.container?.entrypoint ?? []), ...(spec.task.command ?? [])]
+  return args.length === 0
     ? posix.basename(repositoryOf(spec)[1] ?? '') === 'rabbitmq'
-    : /\brabbitmq-server\b/.test(words.join(' '))
+    : /\brabbitmq-server\b/.test(args.join(' '))
 }
 
 /** Bitnami's image calls its node rabbit@localhost. */

@@ -34,8 +34,8 @@ function checked(call: string, topic: string): string {
 function encoded(topic: string, message: unknown): Uint8Array {
   // Subscribers of earlier releases cannot decode a message without bytes.
   const packed = packData(message ?? null, 'message', messageBytesMax)
-  if (!('words' in packed)) return packed
-  if (packed.sizeBytes === undefined) throw invalidOption('message', `broadcast to ${topic}: ${packed.words}`, undefined)
-  const words = `broadcast to ${topic}: ${packed.words}; store the data under a key and send the key`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'message', size: packed.sizeBytes, limit: messageBytesMax })
+  if (!('message' in packed)) return packed
+  if (packed.sizeBytes === undefined) throw invalidOption('message', `broadcast to ${topic}: ${packed.message}`, undefined)
+  const text = `broadcast to ${topic}: ${packed.message}; store the data under a key and send the key`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', text, { what: 'message', size: packed.sizeBytes, limit: messageBytesMax })
 }

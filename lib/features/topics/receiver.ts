@@ -38,8 +38,8 @@ export class Receiver {
 
   subscribe(topic: string, options: SubscribeOptions): Subscription {
     if (!this.#byTopic.has(topic) && this.#byTopic.size >= topicsMax) {
-      const words = `subscribe to ${topic}: at most ${topicsMax} topics for one peer or client; close some subscriptions, or share a topic`
-      throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'topics', size: topicsMax + 1, limit: topicsMax })
+      const message = `subscribe to ${topic}: at most ${topicsMax} topics for one peer or client; close some subscriptions, or share a topic`
+      throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'topics', size: topicsMax + 1, limit: topicsMax })
     }
     const mailboxes = this.#byTopic.get(topic) ?? new Set()
     const mailbox: Mailbox = new Mailbox(options, () => {

@@ -36,8 +36,8 @@ export class Sender {
 
   async send(topic: string, data: Uint8Array, { deadlineMs, signal, requestId }: CallHead): Promise<void> {
     if (!this.#unsent.hasRoomFor({ data })) {
-      const words = `broadcast to ${topic}: ${backlogMax.messages} messages or ${backlogMax.bytes} bytes are still unsent; await earlier broadcasts first`
-      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'unsent messages' })
+      const message = `broadcast to ${topic}: ${backlogMax.messages} messages or ${backlogMax.bytes} bytes are still unsent; await earlier broadcasts first`
+      throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'unsent messages' })
     }
     const [serial, endMs] = [this.#unsent.newest + 1, this.#clock.now() + deadlineMs]
     const message: Unsent = { topic, data, serial, endMs, sent: deferred(), isAbandoned: signal?.aborted === true }
@@ -47,8 +47,8 @@ export class Sender {
     const isSettled = await settlesWithin(sent, this.#clock, deadlineMs)
     message.isAbandoned = true
     if (isSettled) return await sent
-    const words = `broadcast to ${topic}: no leader responded within ${deadlineMs} ms; the message may have been delivered`
-    throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId })
+    const text = `broadcast to ${topic}: no leader responded within ${deadlineMs} ms; the message may have been delivered`
+    throw new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', text, { requestId })
   }
 
   async #drain(): Promise<void> {
@@ -91,6 +91,6 @@ function runsOf(messages: readonly Unsent[]): readonly (readonly Unsent[])[] {
 /** A peer of an earlier release refuses a large message as an invalid parameter. */
 function explained(cause: unknown): unknown {
   if (!isSkeinError(cause, 'ERR_SKEIN_INVALID_OPTION') || !cause.detail.option.startsWith('messages.')) return cause
-  const words = `${largeMessages.what}: this needs feature level ${largeMessages.level}, and a peer runs an earlier release; upgrade it`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause })
+  const message = `${largeMessages.what}: this needs feature level ${largeMessages.level}, and a peer runs an earlier release; upgrade it`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause })
 }

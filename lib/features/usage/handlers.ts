@@ -95,8 +95,8 @@ async function tasksOf(deps: Deps, filter: { service?: string; node?: string }, 
     (task) => (task.observed === 'running' || task.observed === 'starting') && (node === undefined || task.node === node),
   )
   if (tasks.length > tasksMax) {
-    const words = `usage.tasks: ${tasks.length} tasks are more than ${tasksMax}; name a service or a node`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'service' })
+    const message = `usage.tasks: ${tasks.length} tasks are more than ${tasksMax}; name a service or a node`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'service' })
   }
   const unreported = deps.usage.unreported().map(({ id }) => id)
   const items = tasks.map((task) => {
@@ -171,8 +171,8 @@ function subjectOf({ store }: Deps, of: { service?: string; stack?: string; node
   if (of.service !== undefined) return { services: [findService(seen, of.service).id] }
   if (of.node !== undefined) {
     if (context.principal.key?.namespace === undefined) return { services: [], node: findNode(store.view(), of.node).id }
-    const words = 'the history of a node covers all namespaces, and this key reaches only one; ask for a service or a stack'
-    throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: context.principal.role, verb: 'usage.history' })
+    const message = 'the history of a node covers all namespaces, and this key reaches only one; ask for a service or a stack'
+    throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: context.principal.role, verb: 'usage.history' })
   }
   const owner = ownerOf(store.view(), context.namespace)
   if (stack === undefined)

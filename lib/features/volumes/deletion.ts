@@ -37,8 +37,8 @@ export async function refuseOfflineNodes(
     answered.has(node) ? [] : `${what} is on ${nodeName}, which is offline`,
   )
   if (lines.length === 0) return
-  const words = `${lines.join('; ')}; bring the node back, or remove the stack without its volumes; nothing was removed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+  const message = `${lines.join('; ')}; bring the node back, or remove the stack without its volumes; nothing was removed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
 }
 
 /**

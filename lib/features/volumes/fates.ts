@@ -2,8 +2,8 @@
 
 import type { ControlDeps } from '../../control/manager/api/deps.js'
 import { lookUpMs } from '../../control/manager/engines/engines.js'
-import { fateWords, idleJobWords, isReported, shortRetirementWords } from '../../model/data/fate-words.js'
 import { type DataFate, type DataOperation, type Fate, fateOf } from '../../model/data/fates.js'
+import { dataOutcomeMessage, idleJobMessage, isReported, shortRetirementMessage } from '../../model/data/outcome-messages.js'
 import type { Place } from '../../model/data/places.js'
 import { unscopedData } from '../../model/data/volume.js'
 import type { Node } from '../../model/nodes/node.js'
@@ -55,12 +55,12 @@ function fateBySize(view: View, { fate, place }: Affected, look: VolumeLook | un
   const bound = fate.fate === 'retired' ? boundExceededBy(view, fate.namespace, look) : undefined
   if (bound === undefined) return fate
   const { service, slot, nodeName } = fate
-  if (bound === 'disk') return { ...fate, text: `${service}.${slot}: ${shortRetirementWords(place, nodeName)}` }
+  if (bound === 'disk') return { ...fate, text: `${service}.${slot}: ${shortRetirementMessage(place, nodeName)}` }
   const why = "it is larger than the namespace's quota volumeBytes"
   return {
     ...fate,
     fate: 'erased',
-    text: `${service}.${slot}: ${fateWords(place, 'erased', nodeName)} and cannot be restored, because ${why}`,
+    text: `${service}.${slot}: ${dataOutcomeMessage(place, 'erased', nodeName)} and cannot be restored, because ${why}`,
   }
 }
 
@@ -79,15 +79,16 @@ function affectedOf(view: View, service: Service, operation: DataOperation, on: 
       const fate = node && (on ?? node.id) === node.id ? fateOn(view, task, place, operation, node) : 'kept'
       if (node === undefined || fate === 'kept') return []
       const facts = { ...inNamespace(namespace), service: spec.name, slot, target, kind, fate, nodeName: node.name }
-      const words = fate === 'waits' && isIdleJob ? idleJobWords(place, node.name) : fateWords(place, fate, node.name)
-      const text = `${spec.name}.${slot}: ${words}`
+      const message =
+        fate === 'waits' && isIdleJob ? idleJobMessage(place, node.name) : dataOutcomeMessage(place, fate, node.name)
+      const text = `${spec.name}.${slot}: ${message}`
       const unsure = data && (fate === 'retired' || wasEmpty(view, place)) ? { unsure: { node, volume: data.source } } : {}
       return [{ fate: { ...facts, ...(data && { volume: unscopedData(data.name) }), text }, place, ...unsure }]
     })
   })
 }
 
-/** Sockets, system paths and paths that are marked `skip` are not worth a word. */
+/** Sockets, system paths and paths that are marked `skip` need no warning. */
 export function notablePlacesOf(
   view: View,
   service: Service,

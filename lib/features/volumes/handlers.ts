@@ -12,7 +12,7 @@ import {
   acceptedWritersLevel,
   clusterLabel,
   dataOf,
-  dataWords,
+  describeData,
   isCalled,
   isPath,
   isRelative,
@@ -85,8 +85,8 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
         const volume = await findVolume(deps, bindingNamed(view(), context, given))
         const { name } = volume
         if (isRelative(given)) {
-          const words = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
-          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
+          const message = `${given} may be another stack's folder; to remove it, give its full name ${shellName(name)}`
+          throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: given, candidates: [unscopedData(name)] })
         }
         refuseBusy(view(), [name])
         const isReached = !(await isLost(deps, volume))
@@ -99,7 +99,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
         )
         if (isReached) await deleteData(deps, submit, volume, context)
         else if (!force) {
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostWords(view(), shown(volume)), {
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', lostDataMessage(view(), shown(volume)), {
             what: 'node is down',
             reason: 'node-unavailable',
           })
@@ -115,7 +115,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
         names.map((name) => bindingFor(deps, name, homeOf(view(), name)?.node ?? '', { empty: true })),
       )
       if (binds.length > 0) await submit(binds, context)
-      return { items: names.map((name) => dataWords(unscopedData(name))) }
+      return { items: names.map((name) => describeData(unscopedData(name))) }
     },
     'volumes.checkRemoval': async ({ names, isEverywhere }, context) => {
       const bindings = names.map((given) => bindingNamed(view(), context, given))
@@ -128,7 +128,7 @@ export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Hand
       const name = bindingNamed(view(), context, given)
       await once(context, async () => {
         const isCounted = view().volume(name) !== undefined || unboundVolumesIn(view(), context.namespace).has(name)
-        refuseOverQuota(view(), context.namespace, 'volumes', { subject: dataWords(name), more: Number(!isCounted) })
+        refuseOverQuota(view(), context.namespace, 'volumes', { subject: describeData(name), more: Number(!isCounted) })
         const bind = await bindingFor(deps, name, node, { empty })
         await submit(rebindOps(view(), bind), context)
       })
@@ -202,8 +202,8 @@ export function bindingNamed(view: View, { namespace }: Visibility, given: strin
   if (!isOwn(bound[0] ?? name)) throw noSuchVolume(given, given)
   if (bound.length <= 1) return bound[0] ?? name
   const names = bound.map(unscopedData)
-  const words = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
-  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
+  const message = `${given} is bound for several slots; name one of ${names.slice(0, 10).join(', ')}`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'volume', ref: given, candidates: names.slice(0, 10) })
 }
 
 /** Until here a volume has the name of its binding. */
@@ -220,11 +220,11 @@ export async function refuseUnboundVolumes(deps: VolumeDeps, namespace: string):
     .filter((volume) => volume.namespace === namespace && !volume.binding)
     .map((volume) => shown(volume).name)
   if (left.length === 0) return
-  const words = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty', reason: 'not-empty' })
+  const message = `namespace ${namespace} is not empty (volumes: ${left.slice(0, 5).join(', ')}); its deployers or the cluster's admin can remove those`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })
 }
 
-function lostWords(view: View, { name, node = '', nodeName }: Volume): string {
+function lostDataMessage(view: View, { name, node = '', nodeName }: Volume): string {
   const record = view.node(node)
   return record?.state === 'ready' && engineDriverOf(record) === undefined
     ? `volume ${name} is on ${nodeName}, where no driver can delete it; delete the data yourself, then forget it with --force`
@@ -255,15 +255,15 @@ async function bindingFor(
   const isKnown = store.view().volume(name) !== undefined || usersByVolume(store.view()).has(name)
   if (!isKnown && !volumeNameForm.test(name)) throw noSuchVolume(name)
   if (isSlotVolume(name) && slotOf(name) === 0) {
-    const words = `the ${dataWords(name)} belongs to a global service, which has its own data on each node; mount a named volume instead`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume', reason: 'not-applicable' })
+    const message = `the ${describeData(name)} belongs to a global service, which has its own data on each node; mount a named volume instead`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume', reason: 'not-applicable' })
   }
   const [finding] = await engines.ask(node, 'inspectData', { sources: [sourceOf(name)] }, listWithinMs)
   const bind = { op: 'volume.bind', name, node, hasData: true } as const
   if (finding === undefined || finding.state === 'missing') {
     if (empty) return { ...bind, awaits: 'creation' }
-    const words = `${nodeName} lacks the ${dataWords(name)}; copy the data there first, or accept a fresh start with --empty`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is missing', reason: 'data-unavailable' })
+    const message = `${nodeName} lacks the ${describeData(name)}; copy the data there first, or accept a fresh start with --empty`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is missing', reason: 'data-unavailable' })
   }
   if (finding.state === 'unknown') return empty ? { ...bind, awaits: 'creation' } : bind
   // Choosing a copy does not accept a second writer. Binding the same copy again does.
@@ -281,8 +281,8 @@ async function deleteData(
   context: CallContext,
 ): Promise<void> {
   if (services.length > 0) {
-    const words = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used', reason: 'in-use' })
+    const message = `volume ${unscopedData(name)} is used by ${services.slice(0, 10).join(', ')}; update or remove those services first`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is used', reason: 'in-use' })
   }
   const source = sourceOf(name)
   const view = store.view()

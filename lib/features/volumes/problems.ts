@@ -7,7 +7,7 @@ import { endsOf } from '../../control/orchestrator/volumes/work.js'
 import { isRunCopy } from '../../model/data/copy-volume.js'
 import { snapshotModesAdvice } from '../../model/data/restore-point.js'
 import { ageText, coversNames, isActive, sharesName, type Transfer } from '../../model/data/transfer.js'
-import { dataWords, shellName } from '../../model/data/volume.js'
+import { describeData, shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
 import { listOf } from '../../model/nodes/host-measures.js'
 import { describeTransferReason, isPlannedWait } from '../../model/reasons/transfer.js'
@@ -63,8 +63,8 @@ function ofOverdue({ view, nowMs }: Facts, name: string, { service, node }: Sche
     id: `copies/${name}/overdue`,
     kind: 'copies',
     severity: 'warning',
-    title: `The scheduled snapshot of the ${dataWords(name)}${service.namespace ? ` in namespace ${service.namespace}` : ''} is overdue`,
-    detail: joined(newestCopyWords(view, name, nowMs), transfer && `a ${transfer.kind} is under way`, transfer?.reason),
+    title: `The scheduled snapshot of the ${describeData(name)}${service.namespace ? ` in namespace ${service.namespace}` : ''} is overdue`,
+    detail: joined(newestCopyMessage(view, name, nowMs), transfer && `a ${transfer.kind} is under way`, transfer?.reason),
     remedy: transfer ? 'see skein volume transfers' : `run skein volume snapshot create ${shellName(name)}`,
     scope: namespaceOf(service),
     service: service.id,
@@ -72,7 +72,7 @@ function ofOverdue({ view, nowMs }: Facts, name: string, { service, node }: Sche
   }
 }
 
-function newestCopyWords(view: Facts['view'], name: string, nowMs: number): string {
+function newestCopyMessage(view: Facts['view'], name: string, nowMs: number): string {
   const newest = newestGoodCopyOf(view, name)
   return newest === undefined ? 'there is no snapshot' : `the newest snapshot is ${ageText(nowMs - newest.atMs)} old`
 }
@@ -82,7 +82,7 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
   const cause = transferReasonOf(transfer)
   const reason = cause === undefined ? '' : describeTransferReason(cause)
   const [name = ''] = names
-  const data = `${dataWords(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
+  const data = `${describeData(name)}${transfer.namespace === undefined ? '' : ` in namespace ${transfer.namespace}`}`
   const common = { severity: 'warning', scope: namespaceOf(transfer), sinceMs: phaseAtMs, detail: reason } as const
   if (scheduledAtMs !== undefined) {
     const service = phase === 'failed' ? schedules.find((each) => coversNames(transfer, each))?.service : undefined
@@ -95,7 +95,7 @@ function ofTransfer({ view, nowMs }: Facts, transfer: Transfer, schedules: reado
       detail: joined(
         reason,
         Boolean(transfer.shortage?.deleted) && 'the oldest scheduled snapshots were deleted to make space',
-        newestCopyWords(view, name, nowMs),
+        newestCopyMessage(view, name, nowMs),
       ),
       remedy: joined(
         `fix the cause, then run skein volume snapshot create ${shellName(name)}`,
@@ -162,7 +162,7 @@ function* findVolumes({ view }: Facts): Generator<Found> {
       id: `copies/${name}/away`,
       kind: 'copies',
       severity: 'warning',
-      title: `No snapshot of the ${dataWords(name)} can be reached`,
+      title: `No snapshot of the ${describeData(name)} can be reached`,
       detail: `the snapshots are on ${listOf([...new Set(copies.map(({ nodeName }) => nodeName))])}`,
       remedy: `run skein volume snapshot create ${shellName(name)}`,
       scope,

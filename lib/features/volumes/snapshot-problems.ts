@@ -4,7 +4,7 @@ import { type Answer, closed, recovered } from '../../control/manager/problem-an
 import { type Facts, type Found, joined } from '../../control/manager/problem-facts.js'
 import { keepOf, schedulesOf } from '../../control/orchestrator/volumes/schedules.js'
 import { longPauseMs, pauseText, snapshotModesAdvice } from '../../model/data/restore-point.js'
-import { dataWords } from '../../model/data/volume.js'
+import { describeData } from '../../model/data/volume.js'
 import { namespaceOf } from '../../model/tenants/namespace.js'
 import { copiesOf } from '../../protocol/store/nouns/transfer/queries.js'
 
@@ -21,7 +21,7 @@ export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
       yield {
         ...common,
         id: `snapshotPause/${name}`,
-        title: `The snapshot of the ${dataWords(name)} paused its tasks for ${pauseText(pausedMs)}`,
+        title: `The snapshot of the ${describeData(name)} paused its tasks for ${pauseText(pausedMs)}`,
         detail: `the snapshot ${id} read every changed file during the pause`,
         remedy: snapshotModesAdvice,
       }
@@ -40,7 +40,7 @@ export function* findSnapshotCosts({ view }: Facts): Generator<Found> {
       yield {
         ...common,
         id: `snapshotSpace/${name}`,
-        title: `Too little disk space on ${nodeName} for the snapshots of the ${dataWords(name)}`,
+        title: `Too little disk space on ${nodeName} for the snapshots of the ${describeData(name)}`,
         detail,
         remedy: `free some space or lower keep; or ${snapshotModesAdvice}`,
       }

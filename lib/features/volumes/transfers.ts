@@ -5,7 +5,7 @@ import { retryClassOf } from '../../base/retry.js'
 import { notify } from '../../base/user-code.js'
 import type { Calls } from '../../control/client/calls.js'
 import { passWarnings } from '../../model/call-warnings.js'
-import { undoWords } from '../../model/data/restore.js'
+import { undoHint } from '../../model/data/restore.js'
 import { shellName } from '../../model/data/volume.js'
 import { transferReasonOf } from '../../model/legacy-text/transfer.js'
 import { describeTransferReason } from '../../model/reasons/transfer.js'
@@ -98,8 +98,8 @@ export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: Tran
     const { kind, from, to, phase, reason, failedTask } = transfer
     const name = shellName(transfer.volumes[0] ?? '')
     const what = `the ${kind} of ${name} from ${from} to ${to}`
-    const ended = (words: string) =>
-      new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'transfer-failed' })
+    const ended = (message: string) =>
+      new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-failed' })
     if (JSON.stringify(transfer) !== shown) notify('onProgress of a transfer', o.onProgress, structuredClone(transfer))
     shown = JSON.stringify(transfer)
     if (phase === 'done') return transfer
@@ -109,7 +109,7 @@ export async function awaitTransfer(calls: Calls, first: VolumeTransfer, o: Tran
       kind === 'move'
         ? `; ${from} keeps the source, to which \`skein volume move ${name} --back\` returns`
         : transfer.undo
-          ? `; ${undoWords(transfer.undo)}`
+          ? `; ${undoHint(transfer.undo)}`
           : ''
     const cause = transfer.cause ?? transferReasonOf(transfer)
     if (failedTask !== undefined && cause?.code === 'task-failed') throw ended(`${name} is on ${to} now, but ${reason}${back}`)

@@ -90,8 +90,8 @@ async function createTlsServer(option: string, { cert, key }: NonNullable<HttpEx
   try {
     return https.createServer({ ...timeouts, handshakeTimeout: 10_000, cert: Buffer.from(cert), key: Buffer.from(key) })
   } catch (cause) {
-    const words = `${option}.tls: expected a certificate and its private key, both as PEM: ${messageOf(cause)}`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: `${option}.tls` }, { cause })
+    const message = `${option}.tls: expected a certificate and its private key, both as PEM: ${messageOf(cause)}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: `${option}.tls` }, { cause })
   }
 }
 
@@ -138,9 +138,9 @@ export function sendJson(response: ServerResponse, status: number, body: object)
 
 function listenFailure(option: string, address: string, cause: unknown): SkeinError {
   if ((cause as NodeJS.ErrnoException).code === 'EADDRINUSE') {
-    const words = `${option}: ${address} is in use; choose another port, or port 0 for any free one`
-    return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'address-taken' }, { cause })
+    const message = `${option}: ${address} is in use; choose another port, or port 0 for any free one`
+    return new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: 'address-taken' }, { cause })
   }
-  const words = `${option}: cannot listen on ${address}: ${messageOf(cause)}`
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got: address }, { cause })
+  const message = `${option}: cannot listen on ${address}: ${messageOf(cause)}`
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option, got: address }, { cause })
 }

@@ -21,7 +21,7 @@ function pathOf(name: string): string {
   try {
     return nodeModule.createRequire(import.meta.url).resolve(`#pages/${name}`)
   } catch (cause) {
-    const words = `${name}: the page was not found; if the app is bundled, keep skein out of the bundle (--external:skein)`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: name }, { cause })
+    const message = `${name}: the page was not found; if the app is bundled, keep skein out of the bundle (--external:skein)`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: name }, { cause })
   }
 }

@@ -49,8 +49,9 @@ export function rateLimitStore(cluster: Pick<Cluster, 'kv'>, options: RateLimitS
   // A call does not say which limiter makes it, so it goes to the counts of all.
   const onAll = async <T>(act: (counts: HitCounts) => Promise<T>): Promise<T[]> => {
     if (limiters.size > 0) return await Promise.all(Array.from(limiters.values(), ({ counts }) => act(counts)))
-    const words = 'rateLimitStore: no limiter has set up this store; pass it to rateLimit(), with a windowMs from 1 ms to a year'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'limiter', reason: 'misconfigured' })
+    const message =
+      'rateLimitStore: no limiter has set up this store; pass it to rateLimit(), with a windowMs from 1 ms to a year'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'limiter', reason: 'misconfigured' })
   }
   const logger = stderrLogger()
   const store: Store = {

@@ -33,6 +33,6 @@ function isPrefix(prefix: unknown): boolean {
 }
 
 /** An adapter has no logger, and its host may swallow what it throws. */
-export function warn(call: string, words: string): void {
-  warnProcess(`${call}: ${words}`)
+export function warn(call: string, message: string): void {
+  warnProcess(`${call}: ${message}`)
 }

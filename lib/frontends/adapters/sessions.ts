@@ -88,8 +88,8 @@ function liveRecord(key: string, entry: Pick<KeyEntry, 'value'> | undefined): Se
   if (entry === undefined) return undefined
   const record = parsed(entry.value)
   if (typeof record?.endMs === 'number') return record.endMs > Date.now() ? record : undefined
-  const words = `sessionStore: the key ${key} holds no session; give the store a prefix that nothing else uses`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'session', reason: 'wrong-value' })
+  const message = `sessionStore: the key ${key} holds no session; give the store a prefix that nothing else uses`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'session', reason: 'wrong-value' })
 }
 
 function parsed(value: Uint8Array): SessionRecord | undefined {

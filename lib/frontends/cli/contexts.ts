@@ -154,6 +154,6 @@ export function chosenContext(
   return name === undefined ? undefined : { ...findContext(all, name), isImplied: named === undefined }
 }
 
-function invalid(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `context: ${words}`, { option: 'context' })
+function invalid(message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `context: ${message}`, { option: 'context' })
 }

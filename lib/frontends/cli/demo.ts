@@ -17,13 +17,13 @@ export async function runDemo({ script, format, keep }: DemoOptions): Promise<nu
   const kept = keep ? 'keep' : 'remove'
   if (!script) return await playLive(process.stdout, process.stdin, kept)
   const startedMs = performance.now()
-  const words = format === 'json' ? process.stderr : process.stdout
+  const stream = format === 'json' ? process.stderr : process.stdout
   const ending = new AbortController()
   // The demo owns its process: its five peers must not outlive it.
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(name, () => ending.abort(new Error(`interrupted by ${name}`)))
   const { checks, ms, requests } = await playStory(
-    (text) => words.write(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(5)}s  ${text}\n`),
+    (text) => stream.write(`${((performance.now() - startedMs) / 1_000).toFixed(1).padStart(5)}s  ${text}\n`),
     kept,
     ending.signal,
   )

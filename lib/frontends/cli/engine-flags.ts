@@ -89,6 +89,6 @@ function warnOfMissingHelper({ env, stderr }: CliDeps, [registry, name]: readonl
 function helperOf(given: string): readonly [string, string] {
   const [, registry, name] = /^([^=]+)=(?:docker-credential-)?(.+)$/.exec(given) ?? []
   if (registry !== undefined && name !== undefined) return [registry, name]
-  const words = `--credential-helper: expected REGISTRY=NAME, such as 123.dkr.ecr.eu-west-1.amazonaws.com=ecr-login, got ${given}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: '--credential-helper', got: given })
+  const message = `--credential-helper: expected REGISTRY=NAME, such as 123.dkr.ecr.eu-west-1.amazonaws.com=ecr-login, got ${given}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: '--credential-helper', got: given })
 }

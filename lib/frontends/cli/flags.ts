@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander'
 import { parseDurationMs } from '../../features/stacks/compose/values/duration.js'
 import { parseMemoryBytes } from '../../features/stacks/compose/values/memory.js'
-import { namespaceForm, namespaceWords } from '../../model/tenants/namespace.js'
+import { expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 
 /** Parsers of flag values. Each error states what was expected, and commander adds the flag's name. */
 
@@ -67,7 +67,7 @@ export function cpus(text: string): number {
 
 export function namespaceName(text: string): string {
   if (namespaceForm.test(text)) return text
-  throw new InvalidArgumentError(`Expected ${namespaceWords}.`)
+  throw new InvalidArgumentError(`Expected ${expectedNamespace}.`)
 }
 
 /** `host:port`, `[::1]:port` or `:port`. */

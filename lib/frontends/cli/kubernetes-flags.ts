@@ -40,6 +40,6 @@ export async function kubernetesOptions(
   return { drivers: [kubernetesDriver({ cpus, memoryBytes: memory, allowPrivileged: flags.allowPrivileged })] }
 }
 
-function refusal(option: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} ${words}`, { option })
+function refusal(option: string, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option} ${message}`, { option })
 }

@@ -31,9 +31,9 @@ export async function buildProgram(deps: CliDeps, finish: (code: number) => void
     .addHelpText('after', exitCodeHelp)
     .addHelpText('afterAll', ({ command }) => exampleHelp(command))
   program.on('beforeAllHelp', () => {
-    const words = unknownHelpTopic(program)
+    const args = unknownHelpTopic(program)
     // The words name no command, so parsing them throws the usual error with its suggestion.
-    if (words !== undefined) program.parse(words, { from: 'user' })
+    if (args !== undefined) program.parse(args, { from: 'user' })
   })
   // Inherited by every subcommand made after it; lets `skein --format json node ls` and `skein node ls --format json` mean the same.
   program.enablePositionalOptions()

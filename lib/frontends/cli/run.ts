@@ -54,8 +54,8 @@ async function runCommand(argv: readonly string[], deps: CliDeps, isUnread: () =
     }
     if (error.exitCode === 0) return exitCodes.done // help that was asked for, or the version
     // commander has already printed its message on stderr.
-    const words = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
-    if (isJson) writeJsonFailure(deps, { error: { code: 'ERR_SKEIN_INVALID_OPTION', message: words } })
+    const message = error.code === 'commander.help' ? 'expected a command' : error.message.replace(/^error: /, '')
+    if (isJson) writeJsonFailure(deps, { error: { code: 'ERR_SKEIN_INVALID_OPTION', message } })
     return exitCodes.usage
   }
 }

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { deferred } from '../../base/async/deferred.js'
 import { timerMaxMs } from '../../base/clock.js'
 import { codeOf, isSkeinError, messageOf, SkeinError } from '../../base/errors.js'
-import { allNamespaces, namespaceForm, namespaceWords } from '../../model/tenants/namespace.js'
+import { allNamespaces, expectedNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import type { Call } from '../../protocol/contract/call.js'
 import { deadlineMsMax } from '../../protocol/contract/call.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -67,12 +67,12 @@ export class Session implements AsyncDisposable {
       hintNamespace: options.namespace,
     })
     const timeoutMs = options.timeout
-    const words = `no result within ${timeoutMs} ms; a change that was sent may still take effect`
+    const message = `no result within ${timeoutMs} ms; a change that was sent may still take effect`
     const timedOut = (): void =>
       this.#stopping.abort(
         this.submittedStack === undefined
-          ? new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'command', timeoutMs: timeoutMs ?? 0 })
-          : new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: this.submittedStack, running: 0, desired: 0 }),
+          ? new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'command', timeoutMs: timeoutMs ?? 0 })
+          : new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: this.submittedStack, running: 0, desired: 0 }),
       )
     this.#cancelTimer =
       timeoutMs === undefined ? () => undefined : deps.clock.after(Math.min(timeoutMs + timeoutGraceMs, timerMaxMs), timedOut)
@@ -148,8 +148,8 @@ export class Session implements AsyncDisposable {
       if (hint !== undefined && isUnanswered && this.output.options.format === 'table') this.output.say(hint)
       if (dir === undefined || !isSkeinError(error, 'ERR_SKEIN_UNREACHABLE')) throw error
       // A killed peer leaves its control file behind.
-      const words = `${error.message}; the peer of ${dir} appears to have stopped: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${dir}\``} (if it runs with --listen none, its managers are not responding)`
-      throw new SkeinError(error.code, words, error.detail, { cause: error })
+      const message = `${error.message}; the peer of ${dir} appears to have stopped: start it again with ${dir === installedDir ? 'systemctl' : `\`skein up --dir ${dir}\``} (if it runs with --listen none, its managers are not responding)`
+      throw new SkeinError(error.code, message, error.detail, { cause: error })
     } finally {
       this.signal.removeEventListener('abort', giveUp)
     }
@@ -206,16 +206,16 @@ export function dataDir(deps: CliDeps, options: Pick<SharedOptions, 'dir'>): str
 export function passphraseIn({ env }: Pick<CliDeps, 'env'>): string | undefined {
   const { SKEIN_PASSPHRASE: passphrase } = env
   if (passphrase !== '') return passphrase
-  const words = 'passphrase: SKEIN_PASSPHRASE is set and empty; give a passphrase, or unset it'
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'passphrase', got: '' })
+  const message = 'passphrase: SKEIN_PASSPHRASE is set and empty; give a passphrase, or unset it'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'passphrase', got: '' })
 }
 
 /** An empty value is refused: it usually comes from an unset variable, and would send a team's changes to `default`. */
 function namespaceIn({ env }: Pick<CliDeps, 'env'>): string | undefined {
   const { SKEIN_NAMESPACE: name } = env
   if (name === undefined || namespaceForm.test(name)) return name
-  const words = `SKEIN_NAMESPACE is ${JSON.stringify(name)}: expected ${namespaceWords}; correct it, or unset it`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'namespace', got: name })
+  const message = `SKEIN_NAMESPACE is ${JSON.stringify(name)}: expected ${expectedNamespace}; correct it, or unset it`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'namespace', got: name })
 }
 
 /** Finds the cluster's URL where no context is chosen, in this order: `--connect`, `--dir`, SKEIN_CONNECT, SKEIN_DIR, ./.skein. */
@@ -240,8 +240,8 @@ async function controlUrl(deps: CliDeps, options: SharedOptions): Promise<{ read
   }
   const url = urlIn(text)
   if (url !== undefined) return { url, dir }
-  const words = `${file}: expected {"url": "skein://…"}; start the peer of this directory again, or use --connect`
-  throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+  const message = `${file}: expected {"url": "skein://…"}; start the peer of this directory again, or use --connect`
+  throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file })
 }
 
 /** Beside an installed peer, `skein up` would found a second cluster. sudo drops SKEIN_DIR, so the advice names the flag. */

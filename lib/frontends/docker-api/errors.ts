@@ -25,12 +25,12 @@ const statusOfRpc = {
 
 type RpcCode = keyof typeof statusOfRpc
 
-export function rpcError(code: RpcCode, words: string): DockerError {
-  return new DockerError(statusOfRpc[code], `rpc error: code = ${code} desc = ${words}`)
+export function rpcError(code: RpcCode, message: string): DockerError {
+  return new DockerError(statusOfRpc[code], `rpc error: code = ${code} desc = ${message}`)
 }
 
-export function badRequest(words: string): DockerError {
-  return new DockerError(400, words)
+export function badRequest(message: string): DockerError {
+  return new DockerError(400, message)
 }
 
 export function notFound(kind: string, ref: string): DockerError {

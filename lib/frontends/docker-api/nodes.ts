@@ -93,8 +93,8 @@ export function nodeRoutes(deps: DockerApiDeps): readonly Route[] {
   ]
 }
 
-function oneOf<const Word extends string>(what: string, given: string, words: readonly Word[]): Word {
-  const word = words.find((each) => each === given.toLowerCase())
-  if (word !== undefined) return word
+function oneOf<const Choice extends string>(what: string, given: string, choices: readonly Choice[]): Choice {
+  const choice = choices.find((each) => each === given.toLowerCase())
+  if (choice !== undefined) return choice
   throw badRequest(`invalid ${what}: ${JSON.stringify(given)}`)
 }

@@ -134,14 +134,14 @@ export async function templateWarnings(
     const used = namesUsed(spec, kind)
     const stored: readonly Secret[] = used.length === 0 ? [] : (await cluster[`${kind}s`].list({}, call)).items
     for (const { id, name } of stored.filter((each) => used.includes(each.name) && sentIn(each, payloadSpec).Templating)) {
-      const words = `${kind} ${name}: skein fills in no template; store the finished text under another name`
+      const message = `${kind} ${name}: skein fills in no template; store the finished text under another name`
       const isNew = was === undefined || !namesUsed(was, kind).includes(name)
       if (
         isNew &&
         (kind === 'secret' || /\{\{[^{}]*\bsecret\b/.test(Buffer.from((await cluster.configs.get(id, call)).data).toString()))
       )
-        throw rpcError('InvalidArgument', words)
-      warnings.push(words)
+        throw rpcError('InvalidArgument', message)
+      warnings.push(message)
     }
   }
   return warnings

@@ -4,7 +4,7 @@ import type { Server } from 'node:http'
 import { resolve } from 'node:path'
 import { copyInput } from '../../base/copy.js'
 import type { Logger } from '../../base/logger.js'
-import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
+import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../../base/loggers.js'
 import { systemClock } from '../../base/system.js'
 import { invalidOption, refuseUnknown } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
@@ -57,7 +57,7 @@ export async function serveDockerApi(cluster: Cluster, given: DockerApiOptions):
     throw invalidOption('cluster', 'serveDockerApi: expected a peer or a client as the first argument', undefined)
   refuseUnknown('serveDockerApi', o, ['path', 'listen', 'tls', 'node', 'logger'])
   if (o?.logger !== undefined && !isLogger(o.logger))
-    throw invalidOption('logger', `serveDockerApi: logger: ${loggerWords}`, undefined)
+    throw invalidOption('logger', `serveDockerApi: logger: ${invalidLoggerMessage}`, undefined)
   const over = new AbortController()
   setMaxListeners(0, over.signal)
   const deps = dockerApiDeps({
@@ -92,6 +92,6 @@ function listenAt({ path, listen, tls }: DockerApiOptions, serve: (server: Serve
   if (typeof path === 'string' && path !== '' && listen === undefined && tls === undefined)
     return listenOnSocket(resolve(path), serve)
   if (typeof listen === 'string' && path === undefined && tls !== undefined) return listenOnPort(listen, tls, serve)
-  const words = 'serveDockerApi: expected either path, or listen with tls; TCP is served only to clients with a certificate'
-  throw invalidOption(listen === undefined ? 'path' : 'tls', words, undefined)
+  const message = 'serveDockerApi: expected either path, or listen with tls; TCP is served only to clients with a certificate'
+  throw invalidOption(listen === undefined ? 'path' : 'tls', message, undefined)
 }

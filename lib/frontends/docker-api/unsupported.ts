@@ -3,7 +3,7 @@ import { DockerError, unsupported } from './errors.js'
 import { json, type Route, route } from './route.js'
 
 /** For these, the status and the beginning of the text are those of an engine that is a swarm's manager. */
-const ofSwarm: readonly (readonly [pattern: string, status: number, words: string])[] = [
+const ofSwarm: readonly (readonly [pattern: string, status: number, message: string])[] = [
   [
     'POST /swarm/init',
     503,
@@ -75,7 +75,7 @@ export function unsupportedRoutes(): readonly Route[] {
     refusal('GET /images/{name}/json', () => new DockerError(404, 'No such image; `skein image ls` lists those of the cluster')),
     refusal('GET /plugins/{name}/json', () => new DockerError(404, 'plugin not found')),
     route('GET /plugins', async () => json([])),
-    ...ofSwarm.map(([pattern, status, words]) => refusal(pattern, () => new DockerError(status, words))),
+    ...ofSwarm.map(([pattern, status, message]) => refusal(pattern, () => new DockerError(status, message))),
     ...refused.flatMap(([patterns, what, instead]) =>
       patterns.split(', ').map((pattern) => refusal(pattern, () => unsupported(what, instead))),
     ),

@@ -60,10 +60,10 @@ function refuseSecrets({ input }: Draft, { spec }: App): void {
     label: [...Object.values(spec.labels ?? {}), ...Object.values(container?.labels ?? {})],
   }
   // A whole word that equals a secret, such as a user name, may be a coincidence. The prefix leaves only long values to match.
-  const [place] = Object.entries(texts).find(([, words]) => words.some((word) => input.holdsSecret?.(`: ${word}`))) ?? []
+  const [place] = Object.entries(texts).find(([, values]) => values.some((word) => input.holdsSecret?.(`: ${word}`))) ?? []
   if (place === undefined) return
-  const words = `a ${place} of ${spec.name} holds the value of a secret, which would appear in the manifests; pass it in a variable or a file`
-  throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: input.stack })
+  const message = `a ${place} of ${spec.name} holds the value of a secret, which would appear in the manifests; pass it in a variable or a file`
+  throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: input.stack })
 }
 
 function appsOf(draft: Draft): readonly App[] {
@@ -74,8 +74,8 @@ function appsOf(draft: Draft): readonly App[] {
       draft.note({ spec }, '', 'left out, because a pod needs an image; give the service `image` or `build`'),
   )
   if (specs.length === 0) {
-    const words = `no service of ${stack} has an image, and Kubernetes runs only containers; give the services \`image\` or \`build\``
-    throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: stack })
+    const message = `no service of ${stack} has an image, and Kubernetes runs only containers; give the services \`image\` or \`build\``
+    throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: stack })
   }
   // A name that is valid as it is must not go to a service that is renamed.
   const isValid = ({ name }: ServiceSpec) => Number(plainName(draft.short(name)) === draft.short(name))

@@ -20,8 +20,8 @@ export function imagesOf(draft: Draft, apps: readonly App[]): ReadonlyMap<string
     if ((build ?? localImage) === undefined || images.has(image)) continue
     const { namesRegistry, repository, tag } = parseImage(image)
     if (registry === undefined && !namesRegistry) {
-      const words = `${app.spec.name} runs ${image}, which no registry has; name one from which Kubernetes can pull, as with --registry ghcr.io/team`
-      throw invalidOption('registry', words, undefined)
+      const message = `${app.spec.name} runs ${image}, which no registry has; name one from which Kubernetes can pull, as with --registry ghcr.io/team`
+      throw invalidOption('registry', message, undefined)
     }
     const isThere = registry === undefined || image.startsWith(`${registry}/`)
     const moved = (suffix: string) => `${registry}/${repository.replace(/^library\//, '')}${suffix}:${tag}`
@@ -62,7 +62,7 @@ function buildCommand(draft: Draft, build: ImageBuild, image: string): string {
     dockerfileInline === undefined
       ? dockerfile && (posix.isAbsolute(dockerfile) ? dockerfile : posix.join(context, dockerfile))
       : '-'
-  const words = [
+  const argv = [
     ...['-t', image],
     ...(file ? ['-f', file] : []),
     ...(target ? ['--target', target] : []),
@@ -76,7 +76,7 @@ function buildCommand(draft: Draft, build: ImageBuild, image: string): string {
     ...Object.entries(labels).flatMap(([name, value]) => ['--label', `${name}=${value}`]),
     context,
   ]
-  return `docker build ${commandText(words)}`
+  return `docker build ${commandText(argv)}`
 }
 
 /** Judges a variable by its name. */

@@ -39,7 +39,7 @@ export function mentionsIn({ input }: Draft, apps: readonly App[]): ReadonlyMap<
   const texts = [
     ...variables.map(([, value]) => value),
     ...apps.flatMap(({ spec: { task, preDeploy } }) =>
-      [task.command, task.container?.entrypoint, preDeploy?.command].flatMap((words) => words ?? []),
+      [task.command, task.container?.entrypoint, preDeploy?.command].flatMap((args) => args ?? []),
     ),
     ...files.map((data) => Buffer.from(data).toString('latin1')),
   ]

@@ -35,21 +35,21 @@ export function claimAccessOf(draft: Draft, app: App, folders: readonly DataFold
  * the kubelet would make the folder for root. `fsGroup` does not apply to a node's folder, so that needs root.
  */
 export function initContainersOf(draft: Draft, app: App, folders: readonly DataFolder[], main: Container): object[] | undefined {
-  const steps = new Map<string, { words: readonly string[]; securityContext: object; mounts: DataFolder['mount'][] }>()
+  const steps = new Map<string, { command: readonly string[]; securityContext: object; mounts: DataFolder['mount'][] }>()
   for (const folder of folders) {
     const { uid, gid = uid } = folder.isClaim ? (ownerOf(folder) ?? {}) : folder.mount.readOnly ? {} : idsOf(app)
     if (!uid || (!idsOf(app).uid && hasPrivateFile(app))) continue
     const remedy = `if the nodes cannot pull ${initImage}, name another image`
     if (steps.size === 0) draft.note(app, folder.at, `an init container gives the volumes to user ${uid}; ${remedy}`)
-    const words = folder.isClaim ? ['mkdir', '-p', '-m', '775'] : ['chown', `${uid}:${gid}`]
+    const command = folder.isClaim ? ['mkdir', '-p', '-m', '775'] : ['chown', `${uid}:${gid}`]
     const securityContext = folder.isClaim ? { ...confined, runAsUser: uid, runAsGroup: gid, runAsNonRoot: true } : asRoot
-    const name = `skein-${words[0]}-${uid}`
-    steps.set(name, { words, securityContext, mounts: [...(steps.get(name)?.mounts ?? []), folder.mount] })
+    const name = `skein-${command[0]}-${uid}`
+    steps.set(name, { command, securityContext, mounts: [...(steps.get(name)?.mounts ?? []), folder.mount] })
   }
-  const containers = [...steps].map(([name, { words, securityContext, mounts }]) => ({
+  const containers = [...steps].map(([name, { command, securityContext, mounts }]) => ({
     name,
     image: initImage,
-    command: [...words, ...mounts.map((mount) => literal(posix.join('/volumes', mount.name, mount.subPath ?? '')))],
+    command: [...command, ...mounts.map((mount) => literal(posix.join('/volumes', mount.name, mount.subPath ?? '')))],
     // A quota may demand them of every container.
     resources: main.resources,
     volumeMounts: [...new Set(mounts.map((mount) => mount.name))].map((each) => ({ name: each, mountPath: `/volumes/${each}` })),

@@ -182,10 +182,10 @@ function fromVariable(key: string, variable: string): string {
 /** kubectl reads `--from-file` as a line of CSV, and refuses `=` in a path. The shell opens such a file for it. */
 function fromFiles(files: readonly { readonly key: string; readonly file: string }[]): string {
   let descriptor = 2
-  const words = files.map(({ key, file }) =>
+  const args = files.map(({ key, file }) =>
     /[,="\r\n]/.test(file)
       ? `--from-file=${key}=/dev/fd/${++descriptor} ${descriptor}<${commandText([file])}`
       : `--from-file=${key}=${commandText([file])}`,
   )
-  return words.join(' ')
+  return args.join(' ')
 }

@@ -20,7 +20,7 @@ interface ServicePort {
 
 /** A longer range in `expose` leaves the Service headless. */
 const rangeMax = 100
-const headlessWords =
+const headlessMessage =
   'Headless, so that every port of the pods can be reached. For a cluster address, add `expose` to the stack file, and delete this Service before you apply again.'
 
 export class Services {
@@ -54,7 +54,7 @@ export class Services {
     const inner = [...declared, ...this.#innerPorts(app)]
     const isHeadless = this.#isHeadless(app)
     const body = { clusterIP: isHeadless ? 'None' : undefined, publishNotReadyAddresses: this.#publishesUnready(app) }
-    this.#addOne(app, app.name, body, inner, isHeadless ? headlessWords : undefined)
+    this.#addOne(app, app.name, body, inner, isHeadless ? headlessMessage : undefined)
     const isGuessed =
       !draft.input.exposed?.get(app.spec.name)?.length || this.#mentionsOf(app).some((each) => each.hasUnknownPort)
     if (!isHeadless && isGuessed) {

@@ -210,7 +210,7 @@ export class Storage {
       const needs = store.isShared ? 'its StorageClass must offer ReadWriteMany' : 'its pods are kept on one node'
       draft.note(app, at, `${store.claim} is a claim ${empty}; ${needs}; check the size, and copy the data`)
     }
-    if (fitsStatefulSet(store)) draft.note(app, at, carryOverWords(app, wanted, store.claim))
+    if (fitsStatefulSet(store)) draft.note(app, at, carryOverHint(app, wanted, store.claim))
     if (!store.isCommon) draft.note(app, at, `the template is not filled in, so all pods share ${store.claim}`)
     return { wanted: store.claim, source: { persistentVolumeClaim: { claimName: store.claim } }, subPath, guard: store.guard }
   }
@@ -296,7 +296,7 @@ function isForEachPod(store: Store): boolean {
   return fitsStatefulSet(store) && (!store.isCommon || [...store.users].every(isAlone))
 }
 
-function carryOverWords({ name }: App, volume: string, claim: string): string {
+function carryOverHint({ name }: App, volume: string, claim: string): string {
   const earlier = `an export of one replica, or by skein 0.5.0, gave each pod a claim ${volume}-${name}-N`
   const steps = `save it with kubectl cp, run kubectl delete statefulset ${name}, apply, and copy it into a new pod`
   return `the replicas share the claim ${claim}; ${earlier}; to carry that data over, ${steps}`

@@ -172,8 +172,8 @@ async function findCluster(
   const running = managers.find(({ facts }) => facts.unit?.isActive)
   const { identity, target = '', dir } = (running ?? managers[0] ?? members[0])?.facts ?? {}
   if (o.context === undefined && identity === undefined) return {}
-  const words = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
-  if (o.context === undefined && managers.length === 0) refuse([serverError(target, 'other-cluster', words)])
+  const message = `${dir} belongs to a worker of the cluster ${identity?.cluster}. To adopt that cluster, also name a manager. To leave it, run skein server rm --purge`
+  if (o.context === undefined && managers.length === 0) refuse([serverError(target, 'other-cluster', message)])
   // Stopped managers are started by the plan.
   if (running === undefined && managers.length > 0) return { cluster: { id: identity?.cluster, nodes: undefined } }
   await using client = await connectTo(o.context ?? (await borrowKey(running as Server, o)), o).catch((error: Error) => {

@@ -38,8 +38,8 @@ export interface InstallOptions extends ChangeOptions, NodeOptions {
 /** Checks the options, and packs this skein. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export async function prepare(o: InstallOptions, chosen: Situation['chosen']) {
   const { settings = {}, node, nodeMirror, nodeSha256 } = o
-  const expect = (option: string, got: string | undefined, form: RegExp, words: string): void => {
-    if (got !== undefined && !form.test(got)) throw invalidOption(option, `${option}: expected ${words}`, got)
+  const expect = (option: string, got: string | undefined, form: RegExp, expected: string): void => {
+    if (got !== undefined && !form.test(got)) throw invalidOption(option, `${option}: expected ${expected}`, got)
   }
   checkSettings(settings)
   if (o.routed !== undefined && typeof o.routed !== 'boolean')

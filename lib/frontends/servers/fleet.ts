@@ -106,8 +106,8 @@ export async function claim(servers: readonly Server[]): Promise<void> {
   const installed = new Map(servers.filter(({ facts }) => facts.unit).map((server) => [server.facts.machine, server]))
   for (const { shell } of [...installed.values()].sort((a, b) => (a.facts.machine < b.facts.machine ? -1 : 1))) {
     const holder = (await shell.run(script, { args: ['/run/skein.upgrade', shell.pid ?? '0'] })).trim()
-    const words = `another skein server upgrade, add or rm is running; wait for it. If its machine is gone, run sudo kill ${holder} on this server`
-    if (holder !== '') throw serverError(shell.target, 'busy', words)
+    const message = `another skein server upgrade, add or rm is running; wait for it. If its machine is gone, run sudo kill ${holder} on this server`
+    if (holder !== '') throw serverError(shell.target, 'busy', message)
   }
 }
 

@@ -66,8 +66,8 @@ function layOut(root: string): ReadonlyMap<string, string> {
     for (const name of Object.keys(manifestOf(from).dependencies ?? {})) {
       if (name in (manifestOf(from).optionalDependencies ?? {})) continue
       const found = findPackage(from, name)
-      const words = `${name}, which ${from} needs, is not installed; install skein again`
-      if (found === undefined) throw new SkeinError('ERR_SKEIN_MODULE_MISSING', words, { module: name })
+      const message = `${name}, which ${from} needs, is not installed; install skein again`
+      if (found === undefined) throw new SkeinError('ERR_SKEIN_MODULE_MISSING', message, { module: name })
       const within = (folder: string) => posix.join(folder, 'node_modules', name)
       let nearest = place
       while (nearest !== '.' && !places.has(within(nearest))) nearest = posix.dirname(nearest)

@@ -119,7 +119,7 @@ function* notesOf(
 ): Generator<string> {
   const { facts, flags, folder, start, address } = work
   const before = facts.unit?.expanded.flags ?? []
-  const shown = (words: readonly string[]) => commandText(expand(changeFlags([], inherited(words, {}).flags ?? {}), '', {}))
+  const shown = (args: readonly string[]) => commandText(expand(changeFlags([], inherited(args, {}).flags ?? {}), '', {}))
   if (shown(flags) !== shown(before)) yield `settings: ${shown(flags) || 'none'}`
   const directory = flagValue(flags, 'acme-directory')
   const authority = directory === letsEncrypt ? "Let's Encrypt (https://letsencrypt.org/repository/)" : directory

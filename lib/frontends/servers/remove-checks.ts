@@ -67,14 +67,14 @@ export async function checkDrain(client: Client, { target, node }: Leaver, { lea
     // Its task waits only until its volume has moved.
     if (hasDatabase) continue
     if (unplaced !== undefined) {
-      const words = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
-      if (force) verdict.notes.push(`STRAND: ${words}`)
+      const message = `no other server can run ${unplaced.count === 1 ? 'a task' : `${unplaced.count} tasks`} of service ${name}: ${unplaced.why}`
+      if (force) verdict.notes.push(`STRAND: ${message}`)
       else
         verdict.obstacles.push(
           serverError(
             target,
             'stranded',
-            `${words}. Change the service or add a server that fits it; --force stops the tasks anyway`,
+            `${message}. Change the service or add a server that fits it; --force stops the tasks anyway`,
           ),
         )
     } else if (!force && steps.some(({ to }) => to !== undefined && leavers.some((each) => each.node?.name === to)))

@@ -40,8 +40,8 @@ export function obstaclesOf(removal: Removal): unknown[] {
       return [serverError(target, 'unreachable', `${why}; if the server is permanently lost, add --force`)]
     const other = facts && otherClusterOf(facts, removal.cluster, isKnown)
     if (other) return [serverError(target, 'other-cluster', `it is a node of the cluster ${other}; use that cluster's context`)]
-    const words = 'its cluster cannot be asked which data --purge would delete; start the managers, or add --force'
-    return isBlindPurge(removal) ? [serverError(target, 'data', words)] : boundData(leaver, removal)
+    const message = 'its cluster cannot be asked which data --purge would delete; start the managers, or add --force'
+    return isBlindPurge(removal) ? [serverError(target, 'data', message)] : boundData(leaver, removal)
   })
 }
 
@@ -62,8 +62,8 @@ function boundData({ target, node }: Leaver, { volumes, staying, force }: Remova
   if (node === undefined || (force && (staying.length === 0 || node.state === 'down'))) return []
   const to = staying.find(({ state, availability }) => state === 'ready' && availability === 'active')
   const remedyOf = ({ name, namespace }: Removal['volumes'][number]): string => {
-    const command = (...words: string[]) =>
-      commandText(['skein', 'volume', ...words, ...(namespace ? ['--namespace', namespace] : [])])
+    const command = (...args: string[]) =>
+      commandText(['skein', 'volume', ...args, ...(namespace ? ['--namespace', namespace] : [])])
     if (node.state === 'down') return `restore it from a snapshot with ${command('restore', name)}, or add --force`
     if (staying.length === 0)
       return `no server is left for it; add --force, which keeps the data unless you add --purge, or delete it with ${command('rm', name)}`

@@ -64,6 +64,6 @@ async function earlierRun(servers: readonly Server[], asked: RunRequest): Promis
   const difference = note && differenceOf(note, asked)
   if (members[0] === undefined || (note !== undefined && difference === undefined)) return note?.run
   const { target, dir, identity } = members[0].facts
-  const words = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`
-  throw serverError(target, 'other-cluster', words)
+  const message = `${dir} belongs to the cluster ${identity?.cluster}${difference ? `, which was restored ${difference}` : ''}; restore onto other servers, or empty this one with skein server rm --purge`
+  throw serverError(target, 'other-cluster', message)
 }

@@ -45,8 +45,8 @@ export function routingObstacles(servers: readonly Facts[], need: RoutingNeed | 
   const errors = servers
     .filter((facts) => !facts.isDebian && missingPackages(facts).length > 0)
     .map((facts) => {
-      const words = `it is neither Debian nor Ubuntu; for routed networks, install ${missingPackages(facts).join(', ')} there`
-      return serverError(facts.target, 'system', words)
+      const message = `it is neither Debian nor Ubuntu; for routed networks, install ${missingPackages(facts).join(', ')} there`
+      return serverError(facts.target, 'system', message)
     })
   return { problems: need === 'requested' ? errors : [], notes: need === 'in-use' ? errors.map(({ message }) => message) : [] }
 }

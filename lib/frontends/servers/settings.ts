@@ -21,7 +21,7 @@ const valueLengthMax = 4_096
 
 /** No message repeats a value, which may be a secret. @throws {SkeinError} ERR_SKEIN_INVALID_OPTION */
 export function checkSettings({ flags = {}, env = {} }: ServerSettings): void {
-  const refuse = (name: string, words: string) => invalidOption(name, `${name}: ${words}`, undefined)
+  const refuse = (name: string, message: string) => invalidOption(name, `${name}: ${message}`, undefined)
   for (const name of Object.keys(flags))
     if (!sharedFlags.includes(name)) throw refuse(name, `expected one of the settings ${sharedFlags.join(', ')}`)
   for (const name of Object.keys(env))
@@ -48,14 +48,14 @@ export function checkFlags(flags: readonly string[], env: Readonly<Record<string
   resolvePeerOptions({ httpPort, httpsPort, trustedProxies, ...(usesAcme(flags) && { acme }) }, '', () => 0)
 }
 
-/** Each flag with its value, as one or two words. */
-function groupsOf(flags: readonly string[]): { name: string; value: string | undefined; words: string[] }[] {
+/** Each flag with its value, as one or two arguments. */
+function groupsOf(flags: readonly string[]): { name: string; value: string | undefined; args: string[] }[] {
   const groups = []
   for (let at = 0; at < flags.length; at++) {
     const [word = '', next] = flags.slice(at, at + 2)
     const [, name = '', inline] = /^--([^=]+)(?:=(.*))?$/s.exec(word) ?? []
     const takesNext = inline === undefined && name !== '' && next !== undefined && !/^(?:--|\$\w+$)/.test(next)
-    groups.push(takesNext ? { name, value: flags[++at], words: [word, next] } : { name, value: inline, words: [word] })
+    groups.push(takesNext ? { name, value: flags[++at], args: [word, next] } : { name, value: inline, args: [word] })
   }
   return groups
 }
@@ -86,14 +86,11 @@ export function changeFlags(flags: readonly string[], changes: NonNullable<Serve
     const values = given === null ? [] : [given].flat().map((value) => (value === true ? undefined : literal(value)))
     const present = groups.filter((group) => group.name === name)
     if (present.length === values.length && present.every(({ value }, at) => value === values[at])) continue
-    const wordsOf = (value?: string) =>
+    const argsOf = (value?: string) =>
       value === undefined ? [`--${name}`] : /^(?:-|;?$)/.test(value) ? [`--${name}=${value}`] : [`--${name}`, value]
-    groups = [
-      ...groups.filter((group) => group.name !== name),
-      ...values.map((value) => ({ name, value, words: wordsOf(value) })),
-    ]
+    groups = [...groups.filter((group) => group.name !== name), ...values.map((value) => ({ name, value, args: argsOf(value) }))]
   }
-  const changed = groups.flatMap(({ words }) => words)
+  const changed = groups.flatMap(({ args }) => args)
   const lacksAuthority = typeof changes['acme-email'] === 'string' && flagValue(changed, 'acme-directory') === undefined
   return lacksAuthority ? [...changed, '--acme-directory', letsEncrypt] : changed
 }

@@ -53,8 +53,8 @@ export function parseTarget(target: string): { user: string | undefined; host: s
   if (host !== undefined && port !== 0 && (port ?? 0) <= 65_535) return { user, host, port }
   // A join string or a password in the wrong place must not be repeated.
   const got = /:.*@/s.test(target) ? 'other text' : JSON.stringify(target.slice(0, 80))
-  const words = `target: expected user@host, user@host:port, user@[IPv6]:port or an alias of ssh's config, got ${got}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'target' })
+  const message = `target: expected user@host, user@host:port, user@[IPv6]:port or an alias of ssh's config, got ${got}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'target' })
 }
 
 /** The arguments of `ssh` up to the remote command. `more` are further options, and win over those set here. */
@@ -96,15 +96,15 @@ export function sshFailure(target: string, stderr: string, stdout = ''): SkeinEr
     ],
     [/sudo/, 'sudo', `the user cannot use sudo; log in as root, or allow NOPASSWD (${said})`],
   ] as const
-  const [, reason, words] = reasons.find(([sign]) => sign.test(stderr)) ?? []
-  if (reason !== undefined) return serverError(target, reason, words)
+  const [, reason, message] = reasons.find(([sign]) => sign.test(stderr)) ?? []
+  if (reason !== undefined) return serverError(target, reason, message)
   const printed = stdout.trim().split(/\r?\n/).at(-1)?.slice(0, 300)
   const why = [said, printed && `the server says: ${printed}`].filter(Boolean).join('; ')
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${target} cannot be reached: ${why || 'ssh has exited'}`, { address: target })
 }
 
-export function serverError(target: string, reason: string, words: string | undefined): SkeinError<'ERR_SKEIN_SERVER'> {
-  return new SkeinError('ERR_SKEIN_SERVER', `${target}: ${words}`, { target, reason })
+export function serverError(target: string, reason: string, message: string | undefined): SkeinError<'ERR_SKEIN_SERVER'> {
+  return new SkeinError('ERR_SKEIN_SERVER', `${target}: ${message}`, { target, reason })
 }
 
 /**

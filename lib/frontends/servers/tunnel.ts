@@ -124,8 +124,8 @@ class SshTransport implements Transport {
         cancel()
       }
     }
-    const words = `${target}: no manager responds there at ${places.join(', ')}; skein server ls shows whether the peers run`
-    throw errors[0] ?? new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: target })
+    const message = `${target}: no manager responds there at ${places.join(', ')}; skein server ls shows whether the peers run`
+    throw errors[0] ?? new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: target })
   }
 }
 

@@ -156,7 +156,7 @@ function needsRestart({ facts, running, folder }: Job): boolean {
 }
 
 function obstacleOf({ facts, node, folder }: Job, level: number): Error | undefined {
-  const obstacle = (reason: string, words: string) => serverError(facts.target, reason, words)
+  const obstacle = (reason: string, message: string) => serverError(facts.target, reason, message)
   if (level > releaseLevel)
     return obstacle(
       'downgrade',
@@ -239,8 +239,8 @@ async function switchAll(client: Client, due: readonly Job[], jobs: readonly Job
     } catch (error) {
       o.signal?.throwIfAborted()
       const outcome = await switchBack(job, () => awaitReturn(client, job, o))
-      const words = `the upgrade has stopped, and the feature level stays held\n${messageOf(error)}\n${outcome}`
-      throw serverError(facts.target, 'switched-back', words)
+      const message = `the upgrade has stopped, and the feature level stays held\n${messageOf(error)}\n${outcome}`
+      throw serverError(facts.target, 'switched-back', message)
     }
     await endSwitch(job)
     notify('onProgress', o.onProgress, `${facts.target}: runs skein ${folder}`)
@@ -290,7 +290,7 @@ async function awaitReturn(client: Client, job: Job, o: UpgradeOptions): Promise
 async function waitFor(
   job: Job,
   reason: string,
-  words: string,
+  message: string,
   limitMs: number,
   o: UpgradeOptions,
   check: () => Promise<string[]>,
@@ -301,7 +301,7 @@ async function waitFor(
     o.signal?.throwIfAborted()
     if (why === '') return
     if (systemClock.now() > sinceMs + limitMs)
-      throw serverError(target, reason, `${words}: ${why}. Fix that, and run skein server upgrade again`)
+      throw serverError(target, reason, `${message}: ${why}. Fix that, and run skein server upgrade again`)
     if (why !== said) notify('onProgress', o.onProgress, `${target}: waiting: ${why}`)
     said = why
   }

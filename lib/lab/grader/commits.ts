@@ -57,8 +57,8 @@ export class Commits {
     // A leader may tell a follower no more than the follower has, or gets with this request.
     const mayBeCapped = leaderCommit >= lastIndex || leaderCommit <= (this.#judge.leaders.of(term)?.acknowledged.get(to) ?? 0)
     if (leaderCommit < least && !mayBeCapped && term === this.#judge.of(id).leaderTerm) {
-      const words = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
-      this.#findings.brokeRule('commit-index', words, 'Take leaderCommit only if it is above commitIndex')
+      const message = `S${id} sends the leaderCommit ${leaderCommit}, although it has applied index ${least}`
+      this.#findings.brokeRule('commit-index', message, 'Take leaderCommit only if it is above commitIndex')
     }
     this.#declared(id, term, leaderCommit)
   }
@@ -79,8 +79,8 @@ export class Commits {
     const { leaderTerm, restarts } = this.#judge.of(id)
     const last = this.lastApplied(id)
     const number = numberOf(command)
-    const fail = (words: string, advice?: string): never =>
-      this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${words}`, advice)
+    const fail = (message: string, advice?: string): never =>
+      this.#findings.end('state-machine-safety', `S${id} applies ${show(command)} at index ${index}, ${message}`, advice)
     if (index <= last) fail(last === 0 ? 'but the first index is 1' : `but its state machine is already at index ${last}`)
     this.#declared(id, leaderTerm, index)
     for (let skipped = last + 1; skipped < index; skipped++) {
@@ -99,8 +99,8 @@ export class Commits {
 
   restored(id: number, index: number, data: unknown): void {
     const last = this.lastApplied(id)
-    const fail = (words: string): never =>
-      this.#findings.end('state-machine-safety', `S${id} restores a snapshot through index ${index}, ${words}`)
+    const fail = (message: string): never =>
+      this.#findings.end('state-machine-safety', `S${id} restores a snapshot through index ${index}, ${message}`)
     if (index < last)
       fail(
         `but has already applied index ${last}, so its state machine goes back. Ignore a snapshot that the server already covers`,
@@ -108,8 +108,8 @@ export class Commits {
     if (index > 0 && data !== snapshotOf(index)) fail(`but its data is ${show(data)}. Expected ${show(snapshotOf(index))}`)
     const stale = this.#staleOffers.get(`${id} ${index}`)
     if (stale !== undefined) {
-      const words = `S${id} installs the snapshot of a leader of term ${stale.term}, although it has been in a later term`
-      this.#findings.brokeRule('current-term', words, 'Reply at once if the term is older than currentTerm')
+      const message = `S${id} installs the snapshot of a leader of term ${stale.term}, although it has been in a later term`
+      this.#findings.brokeRule('current-term', message, 'Reply at once if the term is older than currentTerm')
     }
     this.#lastApplied.set(id, index)
   }
@@ -126,10 +126,11 @@ export class Commits {
     const judge = this.#judge
     // The server may have learned of the commit under an earlier leader, and show it only now.
     if (!judge.leaders.all().some((leadership) => this.#mayCommit(leadership, index))) {
-      const words = own === undefined ? `S${id} applies index ${index}, which no leader has committed` : this.#explain(own, index)
+      const message =
+        own === undefined ? `S${id} applies index ${index}, which no leader has committed` : this.#explain(own, index)
       const stale = own !== undefined && holders(own, index) < judge.majority ? own.staleReply : undefined
       const advice = `It has received a reply to a request of term ${stale?.term}. Ignore replies to requests of earlier terms`
-      this.#findings.brokeRule('commit-rule', words, stale !== undefined && stale.lastIndex >= index ? advice : undefined)
+      this.#findings.brokeRule('commit-rule', message, stale !== undefined && stale.lastIndex >= index ? advice : undefined)
       return
     }
     judge.committed = index

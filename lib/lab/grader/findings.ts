@@ -20,18 +20,18 @@ export class Findings {
   }
 
   /** @param advice Give it only if the run points at one cause. Advice for another mistake is worse than none. */
-  brokeRule(property: Property, words: string, advice?: string): void {
-    if (this.#endsAtMistake) this.end(property, words, advice)
-    this.mistake ??= { property, message: this.#advised(words, advice) }
+  brokeRule(property: Property, message: string, advice?: string): void {
+    if (this.#endsAtMistake) this.end(property, message, advice)
+    this.mistake ??= { property, message: this.#advised(message, advice) }
   }
 
-  end(property: Property, words: string, advice?: string): never {
+  end(property: Property, message: string, advice?: string): never {
     // After a broken rule, the damage needs no cause of its own.
-    this.ending ??= { property, message: this.mistake === undefined ? this.#advised(words, advice) : words }
+    this.ending ??= { property, message: this.mistake === undefined ? this.#advised(message, advice) : message }
     throw runEnded
   }
 
-  #advised(words: string, advice: string | undefined): string {
-    return [words, this.#knownCause ?? advice].filter(Boolean).join('. ')
+  #advised(message: string, advice: string | undefined): string {
+    return [message, this.#knownCause ?? advice].filter(Boolean).join('. ')
   }
 }

@@ -117,8 +117,8 @@ export class Judge {
   refused(id: number, from: number, rpc: Rpc, arrival: Arrival, term: number): void {
     const server = this.of(id)
     if (term < arrival.term) {
-      const words = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', words, termAdvice(server))
+      const message = `S${id} replies to ${rpc.kind} with term ${term}, although it has been in term ${arrival.term}`
+      this.#findings.brokeRule('current-term', message, termAdvice(server))
     }
     server.term = Math.max(server.term, term)
     if (term !== rpc.term) return
@@ -127,16 +127,16 @@ export class Judge {
     const vote = server.votes.get(term)
     // Once the term has a leader, the voter's log may have grown. A server that has just started may wait for a leader (§6).
     if (rpc.kind === 'requestVote' && vote?.candidate === from && vote.restarts === server.restarts && server.leaderTerm < term) {
-      const words = `S${id} refuses S${from} in term ${term}, after it has voted for S${from}`
-      this.#findings.brokeRule('repeated-vote', words, 'The first reply can be lost, so accept a votedFor that is candidateId')
+      const message = `S${id} refuses S${from} in term ${term}, after it has voted for S${from}`
+      this.#findings.brokeRule('repeated-vote', message, 'The first reply can be lost, so accept a votedFor that is candidateId')
     }
   }
 
   accepted(id: number, from: number, rpc: Rpc, arrival: Arrival, reply: Fields): void {
     const server = this.of(id)
     if (rpc.term < arrival.term) {
-      const words = `S${id} accepts ${rpc.kind} of term ${rpc.term}, although it has been in term ${arrival.term}`
-      this.#findings.brokeRule('current-term', words, termAdvice(server))
+      const message = `S${id} accepts ${rpc.kind} of term ${rpc.term}, although it has been in term ${arrival.term}`
+      this.#findings.brokeRule('current-term', message, termAdvice(server))
     }
     server.term = Math.max(server.term, rpc.term)
     server.promisedTerm = Math.max(server.promisedTerm, rpc.term)
@@ -158,8 +158,8 @@ export class Judge {
     if (lacking > earlier.committed) return
     const command = this.leaders.commandAt(earlier.term, lacking)
     const entry = `index ${lacking}${command ? ` (${commandOf(command)})` : ''}`
-    const words = `S${later.id} leads term ${later.term} without ${entry}, which S${earlier.id} committed in term ${earlier.term}`
-    this.#findings.end('leader-completeness', words)
+    const message = `S${later.id} leads term ${later.term} without ${entry}, which S${earlier.id} committed in term ${earlier.term}`
+    this.#findings.end('leader-completeness', message)
   }
 
   #campaigns(server: Conduct, { term, index, logTerm }: Rpc): void {
@@ -168,8 +168,8 @@ export class Judge {
     // A leader may have appended entries, and lost its office before it sent anything.
     if (logTerm < term && this.leaders.of(logTerm) === undefined && server.candidacies.has(logTerm)) this.#leads(server, logTerm)
     if (index > 0 && (logTerm >= term || index <= (this.leaders.of(logTerm)?.base.index ?? index))) {
-      const words = `S${id} says in requestVote of term ${term} that its log ${showTip(tip)}`
-      this.#findings.end('log-matching', `${words}, but no earlier leader has created such an entry. The first index is 1`)
+      const message = `S${id} says in requestVote of term ${term} that its log ${showTip(tip)}`
+      this.#findings.end('log-matching', `${message}, but no earlier leader has created such an entry. The first index is 1`)
     }
     server.candidateTerm = term
     server.ballots = new Ballots(term)
@@ -180,8 +180,8 @@ export class Judge {
     const { id } = server
     if (term <= server.promisedTerm) {
       const advice = server.restarts > 0 ? termAdvice(server) : 'Increment currentTerm first'
-      const words = `S${id} starts an election for term ${term}, although it has been in term ${server.promisedTerm}`
-      this.#findings.brokeRule('current-term', words, advice)
+      const message = `S${id} starts an election for term ${term}, although it has been in term ${server.promisedTerm}`
+      this.#findings.brokeRule('current-term', message, advice)
     }
   }
 
@@ -190,10 +190,10 @@ export class Judge {
     const tip = { index, term: logTerm }
     const promised = this.#promisedTip(server)
     if (index < promised.index || this.leaders.termAt(logTerm, promised.index) !== promised.term) {
-      const words = `S${id} has vouched for a log that ${showTip(promised)}, but its requestVote says that its log ${showTip(tip)}`
+      const message = `S${id} has vouched for a log that ${showTip(promised)}, but its requestVote says that its log ${showTip(tip)}`
       this.#findings.brokeRule(
         'acknowledged-entries',
-        words,
+        message,
         index < promised.index || server.since === 'restart' ? logAdvice(server, lossAdvice.append) : undefined,
       )
     }
@@ -203,8 +203,8 @@ export class Judge {
   #checkRefusal({ id }: Conduct, { index }: Rpc, promised: Tip): void {
     // A follower may refuse a request that begins among committed entries.
     if (index === 0 || index !== promised.index || index < this.committed) return
-    const words = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`
-    this.#findings.brokeRule('acknowledged-entries', words, lossAdvice.restart)
+    const message = `S${id} has vouched for a log that ${showTip(promised)}, but refuses appendEntries that begins there`
+    this.#findings.brokeRule('acknowledged-entries', message, lossAdvice.restart)
   }
 
   #votes(server: Conduct, candidate: number, { term, index, logTerm }: Rpc, own: Tip): void {
@@ -215,17 +215,17 @@ export class Judge {
         earlier.restarts < server.restarts
           ? 'It has restarted in between. Store votedFor before you reply or lead, keep it in every later store, and load it at the start'
           : undefined
-      const words = `S${server.id} votes for S${candidate} in term ${term}, after it has voted for S${earlier.candidate}`
-      this.#findings.brokeRule('one-vote', words, advice)
+      const message = `S${server.id} votes for S${candidate} in term ${term}, after it has voted for S${earlier.candidate}`
+      this.#findings.brokeRule('one-vote', message, advice)
     }
     server.votes.set(term, { candidate, restarts: server.restarts })
     // A repeated vote promises nothing new, although the voter's log may have grown since.
     if (earlier?.candidate === candidate) return
     if (logTerm > own.term || (logTerm === own.term && index >= own.index)) return
     const theirs = showTip({ index, term: logTerm })
-    const words = `S${server.id} votes for S${candidate}, whose log ${theirs}, although it has vouched for a log that ${showTip(own)}`
+    const message = `S${server.id} votes for S${candidate}, whose log ${theirs}, although it has vouched for a log that ${showTip(own)}`
     const advice = logAdvice(server, 'Compare the last terms first, and then the lengths')
-    this.#findings.brokeRule('election-restriction', words, advice)
+    this.#findings.brokeRule('election-restriction', message, advice)
   }
 
   #leads(server: Conduct, term: number): void {
@@ -233,8 +233,8 @@ export class Judge {
     if (!server.votes.has(term)) server.votes.set(term, { candidate: id, restarts: server.restarts })
     const voters = this.conducts.filter(({ votes }) => votes.get(term)?.candidate === id).map((voter) => `S${voter.id}`)
     if (voters.length < this.majority) {
-      const words = `S${id} acts as the leader of term ${term} with the votes of ${voters.join(' and ') || 'no server'} only`
-      this.#findings.brokeRule('majority-vote', words, server.ballots.advice(term, this.majority, server.ledTerm > 0))
+      const message = `S${id} acts as the leader of term ${term} with the votes of ${voters.join(' and ') || 'no server'} only`
+      this.#findings.brokeRule('majority-vote', message, server.ballots.advice(term, this.majority, server.ledTerm > 0))
     }
     const rival = this.leaders.of(term)
     if (rival !== undefined) this.#findings.end('election-safety', `S${rival.id} and S${id} both lead term ${term}`)
@@ -265,9 +265,9 @@ export class Judge {
     const expect = (at: number, sentTerm: number): void => {
       const ownTerm = this.leaders.termAt(term, at)
       if (sentTerm === ownTerm) return
-      const words = `S${id} sends ${kind} that gives index ${at} the term ${sentTerm}`
+      const message = `S${id} sends ${kind} that gives index ${at} the term ${sentTerm}`
       const base = showTip((this.leaders.of(term) as Leadership).base)
-      this.#findings.end('log-matching', `${words}. Expected term ${ownTerm}, because the log that won the election ${base}`)
+      this.#findings.end('log-matching', `${message}. Expected term ${ownTerm}, because the log that won the election ${base}`)
     }
     expect(index, logTerm)
     for (const [offset, entry] of entries.entries()) {
@@ -285,8 +285,8 @@ export class Judge {
       }
     }
     if (entries.length > 0 && index < compacted - trailingEntriesMax) {
-      const words = `S${id} sends the entry at index ${index + 1}, although it has a snapshot through index ${compacted}`
-      this.#findings.end('compaction', words, 'Discard the entries that a snapshot covers, and send installSnapshot instead')
+      const message = `S${id} sends the entry at index ${index + 1}, although it has a snapshot through index ${compacted}`
+      this.#findings.end('compaction', message, 'Discard the entries that a snapshot covers, and send installSnapshot instead')
     }
   }
 

@@ -99,8 +99,8 @@ export class Reactions {
     return (term, isAccepting) => {
       const due = isAccepting && rpc.term > (newest?.term ?? 0) ? receipt : newest
       if (due !== undefined && term < due.term) {
-        const words = `S${this.#id} replies to ${rpc.kind} with term ${term}, although it has received ${describe(due)}`
-        this.#findings.brokeRule('current-term', words, `${followAdvice}. Reply with currentTerm`)
+        const message = `S${this.#id} replies to ${rpc.kind} with term ${term}, although it has received ${describe(due)}`
+        this.#findings.brokeRule('current-term', message, `${followAdvice}. Reply with currentTerm`)
       }
       if (term === rpc.term) this.#repliedInTerm(receipt, isAccepting)
     }
@@ -137,8 +137,8 @@ export class Reactions {
   #overlooks(deed: string, graceMs: number): void {
     const newest = this.#newest
     if (newest === undefined || this.#clock.nowMs - newest.atMs <= graceMs) return
-    const words = `S${this.#id} ${deed}, although it has received ${describe(newest)}`
-    this.#findings.brokeRule('current-term', words, followAdvice)
+    const message = `S${this.#id} ${deed}, although it has received ${describe(newest)}`
+    this.#findings.brokeRule('current-term', message, followAdvice)
   }
 
   #checkTimer(rpc: Rpc): void {
@@ -148,10 +148,10 @@ export class Reactions {
     const mayBeEarlier = rpc.kind === 'other' ? elapsedMs <= sendWaitMs : rpc.term <= term
     if (mayBeEarlier || elapsedMs > momentMs(this.#habits)) return
     const event = isFromLeader(message.rpc) ? `${message.method} from its leader` : 'its vote for'
-    const words = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
+    const text = `S${this.#id} starts an election ${elapsedMs} ms after ${event} S${message.from}`
     const advice =
       'Reset the election timer when you grant a vote, and at every request of the current leader, even one that you refuse'
-    this.#findings.brokeRule('timer-reset', words, this.#refusesWinner ? undefined : advice)
+    this.#findings.brokeRule('timer-reset', text, this.#refusesWinner ? undefined : advice)
   }
 }
 

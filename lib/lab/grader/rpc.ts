@@ -45,7 +45,7 @@ export function readRequest(
   method: string,
   args: Fields,
   depth: 'terms' | 'logs',
-  refuse: (words: string) => never,
+  refuse: (message: string) => never,
 ): { readonly rpc: Rpc; readonly entries: readonly Entry[] } {
   const isKnown = method === 'requestVote' || method === 'appendEntries' || method === 'installSnapshot'
   // A pre-vote promises nothing (thesis §9.6), and neither does a chunk of a snapshot before the last.

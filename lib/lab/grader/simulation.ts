@@ -229,7 +229,7 @@ export class GraderSimulation {
     const peers = this.ids.filter((other) => other !== id)
     const reactions = this.#reactions.get(id) as Reactions
     const hasLogs = this.options.depth === 'logs'
-    const refuse = (words: string): never => this.#refuse(id, words)
+    const refuse = (message: string): never => this.#refuse(id, message)
     const indexFor = (name: string, index: unknown): number =>
       isIndex(index) ? index : refuse(`calls host.${name} with the index ${show(index)}. Expected a whole number`)
     return {
@@ -315,8 +315,8 @@ export class GraderSimulation {
     if (!this.life(id).isDead) this.story?.print(values)
   }
 
-  #refuse(id: number, words: string): never {
-    return this.findings.end('interface', `S${id} ${words}`)
+  #refuse(id: number, message: string): never {
+    return this.findings.end('interface', `S${id} ${message}`)
   }
 
   #callMethod(id: number, name: string, ...args: unknown[]): unknown {

@@ -18,12 +18,12 @@ export function supervise(program: URL, job: Job): Promise<StageResult> {
   const stageCpuMs = limits.stageCpuMs * Math.max(1, job.seeds.count / seedsDefault)
   return new Promise((resolve) => {
     let unshrunk: StageResult | undefined
-    const fail = (property: Property, words: (place: string) => string): void => {
+    const fail = (property: Property, describe: (place: string) => string): void => {
       const [seed, server, activity] = [progressSlots.seed, progressSlots.server, progressSlots.activity].map(
         (at) => progress[at],
       )
       const place = `${activities[activity ?? 0]}${server ? ` on S${server}` : ''}`
-      resolve(unshrunk ?? failedWith(job.stage, { property, message: words(place) }, seed || null))
+      resolve(unshrunk ?? failedWith(job.stage, { property, message: describe(place) }, seed || null))
     }
     const outOfMemory = (megabytes: number): void =>
       fail('memory', (place) => `more than ${megabytes} MB are in use, in ${place}`)

@@ -194,11 +194,11 @@ function pester(sim: GraderSimulation, name: MessageName, take: (step: Step) => 
   })
   if (!isHeldBack) return
   const what = replyTo === undefined ? `${rpc.kind} that it refuses` : 'refusal'
-  const words = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
+  const text = `S${to} receives the same ${what} every ${gapMs} ms, and starts no election in ${pesterTimeouts * timeoutMs} ms`
   const advice = 'Reset the election timer only for the current leader, for a vote that you grant, and for your own election'
   // A candidate may simply never campaign again.
   const { candidateTerm, term } = sim.judge.of(to)
-  sim.findings.end('election-timeout', words, candidateTerm === term ? undefined : advice)
+  sim.findings.end('election-timeout', text, candidateTerm === term ? undefined : advice)
 }
 
 function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) => boolean): void {
@@ -220,6 +220,6 @@ function disturb(sim: GraderSimulation, name: MessageName, take: (step: Step) =>
   const first = sim.messages.length
   take({ kind: 'wait', server: id, atMs: sim.life(id).nowMs + sim.options.timeoutMs })
   if (sim.messages.slice(first).some(({ rpc, replyTo }) => isFromLeader(rpc) && replyTo === undefined)) return
-  const words = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
-  sim.findings.end('liveness', words, 'Step down only for a newer term')
+  const text = `S${id} leads term ${term}, and stops its heartbeats after a message of term ${message.term}`
+  sim.findings.end('liveness', text, 'Step down only for a newer term')
 }

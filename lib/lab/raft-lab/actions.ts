@@ -120,28 +120,28 @@ function read(server: Server, cluster: LabCluster): void {
   cluster.drive(server, (node) => node.readIndex(encoder.encode(`${request.id}`)))
 }
 
-function onServer(words: string, act: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
+function onServer(label: string, act: (server: Server, cluster: LabCluster) => void, marks?: Marks): Handler {
   return (cluster, id) => {
     const server = cluster.servers.get(id)
     if (server === undefined) cluster.note(`There is no server S${id}.`)
     else {
-      cluster.note(`S${id} ${words}.`, undefined, marks)
+      cluster.note(`S${id} ${label}.`, undefined, marks)
       act(server, cluster)
     }
   }
 }
 
-function onRunning(words: string, act: (server: Server, cluster: LabCluster) => void): Handler {
+function onRunning(label: string, act: (server: Server, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
-    if (cluster.servers.get(id)?.power === 'up') onServer(words, act)(cluster, id)
+    if (cluster.servers.get(id)?.power === 'up') onServer(label, act)(cluster, id)
     else cluster.note(`S${id} is not running.`)
   }
 }
 
-function onFlight(words: string, act: (flight: Flight, cluster: LabCluster) => void): Handler {
+function onFlight(label: string, act: (flight: Flight, cluster: LabCluster) => void): Handler {
   return (cluster, id) => {
     const flight = cluster.network.flights.get(id)
-    cluster.note(`Message ${id} is ${flight === undefined ? 'not under way' : words}.`)
+    cluster.note(`Message ${id} is ${flight === undefined ? 'not under way' : label}.`)
     if (flight !== undefined) act(flight, cluster)
   }
 }

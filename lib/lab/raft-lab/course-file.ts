@@ -27,8 +27,8 @@ export async function readCourse(path: string): Promise<Course> {
     const file = await open(path)
     for await (const chunk of file.createReadStream({ end: fileBytesMax })) chunks.push(chunk as Buffer)
   } catch (cause) {
-    const words = `course: cannot read ${path} (${messageOf(cause)})`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'course', got: path }, { cause })
+    const message = `course: cannot read ${path} (${messageOf(cause)})`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'course', got: path }, { cause })
   }
   const bytes = Buffer.concat(chunks)
   // Decoding could shrink a file that was cut off to below the limit.

@@ -81,15 +81,15 @@ export function parseLink(fragment: string): Link {
   if (fragment.length > linkCharactersMax)
     throw new RangeError(`link: expected at most ${linkCharactersMax} characters, got ${fragment.length}`)
   const fields = new URLSearchParams(fragment.replace(/^#/, ''))
-  const words = (fields.get('script') ?? '').split(',').filter((word) => word !== '')
-  if (words.length > actionsMax) throw new RangeError(`script: expected at most ${actionsMax} actions, got ${words.length}`)
+  const parts = (fields.get('script') ?? '').split(',').filter((word) => word !== '')
+  if (parts.length > actionsMax) throw new RangeError(`script: expected at most ${actionsMax} actions, got ${parts.length}`)
   return {
     seed: integer('seed', fields.get('seed') ?? '1', 0, 2 ** 32 - 1),
     servers: integer('servers', fields.get('servers') ?? '5', serversMin, serversMax),
     preVote: integer('prevote', fields.get('prevote') ?? '0', 0, 1) === 1,
     checkQuorum: integer('checkquorum', fields.get('checkquorum') ?? '0', 0, 1) === 1,
     off: parseRules(fields.get('off') ?? ''),
-    script: words.map(parseAction).sort((a, b) => a.atMs - b.atMs),
+    script: parts.map(parseAction).sort((a, b) => a.atMs - b.atMs),
     atMs: time('at', fields.get('at') ?? '0'),
     lesson: id('lesson', fields.get('lesson') ?? ''),
     challenge: id('challenge', fields.get('challenge') ?? ''),
@@ -130,10 +130,10 @@ function parseAction(word: string): Action {
 }
 
 function parseRules(text: string): Rule[] {
-  const words = text.split(',').filter((word) => word !== '')
-  const unknown = words.find((word) => !ruleNames.includes(word as Rule))
+  const parts = text.split(',').filter((word) => word !== '')
+  const unknown = parts.find((word) => !ruleNames.includes(word as Rule))
   if (unknown !== undefined) throw new RangeError(`off: expected some of ${ruleNames.join(', ')}, got "${unknown.slice(0, 40)}"`)
-  return ruleNames.filter((rule) => words.includes(rule))
+  return ruleNames.filter((rule) => parts.includes(rule))
 }
 
 function id(where: string, text: string): string {

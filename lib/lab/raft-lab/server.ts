@@ -55,7 +55,7 @@ const roles = {
   StateCandidate: 'candidate',
   StateLeader: 'leader',
 } as const
-const changeWords = { v: 'voter', l: 'learner', r: 'remove', u: 'update' }
+const changeLabels = { v: 'voter', l: 'learner', r: 'remove', u: 'update' }
 const decoder = new TextDecoder()
 
 /** The shipped Raft core with a simulated disk. Its state machine is the list of applied entries. */
@@ -197,7 +197,7 @@ export function cellOf(entry: Entry): Cell {
   const { term } = entry
   if (!isConfChange(entry)) return { term, text: decoder.decode(entry.data) || 'no-op' }
   const { changes } = decodeConfChange(entry)
-  const text = changes.map(({ type, nodeId }) => `${changeWords[type]} S${nodeId}`).join()
+  const text = changes.map(({ type, nodeId }) => `${changeLabels[type]} S${nodeId}`).join()
   const removal = changes.find(({ type }) => type === 'r')
   return { term, text: text || 'no-op', ...(removal && { removes: removal.nodeId }) }
 }

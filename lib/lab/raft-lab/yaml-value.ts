@@ -83,10 +83,10 @@ export class YamlValue {
     return this.refuse(`expected an integer from ${min} to ${max}, got "${text.slice(0, 40)}"`)
   }
 
-  oneOf<Word extends string>(words: readonly Word[]): Word {
+  oneOf<Choice extends string>(choices: readonly Choice[]): Choice {
     const text = isScalar(this.#node) ? String(this.#node.value) : ''
-    const word = words.find((each) => each.toLowerCase() === text.toLowerCase())
-    return word ?? this.refuse(`expected one of ${words.join(', ')}, got "${text.slice(0, 40)}"`)
+    const choice = choices.find((each) => each.toLowerCase() === text.toLowerCase())
+    return choice ?? this.refuse(`expected one of ${choices.join(', ')}, got "${text.slice(0, 40)}"`)
   }
 
   #child(node: unknown, name: string, place: unknown): YamlValue {

@@ -106,8 +106,8 @@ export class Checks {
   }
 
   /** Throws unless this check is left out of the run. */
-  fail(check: CheckName, words: string): void {
-    if (!this.#skip.has(check)) throw new SimViolation(check, words)
+  fail(check: CheckName, message: string): void {
+    if (!this.#skip.has(check)) throw new SimViolation(check, message)
   }
 
   watch(id: RaftId, disk: SimDisk): NodeView {
@@ -351,8 +351,8 @@ export class Checks {
   #sendsVote(view: NodeView, { term, to }: Message): void {
     const durable = view.disk.hardState
     if (durable.term < term || (durable.term === term && durable.vote !== to)) {
-      const words = `${view.id}: votes for ${to} in term ${term}, its disk says term ${durable.term}, vote ${durable.vote}`
-      this.fail('persisted-before-send', words)
+      const message = `${view.id}: votes for ${to} in term ${term}, its disk says term ${durable.term}, vote ${durable.vote}`
+      this.fail('persisted-before-send', message)
     }
     this.#voted(view.id, term, to)
   }

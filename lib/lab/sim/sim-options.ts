@@ -22,7 +22,7 @@ export interface SimOptions {
   readonly trace?: ((line: string) => void) | undefined
 }
 
-/** A hook is a function, or one of some words. */
+/** A hook is a function, or one of a few fixed strings. */
 const hooks: Record<keyof SimHooks, readonly string[] | 'function'> = {
   createCore: 'function',
   found: 'function',

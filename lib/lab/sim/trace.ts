@@ -5,14 +5,14 @@ import type { SimEvent } from './sim-context.js'
 /** One line for a message, with the fields that are not zero. */
 export function describeMessage(message: Message): string {
   const { type, from, to, term, logTerm, index, entries, commit, vote, snapshot, reject, rejectHint } = message
-  const words = [`${from}→${to} ${type} term ${term}`]
-  if (index !== 0 || logTerm !== 0) words.push(`at ${logTerm}/${index}`)
-  if (entries.length > 0) words.push(`entries ${entries.map((entry) => `${entry.term}/${entry.index}`).join(' ')}`)
-  if (commit !== 0) words.push(`commit ${commit}`)
-  if (vote !== 0) words.push(`vote ${vote}`)
-  if (snapshot !== null) words.push(`snapshot ${snapshot.term}/${snapshot.index} ${configText(snapshot.confState)}`)
-  if (reject) words.push(`rejected, hint ${logTerm}/${rejectHint}`)
-  return words.join(', ')
+  const parts = [`${from}→${to} ${type} term ${term}`]
+  if (index !== 0 || logTerm !== 0) parts.push(`at ${logTerm}/${index}`)
+  if (entries.length > 0) parts.push(`entries ${entries.map((entry) => `${entry.term}/${entry.index}`).join(' ')}`)
+  if (commit !== 0) parts.push(`commit ${commit}`)
+  if (vote !== 0) parts.push(`vote ${vote}`)
+  if (snapshot !== null) parts.push(`snapshot ${snapshot.term}/${snapshot.index} ${configText(snapshot.confState)}`)
+  if (reject) parts.push(`rejected, hint ${logTerm}/${rejectHint}`)
+  return parts.join(', ')
 }
 
 /** One line for an event that is about to happen. */

@@ -295,7 +295,7 @@ async function checkAbilities(t: SuiteTest, suite: DriverSuite, make: Make, driv
   const { commands, mount } = suite
   const can = (ability: DriverAbility): boolean => driver.abilities?.includes(ability) === true
   const specOf = (command: readonly string[]): Assigned['spec'] => assigned(suite, command).spec
-  t.equal(driver.abilities?.filter((word) => !driverAbilities.includes(word)).join(), '', 'it declares no unknown ability')
+  t.equal(driver.abilities?.filter((ability) => !driverAbilities.includes(ability)).join(), '', 'it declares no unknown ability')
   // A driver whose tasks end with their peer may have the method too, to clean up after them.
   if (can('recover')) t.ok(driver.recover, 'recover: the driver has this method')
   const spec = specOf(commands.sleep)

@@ -13,8 +13,8 @@ export interface StorageSuite {
 /** What every Storage must do. */
 export async function testStorage(runner: SuiteTest | SuiteRunner, { name, open }: StorageSuite): Promise<void> {
   const t = suiteTestOf(runner)
-  const check = (words: string, body: (t: SuiteTest, storage: Storage) => Promise<void>): PromiseLike<unknown> =>
-    t.test(`${name}: ${words}`, async (t) => {
+  const check = (title: string, body: (t: SuiteTest, storage: Storage) => Promise<void>): PromiseLike<unknown> =>
+    t.test(`${name}: ${title}`, async (t) => {
       const storage = await open()
       try {
         await body(t, storage)

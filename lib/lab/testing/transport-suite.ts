@@ -18,8 +18,8 @@ const never = new AbortController().signal
 /** What every Transport must do. */
 export async function testTransport(runner: SuiteTest | SuiteRunner, { name, open }: TransportSuite): Promise<void> {
   const t = suiteTestOf(runner)
-  const check = (words: string, body: (t: SuiteTest, pair: Pair) => Promise<void>): PromiseLike<unknown> =>
-    t.test(`${name}: ${words}`, async (t) => {
+  const check = (title: string, body: (t: SuiteTest, pair: Pair) => Promise<void>): PromiseLike<unknown> =>
+    t.test(`${name}: ${title}`, async (t) => {
       const { client, server, listenAddress } = await open()
       const pair = await connect(client, server, listenAddress)
       try {

@@ -9,31 +9,31 @@ export const defaultTimezone = 'UTC'
 const expressionLengthMax = 256
 // Excludes ":", with which croner reads the text as a date.
 const expressionForm = /^[\w\s*,/#@?+-]+$/
-const expressionWords = 'expected five fields like "30 3 * * MON", six with seconds first, or a name like "@daily"'
+const expressionMessage = 'expected five fields like "30 3 * * MON", six with seconds first, or a name like "@daily"'
 
 /** What is wrong with an expression, or undefined if it is valid. */
 export function cronFault(expression: string): string | undefined {
-  if (expression.length > expressionLengthMax) return `${expressionWords}, in at most ${expressionLengthMax} characters`
-  const words = `${expressionWords}, got ${JSON.stringify(expression)}`
-  if (!expressionForm.test(expression)) return words
+  if (expression.length > expressionLengthMax) return `${expressionMessage}, in at most ${expressionLengthMax} characters`
+  const message = `${expressionMessage}, got ${JSON.stringify(expression)}`
+  if (!expressionForm.test(expression)) return message
   try {
-    return nextCronMs(expression, defaultTimezone, 0) === undefined ? `${words}, which matches no date` : undefined
+    return nextCronMs(expression, defaultTimezone, 0) === undefined ? `${message}, which matches no date` : undefined
   } catch (error) {
-    return `${words} (${messageOf(error).replace(/^Cron\w*: /, '')})`
+    return `${message} (${messageOf(error).replace(/^Cron\w*: /, '')})`
   }
 }
 
 /** What is wrong with a time zone's name, or undefined if it is valid. */
 export function timezoneFault(timezone: string): string | undefined {
   if (timezone === defaultTimezone) return undefined
-  const words = `expected a time zone like "Europe/Berlin" or "UTC", got ${JSON.stringify(timezone.slice(0, 80))}`
+  const message = `expected a time zone like "Europe/Berlin" or "UTC", got ${JSON.stringify(timezone.slice(0, 80))}`
   // Only some versions of Node accept offsets such as "+01:00".
-  if (!/^[A-Za-z]/.test(timezone)) return words
+  if (!/^[A-Za-z]/.test(timezone)) return message
   try {
     new Intl.DateTimeFormat('en-US', { timeZone: timezone })
     return undefined
   } catch {
-    return words // the RangeError adds nothing
+    return message // the RangeError adds nothing
   }
 }
 

@@ -8,7 +8,7 @@ export const jobSchedulesLevel = 8
 export const schedulesMax = 100_000
 /** Leaves room for the due time in the ids of its jobs. */
 export const scheduleIdBytesMax = 200
-export const scheduleIdWords = `expected text of 1 to ${scheduleIdBytesMax} bytes without control characters`
+export const scheduleIdMessage = `expected text of 1 to ${scheduleIdBytesMax} bytes without control characters`
 
 export type Timing = { readonly cron: string; readonly timezone: string } | { readonly everyMs: number }
 

@@ -71,7 +71,7 @@ export interface MachineCommand {
   readonly version?: number
 }
 
-export const machineNameWords = 'expected 1 to 63 letters, digits, dots, dashes or underscores, the first a letter or digit'
+export const machineNameMessage = 'expected 1 to 63 letters, digits, dots, dashes or underscores, the first a letter or digit'
 
 export function isMachineName(name: unknown): name is string {
   return typeof name === 'string' && /^[a-zA-Z0-9][\w.-]{0,62}$/.test(name)

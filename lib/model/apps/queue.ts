@@ -170,11 +170,11 @@ export function isInRange(name: keyof typeof ranges, value: unknown): value is n
   return Number.isInteger(value) && (value as number) >= ranges[name][0] && (value as number) <= ranges[name][1]
 }
 
-export function rangeWords(name: keyof typeof ranges): string {
+export function rangeMessage(name: keyof typeof ranges): string {
   return `expected a whole number from ${ranges[name][0]} to ${ranges[name][1]}`
 }
 
-export const nameWords = `expected text of 1 to ${nameBytesMax} bytes without control characters`
+export const queueNameMessage = `expected text of 1 to ${nameBytesMax} bytes without control characters`
 
 /** For queues, ids and groups. */
 export function isName(value: unknown): value is string {

@@ -5,7 +5,7 @@ import type { InNamespace } from '../tenants/namespace.js'
 
 export const blobsLevel = 5
 export const blobDigestForm = /^sha256:[0-9a-f]{64}$/
-export const blobDigestWords = 'sha256: and 64 hexadecimal digits'
+export const expectedBlobDigest = 'sha256: and 64 hexadecimal digits'
 export const blobBytesMax = 32 * 1024 ** 3
 /** The leader looks at every blob after a change. At this number that takes some tens of milliseconds. */
 export const blobsMax = 50_000

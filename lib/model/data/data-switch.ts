@@ -2,10 +2,10 @@
 
 import { resolveServiceSpec } from '../spec/resolve-service.js'
 import type { ServiceSpec } from '../spec/service.js'
-import { remountWarnings } from './fate-words.js'
+import { remountWarnings } from './outcome-messages.js'
 
 export function dataSwitchWarnings(from: ServiceSpec | undefined, to: ServiceSpec): readonly string[] {
   if (from?.task.mounts === undefined) return []
   const warnings = remountWarnings(resolveServiceSpec(from).resolved, resolveServiceSpec(to).resolved)
-  return warnings.map((words) => `${to.name}: ${words}`)
+  return warnings.map((warning) => `${to.name}: ${warning}`)
 }

@@ -82,8 +82,8 @@ export function readImage(image: string): ImageReference | undefined {
 export function parseImage(image: string, path = 'task.image'): ImageReference {
   const reference = readImage(image)
   if (reference !== undefined) return reference
-  const words = `expected [registry/]name[:tag][@sha256:digest] with the name in lower case, got ${JSON.stringify(image)}`
-  throw invalid(path, words, image)
+  const message = `expected [registry/]name[:tag][@sha256:digest] with the name in lower case, got ${JSON.stringify(image)}`
+  throw invalid(path, message, image)
 }
 
 /** One spelling for all references to the same image. A digest makes the tag irrelevant. */
@@ -110,7 +110,7 @@ export function isLoopbackRegistry(registry: string): boolean {
 }
 
 /** Explains why a registry did not deliver or take an image, with the remedy. */
-export function refusalWords(
+export function registryErrorMessage(
   registry: string,
   { type, why }: { readonly type: string; readonly why: string },
   login: Pick<Credentials, 'username'> | undefined,

@@ -86,4 +86,4 @@ export const volumeNameForm = /^[A-Za-z0-9][-\w.]{1,254}$/
 export const tmpfsOptionForm =
   /^(?:exec|suid|dev|(?:no)?(?:dir|rel|strict)?atime|a?sync|dirsync|(?:uid|gid|nr_inodes|nr_blocks|size)=\d{1,20}[kmg%]?)$/
 
-export const volumeWords = 'a volume name of 2 to 255 letters, digits, - _ and .; for a path on the node use type "bind"'
+export const expectedVolumeName = 'a volume name of 2 to 255 letters, digits, - _ and .; for a path on the node use type "bind"'

@@ -32,10 +32,10 @@ export interface PayloadRef extends FileAccess {
 }
 
 const nameForm = /^(?=.{1,64}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
-const nameWords = '1 to 64 letters, digits, - _ and ., first and last a letter or digit'
+const expectedName = '1 to 64 letters, digits, - _ and ., first and last a letter or digit'
 
 /** @internal */
-export const payloadNameSchema = text(nameForm, nameWords)
+export const payloadNameSchema = text(nameForm, expectedName)
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkPayloadName(value: unknown, path = 'name'): string {
@@ -56,6 +56,6 @@ export function checkPayload(kind: PayloadKind, data: unknown): Uint8Array {
 /** @throws {SkeinError} ERR_SKEIN_TOO_LARGE */
 export function refuseLarger(kind: PayloadKind, size: number, limit: number): void {
   if (size <= limit) return
-  const words = `${kind}: ${size} bytes, at most ${limit}; keep large data elsewhere and its key or address here`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: kind, size, limit })
+  const message = `${kind}: ${size} bytes, at most ${limit}; keep large data elsewhere and its key or address here`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: kind, size, limit })
 }

@@ -35,7 +35,7 @@ export interface Place {
   readonly kind: PlaceKind
   /** The normalised path in the container. */
   readonly target: string
-  /** Names the data for messages, such as `the volume shop_db`. Two places with equal words show the same data. */
+  /** Names the data for messages, such as `the volume shop_db`. Two places with equal descriptions show the same data. */
   readonly source: string
   /** Absent for a process's folder, and for a VOLUME of the image at which nothing is mounted. */
   readonly mount?: Mount
@@ -62,7 +62,7 @@ export function placesOf(
     const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, service, slot)
     // A plain anonymous volume at a VOLUME path is that VOLUME.
     if (imagePaths.includes(target)) return []
-    return [{ kind: kindOf(spec, mount, data), target, source: sourceWords(mount), mount, ...(data && { data }) }]
+    return [{ kind: kindOf(spec, mount, data), target, source: describeMountSource(mount), mount, ...(data && { data }) }]
   })
   const ofImage = imagePaths.map((target): Place => {
     const around = mounted.find(({ mount }) => mount === mountAround(target, mounts))
@@ -112,7 +112,7 @@ export function isSystemPath(path: string): boolean {
 }
 
 /** Names the data of a mount, for messages. */
-export function sourceWords(mount: Mount): string {
+export function describeMountSource(mount: Mount): string {
   if (mount.type === 'files') return mount.copy === undefined ? `the sent ${mount.source}` : `the copy ${copyPathOf(mount.copy)}`
   if (mount.type === 'bind') return `the node's ${mount.source}`
   return mount.type === 'volume' && mount.source !== undefined ? `the volume ${mount.source}` : 'a temporary directory'

@@ -38,7 +38,7 @@ export function noUndoWarning(why: string): string {
 }
 
 /** Tells an operator how to get overwritten data back. */
-export function undoWords({ id, volumes }: { readonly id: string; readonly volumes: readonly string[] }): string {
+export function undoHint({ id, volumes }: { readonly id: string; readonly volumes: readonly string[] }): string {
   const flags = `--copy ${id} --force${volumes.length > 1 ? ' --all' : ''}`
   return `the replaced data is kept for ${ageText(undoKeptMs)}; undo this with \`skein volume restore ${shellName(volumes[0] ?? '')} ${flags}\``
 }

@@ -76,6 +76,6 @@ export function runsPlatform(node: Pick<Node, 'description'>, platform: string):
 export function refusePlatform(image: string, platform: string, nodes: readonly Pick<Node, 'description'>[]): void {
   if (nodes.length === 0 || nodes.some((node) => runsPlatform(node, platform))) return
   const own = [...new Set(nodes.map(platformOf))].join(' and ')
-  const words = `image ${image}: wrong platform: it is built for ${platform}, and the nodes run ${own}; build it with --platform, or name its platform if the nodes emulate it`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'platform', reason: 'wrong-platform' })
+  const message = `image ${image}: wrong platform: it is built for ${platform}, and the nodes run ${own}; build it with --platform, or name its platform if the nodes emulate it`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'platform', reason: 'wrong-platform' })
 }

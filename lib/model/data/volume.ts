@@ -186,7 +186,7 @@ function scopeAt(name: string): number {
 }
 
 /** `volume NAME` or `directory PATH`, for messages. */
-export function dataWords(name: string): string {
+export function describeData(name: string): string {
   if (isSlotVolume(name)) return `volume ${unscopedData(name)}`
   return `${isPath(name) ? 'directory' : 'volume'} ${shownSourceOf(name)}`
 }

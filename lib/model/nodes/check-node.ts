@@ -8,7 +8,7 @@ import { setAsideReasons, setAsideReportedMax } from './set-aside.js'
 
 // Node names may contain dots, as host names do. Service names may not, because `service.slot` names a task.
 const nodeNameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_.A-Za-z0-9]*[A-Za-z0-9])?$/
-const nodeNameWords = '1 to 63 letters, digits, - _ and ., first and last a letter or digit'
+const expectedNodeName = '1 to 63 letters, digits, - _ and ., first and last a letter or digit'
 const line = text(/^[^\0]{0,255}$/, 'text of at most 255 characters')
 const setAside = openObject({ name: line, service: line, reason: oneOf(setAsideReasons) })
 
@@ -47,7 +47,7 @@ const descriptionSchema = openObject({
 
 /** A node's name. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
 export function checkNodeName(value: unknown, path = 'name'): string {
-  return check(text(nodeNameForm, nodeNameWords), value, path)
+  return check(text(nodeNameForm, expectedNodeName), value, path)
 }
 
 /** Labels of a node. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC with the label's path */

@@ -1,12 +1,12 @@
 /** What a runtime driver can do, and what a task needs of it. No other file outside `drivers/` knows a driver by its name. Pure. */
 
 const engineAbilities = ['images', 'mounts', 'networks', 'limits', 'exec', 'stats', 'recover'] as const
-/** The words with which a driver declares what it can do. docs/guides/write-a-driver.md explains each. */
+/** The names with which a driver declares what it can do. docs/guides/write-a-driver.md explains each. */
 export const driverAbilities = [...engineAbilities, 'remote'] as const
 /** Something that a spec may need of a driver. The scheduler places tasks by it. */
 export type DriverAbility = (typeof driverAbilities)[number]
 
-/** By driver name. A later release may add words, which this release keeps and ignores. */
+/** By driver name. A later release may add abilities, which this release keeps and ignores. */
 export type Declarations = Readonly<Record<string, readonly string[]>>
 
 /** What a driver can do, with one flag for each ability. */
@@ -37,12 +37,12 @@ const assumed: Abilities = { ...declared(engineAbilities), isAssumed: true }
  * drivers, the records of older workers, and code that sees only a spec.
  */
 export function abilitiesOf(driver: string, declarations?: Declarations): Abilities {
-  const words = declarations !== undefined && Object.hasOwn(declarations, driver) ? declarations[driver] : undefined
-  return words === undefined ? (builtIn.get(driver) ?? assumed) : declared(words)
+  const abilityNames = declarations !== undefined && Object.hasOwn(declarations, driver) ? declarations[driver] : undefined
+  return abilityNames === undefined ? (builtIn.get(driver) ?? assumed) : declared(abilityNames)
 }
 
-function declared(words: readonly string[]): Abilities {
-  const has = (word: DriverAbility | 'store'): boolean => words.includes(word)
+function declared(abilityNames: readonly string[]): Abilities {
+  const has = (ability: DriverAbility | 'store'): boolean => abilityNames.includes(ability)
   return {
     images: has('images'),
     mounts: has('mounts'),
@@ -57,9 +57,9 @@ function declared(words: readonly string[]): Abilities {
   }
 }
 
-/** The words that stand for the abilities in a node's description. */
-export function wordsOf(abilities: Abilities): readonly string[] {
-  return ([...driverAbilities, 'store'] as const).filter((word) => abilities[word])
+/** The names of the abilities in a node's description. */
+export function abilityNamesOf(abilities: Abilities): readonly string[] {
+  return ([...driverAbilities, 'store'] as const).filter((ability) => abilities[ability])
 }
 
 /** The fields of a task template, given or resolved, that decide which driver can run it. */
@@ -97,7 +97,8 @@ export function unmetNeed(task: Needs, can: Abilities): string | undefined {
 /** Every reason why the driver cannot run the task, each with its key path in a spec. */
 export function lacksOf(task: Needs, can: Abilities): readonly { readonly path: string; readonly why: string }[] {
   const found: { path: string; why: string }[] = []
-  const lacks = (key: string, words: string) => found.push({ path: `task.${key}`, why: `the ${driverOf(task)} driver ${words}` })
+  const lacks = (key: string, message: string) =>
+    found.push({ path: `task.${key}`, why: `the ${driverOf(task)} driver ${message}` })
   if (isContainer(task) && !can.images) lacks('image', 'runs no image')
   if (can.remote) {
     // The other system does not keep the containers of tenants apart.

@@ -22,11 +22,11 @@ export function abilitiesOn(node: Described | undefined, driver: string): Abilit
 
 /** The declarations of the nodes that offer a driver, for code that has no node yet. An ability counts if one node has it. */
 export function declarationsIn(nodes: Iterable<Described>): Declarations {
-  const words = new Map<string, readonly string[]>()
+  const abilityNames = new Map<string, readonly string[]>()
   for (const { description } of nodes)
     for (const [driver, own] of Object.entries(description?.driverAbilities ?? {}))
-      words.set(driver, [...new Set([...(words.get(driver) ?? []), ...own])])
-  return Object.fromEntries(words)
+      abilityNames.set(driver, [...new Set([...(abilityNames.get(driver) ?? []), ...own])])
+  return Object.fromEntries(abilityNames)
 }
 
 /** What a driver can do, if nodes offer it and all of them declare it `remote`. */

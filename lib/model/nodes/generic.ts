@@ -24,19 +24,19 @@ const ids = such(
   'at least one id, and no id twice',
 )
 const fewKinds = (map: object): boolean => Object.keys(map).length <= kindsMax
-const kindsWords = `at most ${kindsMax} kinds`
+const expectedKinds = `at most ${kindsMax} kinds`
 
 /** @internal */
-export const genericNeedsSchema = such(mapOf(kind, textOr(text(/^all$/, '"all" or a number'), count)), fewKinds, kindsWords)
+export const genericNeedsSchema = such(mapOf(kind, textOr(text(/^all$/, '"all" or a number'), count)), fewKinds, expectedKinds)
 /** @internal */
-export const genericCountsSchema = such(mapOf(kind, count), fewKinds, kindsWords)
+export const genericCountsSchema = such(mapOf(kind, count), fewKinds, expectedKinds)
 const declaredSchema = such(
   mapOf(
     kind,
     v.lazy((input): typeof ids | typeof count => (Array.isArray(input) ? ids : count)),
   ),
   fewKinds,
-  kindsWords,
+  expectedKinds,
 )
 
 /** Validates what a node declares. A count of n stands for the ids 0 to n - 1. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */

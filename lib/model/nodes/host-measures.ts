@@ -52,7 +52,7 @@ export interface HostMeasure {
   readonly badness: 'high' | 'low'
   value(figures: Figures, wallMs: number): number | undefined
   /** Describes a bad value. The text follows the node's name. */
-  words(value: number, figures: Figures): string
+  describe(value: number, figures: Figures): string
   readonly remedy: string
 }
 
@@ -61,14 +61,14 @@ export const hostMeasures = {
     limits: limits.certificateLeftMs,
     badness: 'low',
     value: ({ certificateEnds }, wallMs) => certificateEnds && certificateEnds.getTime() - wallMs,
-    words: (left) => (left <= 0 ? 'has one that ended' : `has one for ${span(left)}`),
+    describe: (left) => (left <= 0 ? 'has one that ended' : `has one for ${span(left)}`),
     remedy: 'see why it is not renewed in the log of that peer',
   },
   clocks: {
     limits: limits.clockMs,
     badness: 'high',
     value: ({ clockAheadMs }) => clockAheadMs && Math.abs(clockAheadMs),
-    words: (off, { clockAheadMs = 0 }) => `is ${span(off)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`,
+    describe: (off, { clockAheadMs = 0 }) => `is ${span(off)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`,
     remedy: 'have it set by NTP',
   },
   log: {
@@ -76,14 +76,14 @@ export const hostMeasures = {
     badness: 'high',
     // The average of a stalled disk is out of date, and must not forbid the restart that may repair it.
     value: ({ syncMs, writeAgeMs = 0 }) => (writeAgeMs < stalledAfterMs ? syncMs : undefined),
-    words: (ms) => `takes ${span(ms)} to write and sync`,
+    describe: (ms) => `takes ${span(ms)} to write and sync`,
     remedy: 'give it a faster disk, or one that nothing else keeps busy',
   },
   disks: {
     limits: limits.diskFreeBytes,
     badness: 'low',
     value: ({ diskFreeBytes }) => diskFreeBytes,
-    words: (free) => `has ${memory(free)} free`,
+    describe: (free) => `has ${memory(free)} free`,
     remedy: 'free disk space there, or enlarge the disk; logs and upgrades need 2 GiB',
   },
 } as const satisfies Record<string, HostMeasure>

@@ -107,8 +107,8 @@ export function hasTarget({ cpu, memory, requestsPerSecond, metric, queue }: Aut
 
 /** The refusal of a scale by hand. */
 export function scalesByItself(name: string, { min, max }: Autoscale): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  const words = `${name} scales by itself, from ${min} to ${max} replicas; change that with skein service autoscale ${name} --min N --max N, or end it with --off (the spec's autoscale)`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'autoscale', reason: 'not-applicable' })
+  const message = `${name} scales by itself, from ${min} to ${max} replicas; change that with skein service autoscale ${name} --min N --max N, or end it with --off (the spec's autoscale)`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'autoscale', reason: 'not-applicable' })
 }
 
 export function ignoredReplicasText(name: string): string {

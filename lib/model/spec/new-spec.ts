@@ -29,8 +29,8 @@ export function newServiceSpec(given: unknown, was?: ServiceSpec): ServiceSpec {
 function refuseLimitOutOfReach({ restart: { delayMs, attemptsMax, windowMs } }: ResolvedServiceSpec): void {
   if (windowMs === 0 || attemptsMax === 0 || windowMs > attemptsMax * delayMs) return
   const restarts = attemptsMax === 1 ? '1 restart' : `${attemptsMax} restarts`
-  const words = `is too short for restart.attemptsMax: ${restarts}, each after a delay of ${delayMs} ms, never fall within ${windowMs} ms, so nothing would limit them; choose more than ${attemptsMax * delayMs} ms, a shorter restart.delayMs, or leave the window out to count all restarts`
-  throw invalid('restart.windowMs', words, windowMs)
+  const message = `is too short for restart.attemptsMax: ${restarts}, each after a delay of ${delayMs} ms, never fall within ${windowMs} ms, so nothing would limit them; choose more than ${attemptsMax * delayMs} ms, a shorter restart.delayMs, or leave the window out to count all restarts`
+  throw invalid('restart.windowMs', message, windowMs)
 }
 
 /**

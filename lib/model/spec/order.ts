@@ -39,7 +39,7 @@ export interface Awaiting {
 
 /** The services that must have tasks first. A task that runs with another service cannot be placed before that service. */
 export function namesAwaited({ name, dependsOn = [], placement }: Awaiting = {}): readonly string[] {
-  // `checkPlacement` has better words for a service that names itself.
+  // `checkPlacement` has a better message for a service that names itself.
   const partners = placement?.with?.filter((other) => other !== name) ?? []
   return [...dependsOn.map((each) => resolveDependency(each).service), ...partners]
 }

@@ -162,8 +162,8 @@ function payloadRefs(kind: PayloadKind, uses: readonly PayloadUse[], idOf: IdFin
     const target = given.replace(kind === 'secret' ? /^\/run\/secrets\// : /^\//, '')
     const inTheWay = [...taken].find((each) => each === target || each.startsWith(`${target}/`) || target.startsWith(`${each}/`))
     if (inTheWay !== undefined) {
-      const words = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`
-      throw invalid(`task.${kind}s[${index}]`, words, target)
+      const message = `another ${kind} is found under ${inTheWay} already; give this one a target of its own`
+      throw invalid(`task.${kind}s[${index}]`, message, target)
     }
     taken.add(target)
     return { id: idOf(kind, name), target, ...access }
@@ -201,7 +201,7 @@ function refuseLimitBelowReserve({ task: { reserve, limit } }: ResolvedServiceSp
     )
   }
   if (limit.memoryBytes !== undefined && limit.memoryBytes < reserve.memoryBytes) {
-    const words = 'is below resources.reserve.memoryBytes; raise the limit or lower the reserve'
-    throw invalid('task.resources.limit.memoryBytes', words, limit.memoryBytes)
+    const message = 'is below resources.reserve.memoryBytes; raise the limit or lower the reserve'
+    throw invalid('task.resources.limit.memoryBytes', message, limit.memoryBytes)
   }
 }

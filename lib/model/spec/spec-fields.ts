@@ -7,9 +7,16 @@
 
 import { defaultTimezone } from '../apps/cron.js'
 import { backupModes, defaultCommandTimeoutMs, type MountBackup } from '../data/backup-mode.js'
-import { blobDigestForm, blobDigestWords } from '../data/blob.js'
+import { blobDigestForm, expectedBlobDigest } from '../data/blob.js'
 import { copyForm } from '../data/files.js'
-import { type BindMount, type FilesMount, type Mount, type TmpfsMount, type VolumeMount, volumeWords } from '../data/mount.js'
+import {
+  type BindMount,
+  expectedVolumeName,
+  type FilesMount,
+  type Mount,
+  type TmpfsMount,
+  type VolumeMount,
+} from '../data/mount.js'
 import { type FileAccess, payloadNameSchema } from '../data/payload.js'
 import { backupDefaults, type VolumeBackup } from '../data/volume-backup.js'
 import { genericNeedsSchema } from '../nodes/generic.js'
@@ -37,7 +44,7 @@ import {
   bytesFrom,
   capabilities,
   cdiDevices,
-  commandWords,
+  commandArgs,
   constraints,
   cpus,
   dayMs,
@@ -58,18 +65,18 @@ import {
   signal,
   someMilliseconds,
   spread,
+  textList,
   texts,
   tmpfsOptions,
   ulimits,
   variables,
   wordForm,
-  words,
 } from './spec-values.js'
 
 const container = {
-  entrypoint: { level: 3, change: 'replace', tenant: true, schema: commandWords },
+  entrypoint: { level: 3, change: 'replace', tenant: true, schema: commandArgs },
   user: { level: 3, change: 'replace', tenant: true, schema: text(wordForm, 'a user name, uid or uid:gid, as text') },
-  groups: { level: 3, change: 'replace', tenant: true, schema: words(wordForm, 'a group name or id, as text', 'groups') },
+  groups: { level: 3, change: 'replace', tenant: true, schema: textList(wordForm, 'a group name or id, as text', 'groups') },
   hostname: { level: 3, change: 'replace', tenant: true, schema: text(/^[^\0\n]{1,255}$/, 'a host name') },
   labels: { level: 3, change: 'replace', tenant: rules.engineLabels, schema: texts },
   platform: { level: 3, change: 'replace', tenant: true, schema: platform },
@@ -87,7 +94,7 @@ const container = {
     level: 3,
     change: 'replace',
     tenant: rules.hosts,
-    schema: words(/^[^\s:\0]{1,255}:[^\s\0]{1,64}$/, 'name:address', 'hosts'),
+    schema: textList(/^[^\s:\0]{1,255}:[^\s\0]{1,64}$/, 'name:address', 'hosts'),
   },
   dns: {
     level: 3,
@@ -98,14 +105,14 @@ const container = {
         level: 3,
         change: 'replace',
         tenant: rules.dnsServers,
-        schema: words(/^[\dA-Fa-f.:]{2,45}$/, 'an IP address', 'DNS servers'),
+        schema: textList(/^[\dA-Fa-f.:]{2,45}$/, 'an IP address', 'DNS servers'),
       },
-      search: { level: 3, change: 'replace', tenant: true, schema: words(wordForm, 'a domain', 'domains') },
+      search: { level: 3, change: 'replace', tenant: true, schema: textList(wordForm, 'a domain', 'domains') },
       options: {
         level: 3,
         change: 'replace',
         tenant: true,
-        schema: words(wordForm, 'a resolver option such as ndots:2', 'resolver options'),
+        schema: textList(wordForm, 'a resolver option such as ndots:2', 'resolver options'),
       },
     },
   },
@@ -146,7 +153,7 @@ const anyMount = {
 
 const volume = {
   ...anyMount,
-  source: { level: 3, change: 'replace', tenant: true, schema: text(/^[^\0]{1,512}$/, volumeWords) },
+  source: { level: 3, change: 'replace', tenant: true, schema: text(/^[^\0]{1,512}$/, expectedVolumeName) },
   noCopy: { level: 3, change: 'replace', tenant: true, schema: flag() },
   labels: { level: 3, change: 'replace', tenant: rules.engineLabels, schema: pairs },
   driver: {
@@ -185,7 +192,7 @@ const localPath = text(/^[^\0]{1,4096}$/, 'a path on this machine')
 const files = {
   ...anyMount,
   source: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: localPath },
-  digest: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, blobDigestWords) },
+  digest: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, expectedBlobDigest) },
   copy: { level: 5, change: 'replace', tenant: true, schema: text(copyForm, 'a name such as shop/data') },
   // A task can put a link there, which the engine would follow on the host.
   subpath: { level: 5, change: 'replace', tenant: 'host-paths', schema: text(/^[^\0:]{1,4096}$/, 'a path without a colon') },
@@ -207,7 +214,7 @@ const http = {
 } as const
 
 const health = {
-  command: { level: 3, change: 'replace', tenant: true, schema: commandWords },
+  command: { level: 3, change: 'replace', tenant: true, schema: commandArgs },
   http: { level: 3, change: 'replace', tenant: true, fields: http },
   tcp: { level: 3, change: 'replace', tenant: true, fields: { port: http.port } },
   disabled: { level: 3, change: 'replace', tenant: true, schema: flag() },
@@ -273,7 +280,7 @@ const task = {
     fields: {
       name: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: text(/^.{1,512}$/, 'an image') },
       ids: { level: 3, change: 'replace', tenant: true, isRequired: true, schema: imageIds },
-      stored: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, blobDigestWords) },
+      stored: { level: 5, change: 'replace', tenant: true, schema: text(blobDigestForm, expectedBlobDigest) },
       platform: { level: 5, change: 'replace', tenant: true, schema: platform },
     },
   },
@@ -286,7 +293,7 @@ const task = {
     fields: { ...files, ...bind, ...volume, ...tmpfs },
   },
   container: { level: 3, change: 'replace', tenant: true, fields: container },
-  command: { level: 1, change: 'replace', tenant: true, schema: commandWords, default: [] },
+  command: { level: 1, change: 'replace', tenant: true, schema: commandArgs, default: [] },
   env: { level: 1, change: 'replace', tenant: true, schema: variables, default: {} },
   health: { level: 3, change: 'replace', tenant: true, fields: health },
   ready: { level: 5, change: 'replace', tenant: true, fields: ready },
@@ -504,7 +511,7 @@ const dependency = {
 } as const satisfies Table<Dependency>
 
 const preDeploy = {
-  command: { level: 3, change: 'keep', tenant: true, isRequired: true, schema: commandWords },
+  command: { level: 3, change: 'keep', tenant: true, isRequired: true, schema: commandArgs },
   env: { level: 3, change: 'keep', tenant: true, schema: variables },
   timeoutMs: { level: 3, change: 'keep', tenant: true, schema: someMilliseconds, default: 300_000 },
 } as const satisfies Table<PreDeploy>
@@ -519,14 +526,14 @@ const backup = {
     default: defaultTimezone,
   },
   keep: { level: 5, change: 'keep', tenant: true, schema: wholeNumber(1, 100, 'copies to keep'), default: backupDefaults.keep },
-  before: { level: 5, change: 'keep', tenant: true, schema: commandWords },
+  before: { level: 5, change: 'keep', tenant: true, schema: commandArgs },
   timeoutMs: { level: 5, change: 'keep', tenant: true, schema: someMilliseconds, default: backupDefaults.timeoutMs },
 } as const satisfies Table<VolumeBackup>
 
 const mountBackup = {
   target: { level: 7, change: 'keep', tenant: true, isRequired: true, schema: absolutePath },
   mode: { level: 7, change: 'keep', tenant: true, isRequired: true, schema: oneOf(backupModes) },
-  command: { level: 7, change: 'keep', tenant: true, schema: commandWords },
+  command: { level: 7, change: 'keep', tenant: true, schema: commandArgs },
   path: { level: 7, change: 'keep', tenant: true, schema: filePath },
   file: { level: 7, change: 'keep', tenant: true, schema: filePath },
   timeoutMs: { level: 7, change: 'keep', tenant: true, schema: someMilliseconds, default: defaultCommandTimeoutMs },

@@ -1,7 +1,7 @@
 /** What a spec promises about data and access. Docker's socket and the export keep these promises, or say what differs. Pure. */
 
 import type { Mount } from '../data/mount.js'
-import { sourceWords } from '../data/places.js'
+import { describeMountSource } from '../data/places.js'
 import { dataOf } from '../data/volume.js'
 import { hasTemplate } from '../tasks/task-templates.js'
 import { routeKey } from '../traffic/http-route.js'
@@ -49,7 +49,7 @@ function promiseOfMount(spec: ResolvedServiceSpec, mount: Mount): MountPromise {
   const [data] = dataOf({ ...spec, task: { ...spec.task, mounts: [mount] } }, spec.name, 1)
   return {
     target: mount.target.replace(/(?<=.)\/+$/, ''),
-    data: sourceWords(mount).replace(/(?<=\S)\/+$/, ''),
+    data: describeMountSource(mount).replace(/(?<=\S)\/+$/, ''),
     isWritten: mount.readOnly !== true,
     tie: data !== undefined ? 'bound' : mount.type !== 'tmpfs' && mount.shared ? 'shared' : 'unbound',
     isCommon: isCommon(mount),

@@ -5,22 +5,22 @@ import { listOf, mapOf, number, object, text, textMap, textOr, wholeNumber } fro
 
 // The same syntax as Swarm's names, written so that the pattern never backtracks.
 const nameForm = /^(?=.{1,63}$)[A-Za-z0-9](?:[-_A-Za-z0-9]*[A-Za-z0-9])?$/
-const nameWords = '1 to 63 letters, digits, - and _, first and last a letter or digit'
+const expectedName = '1 to 63 letters, digits, - and _, first and last a letter or digit'
 const noNul = /^[^\0]*$/
 const labelKeyForm = /^[A-Za-z0-9_][A-Za-z0-9_.\-/]{0,127}$/
-const labelKeyWords = 'a label name of 1 to 128 letters, digits, _ . - and /'
+const expectedLabelKey = 'a label name of 1 to 128 letters, digits, _ . - and /'
 const labelValueForm = /^[^\0]{0,4096}$/
-const labelValueWords = 'text of at most 4096 characters (quote numbers and booleans)'
+const expectedLabelValue = 'text of at most 4096 characters (quote numbers and booleans)'
 
-export const nameSchema = text(nameForm, nameWords)
+export const nameSchema = text(nameForm, expectedName)
 /** Labels of services and nodes alike. */
-export const labelsSchema = textMap(labelKeyForm, labelKeyWords, labelValueForm, labelValueWords)
+export const labelsSchema = textMap(labelKeyForm, expectedLabelKey, labelValueForm, expectedLabelValue)
 /** Proxies for containers are configured with service labels such as `tls.domains[0].main` and `caddy.@api`. */
 export const proxyLabelsSchema = textMap(
   /^[!-<>-~]{1,256}$/,
   'a label name of 1 to 256 characters, without spaces and =',
   labelValueForm,
-  labelValueWords,
+  expectedLabelValue,
 )
 
 export const dayMs = 86_400_000
@@ -29,7 +29,7 @@ export const someMilliseconds = wholeNumber(1, dayMs, 'milliseconds')
 export const bytesFrom = (least: number) => wholeNumber(least, Number.MAX_SAFE_INTEGER, 'bytes')
 export const cpus = number(0.001, 65_536, 'CPUs, 1 is one core')
 export const priority = wholeNumber(-1_000, 1_000, 'higher is served first')
-export const commandWords = listOf(text(noNul, 'text without NUL'), 1024, 'command words')
+export const commandArgs = listOf(text(noNul, 'text without NUL'), 1024, 'command words')
 export const variables = textMap(/^[^=\0]{1,256}$/, 'a variable name without "="', noNul, 'text (quote numbers and booleans)')
 export const texts = textMap(/^[^\0]{1,512}$/, 'a name of 1 to 512 characters', noNul, 'text (quote numbers and booleans)')
 export const pairs = textMap(
@@ -44,12 +44,12 @@ export const probedPort = textOr(text(/^.{1,63}$/, 'a name in ports'), wholeNumb
 export const serviceName = text(/^[-\w]{1,63}$/, "a service's name")
 
 export const wordForm = /^[^\s\0]{1,255}$/
-export const words = (form: RegExp, one: string, many: string) => listOf(text(form, one), 256, many)
-export const capabilities = words(/^[A-Za-z_]{1,64}$/, 'a capability such as NET_ADMIN, or ALL', 'capabilities')
-export const devices = words(/^\/[^:\0]+(?::\/[^:\0]+)?(?::[rwm]{1,3})?$/, '/dev/on-host[:/dev/in-container][:rwm]', 'devices')
-export const cdiDevices = words(/^[-\w.]+\/[-\w.]+=[-\w.:]+$/, 'a CDI name such as nvidia.com/gpu=all', 'devices')
-export const securityOptions = words(/^[^\0]+$/, 'an option such as no-new-privileges', 'security options')
-export const aliases = mapOf(text(wordForm, 'a network name'), words(wordForm, 'a host name', 'aliases'))
+export const textList = (form: RegExp, one: string, many: string) => listOf(text(form, one), 256, many)
+export const capabilities = textList(/^[A-Za-z_]{1,64}$/, 'a capability such as NET_ADMIN, or ALL', 'capabilities')
+export const devices = textList(/^\/[^:\0]+(?::\/[^:\0]+)?(?::[rwm]{1,3})?$/, '/dev/on-host[:/dev/in-container][:rwm]', 'devices')
+export const cdiDevices = textList(/^[-\w.]+\/[-\w.]+=[-\w.:]+$/, 'a CDI name such as nvidia.com/gpu=all', 'devices')
+export const securityOptions = textList(/^[^\0]+$/, 'an option such as no-new-privileges', 'security options')
+export const aliases = mapOf(text(wordForm, 'a network name'), textList(wordForm, 'a host name', 'aliases'))
 export const platform = text(/^\w{1,32}(?:\/[-\w.]{1,32}){0,2}$/, 'a platform such as linux/arm64')
 const ulimit = wholeNumber(-1, Number.MAX_SAFE_INTEGER, '-1 for no limit')
 export const ulimits = mapOf(text(/^[a-z]{1,32}$/, 'a limit such as nofile'), object({ soft: ulimit, hard: ulimit }))

@@ -37,8 +37,8 @@ export function refuseTakenAddresses(planner: ReleasePlanner, stack: string, exi
       const remedy = isOrphan
         ? `to replace ${holder}, which the files no longer name, deploy with --prune (the option prune, or --remove-orphans in skein compose)`
         : `choose another ${route ? 'host or path' : 'port'}, or remove it there`
-      const words = `service ${name}: ${route ? 'route' : 'port'} ${address} is taken by service ${holder}; ${remedy}; nothing was changed`
-      throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: route ? 'host-taken' : 'port-taken' })
+      const message = `service ${name}: ${route ? 'route' : 'port'} ${address} is taken by service ${holder}; ${remedy}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: route ? 'host-taken' : 'port-taken' })
     }
     earlier.push({ spec })
   }
@@ -72,6 +72,6 @@ export function sharedVolumeWarnings(
 /** A deploy of selected services would overtake the release, and leave it half applied. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function refusePartialDuring(stack: string, unfinished: number | undefined): void {
   if (unfinished === undefined) return
-  const words = `release ${unfinished} of ${stack} is in progress; wait for it with skein stack follow ${stack}, or deploy all services; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'release', reason: 'in-progress' })
+  const message = `release ${unfinished} of ${stack} is in progress; wait for it with skein stack follow ${stack}, or deploy all services; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'release', reason: 'in-progress' })
 }

@@ -481,6 +481,6 @@ function note(text: string, about: 'prune' | 'handover' | 'rollout' = 'handover'
   return { type: 'note', about, text }
 }
 
-function noteIf(applies: boolean, ...words: Parameters<typeof note>): readonly Action[] {
-  return applies ? [note(...words)] : []
+function noteIf(applies: boolean, ...args: Parameters<typeof note>): readonly Action[] {
+  return applies ? [note(...args)] : []
 }

@@ -61,7 +61,7 @@ function fieldsOf(object: object, above: readonly string[]): Field[] {
 /** pino and Bunyan write the levels 10 to 60. */
 const numberedLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal']
 
-export function levelWord([, value]: Field): string {
+export function levelText([, value]: Field): string {
   return numberedLevels[Number(value) / 10 - 1] ?? value
 }
 
@@ -72,7 +72,7 @@ export function isInline([name, value]: Field): boolean {
 
 /** The form in which a search finds a JSON line, beside its raw text: `error refused order=7`, and the other fields below. */
 export function jsonText({ level, message, fields }: JsonLine): string {
-  const row = [level && levelWord(level), message, ...fields.filter(isInline).map((field) => field.join('='))]
+  const row = [level && levelText(level), message, ...fields.filter(isInline).map((field) => field.join('='))]
   const others = [level, ...fields.filter((field) => !isInline(field))]
   return [row.filter(Boolean).join(' '), ...others.map((field) => field?.join('='))].join('\n')
 }

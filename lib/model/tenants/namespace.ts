@@ -12,8 +12,8 @@ export const namespacesMax = 10_000
 
 /** A DNS label without capitals, so that a name fits into host names and into the names of an engine's objects. */
 export const namespaceForm = /^(?=.{1,40}$)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/
-export const namespaceWords = '1 to 40 small letters, digits and -, first and last a letter or digit'
-const nameSchema = text(namespaceForm, namespaceWords)
+export const expectedNamespace = '1 to 40 small letters, digits and -, first and last a letter or digit'
+const nameSchema = text(namespaceForm, expectedNamespace)
 
 /** A record that belongs to a namespace. */
 export interface InNamespace {

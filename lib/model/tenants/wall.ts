@@ -120,8 +120,8 @@ export function ungranted(tenant: Tenant, spec: ResolvedServiceSpec, indexes?: r
   }
   for (const [index, { forwardAuth }] of (spec.routes ?? []).entries()) {
     if (forwardAuth === undefined || !isOutside(new URL(forwardAuth.url))) continue
-    const words = `namespace ${name} may ask only its own services; write http://SERVICE:PORT/PATH`
-    objections.set(`routes[${index}].forwardAuth.url`, words)
+    const message = `namespace ${name} may ask only its own services; write http://SERVICE:PORT/PATH`
+    objections.set(`routes[${index}].forwardAuth.url`, message)
   }
   const ranges = portRanges(ports)
   for (const [index, port] of (spec.ports ?? []).entries()) {
@@ -147,8 +147,8 @@ export function refuseObjections(namespace: string, subject: string, objections:
           .slice(1)
           .map(({ path }) => path)
           .join(', ')})`
-  const words = `${subject}: ${first.path}: ${first.why}${others}`
-  throw new SkeinError('ERR_SKEIN_NOT_ALLOWED', words, { namespace, path: first.path, problems })
+  const message = `${subject}: ${first.path}: ${first.why}${others}`
+  throw new SkeinError('ERR_SKEIN_NOT_ALLOWED', message, { namespace, path: first.path, problems })
 }
 
 function remedy(namespace: string, flag: string): string {

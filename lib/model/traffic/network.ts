@@ -30,10 +30,10 @@ export interface EngineNetwork {
   readonly existing?: string
 }
 
-const subnetWords = 'an IPv4 subnet from /8 to /28, such as 172.30.0.0/24'
+const expectedSubnet = 'an IPv4 subnet from /8 to /28, such as 172.30.0.0/24'
 const engineSchema = object({
   internal: optional(flag()),
-  subnet: optional(text(/^[\d.]{7,15}\/(?:[89]|1\d|2[0-8])$/, subnetWords)),
+  subnet: optional(text(/^[\d.]{7,15}\/(?:[89]|1\d|2[0-8])$/, expectedSubnet)),
   driverOptions: optional(textMap(/^[-\w.]{1,128}$/, 'an option name', /^[^\0]{0,256}$/, 'text of at most 256 characters')),
   existing: optional(text(/^\w[-\w.]{0,127}$/, 'the name of a network of the engine')),
 })
@@ -44,7 +44,8 @@ const driverOptionsMax = 16
 export function checkEngineNetwork(value: unknown): EngineNetwork {
   const engine = check(engineSchema, plainData(value, 'engine'), 'engine') as EngineNetwork
   const { subnet, existing, driverOptions = {} } = engine
-  if (subnet !== undefined && parseSubnet(subnet) === undefined) throw invalid('engine.subnet', `expected ${subnetWords}`, subnet)
+  if (subnet !== undefined && parseSubnet(subnet) === undefined)
+    throw invalid('engine.subnet', `expected ${expectedSubnet}`, subnet)
   if (Object.keys(driverOptions).length > driverOptionsMax)
     throw invalid('engine.driverOptions', `expected at most ${driverOptionsMax} options`, undefined)
   if (existing !== undefined && Object.keys(engine).length > 1)

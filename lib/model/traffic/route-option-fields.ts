@@ -17,7 +17,7 @@ const tokenForm = /^[-\w!#$%&'*+.^`|~]{1,128}$/
 export const framingHeader =
   /^(?:connection|content-length|expect|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/i
 
-const token = (words: string) => text(tokenForm, words)
+const token = (expected: string) => text(tokenForm, expected)
 const headerName = such(
   token('the name of a header'),
   (name) => !framingHeader.test(name),
@@ -37,8 +37,8 @@ const ranges = listOf(
 const mediaTypes = listOf(text(/^[-\w.+]{1,64}\/[-\w.+]{1,128}$/, 'a media type such as text/html'), 64, 'media types')
 const requests = wholeNumber(1, 1_000_000, 'requests')
 const lifeMs = wholeNumber(0, 400 * dayMs, 'milliseconds')
-const url = (form: RegExp, words: string) =>
-  such(text(form, words), (given) => URL.canParse(given.includes('://') ? given : `http://${given}`), words)
+const url = (form: RegExp, expected: string) =>
+  such(text(form, expected), (given) => URL.canParse(given.includes('://') ? given : `http://${given}`), expected)
 
 export const routeOptionFields = {
   allow: { ...option, schema: such(ranges, (list) => list.length > 0, 'at least one address; leave it out to allow all') },

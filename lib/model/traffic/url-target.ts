@@ -16,8 +16,8 @@ export function targetOf(given: string): UrlTarget {
   const url = /^\w+:\/\//.test(given) ? given.replace(/^ws(?=s?:)|^tcp(?=:)/i, 'http') : `http://${given}`
   if (typeof given !== 'string' || url.length > urlCharsMax || !/^https?:/i.test(url) || !URL.canParse(url)) {
     const got = String(given).slice(0, 80)
-    const words = `expected a URL such as https://example.com/api or tcp://10.0.0.1:5432, got ${JSON.stringify(got)}`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'url', got })
+    const message = `expected a URL such as https://example.com/api or tcp://10.0.0.1:5432, got ${JSON.stringify(got)}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'url', got })
   }
   const { protocol, host, port, pathname: path } = new URL(url)
   const scheme = protocol === 'https:' ? 'https' : 'http'

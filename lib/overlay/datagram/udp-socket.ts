@@ -133,6 +133,6 @@ function bindError(address: string, cause: unknown): SkeinError {
       { address, reason: 'address-taken' },
       { cause },
     )
-  const words = `listen: cannot receive datagrams on ${address} (${String(code)}); give an address of this machine`
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: address }, { cause })
+  const message = `listen: cannot receive datagrams on ${address} (${String(code)}); give an address of this machine`
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'listen', got: address }, { cause })
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/ids.js'
 import { pick } from '../../base/random.js'
 import { TokenBucket } from '../../base/token-bucket.js'
-import { compareRecords, isHere, type MemberRecord, type Word } from './member.js'
+import { compareRecords, isHere, type MemberRecord, type MemberVersion } from './member.js'
 import { bucketCount, bucketOf, finestCount, foldBuckets, isBucketing } from './member-table.js'
 import { type Brief, briefOf } from './messages.js'
 import { briefBytes, headerBytes } from './record-bytes.js'
@@ -322,7 +322,7 @@ export class Sync {
 }
 
 /** Whether `one` would update a table that holds `other`. Each version is that of the profile held with the record. */
-function isNewer(one: Word, oneVersion: number, other: Word, otherVersion: number): boolean {
+function isNewer(one: MemberVersion, oneVersion: number, other: MemberVersion, otherVersion: number): boolean {
   if (one.epoch !== other.epoch) return one.epoch > other.epoch
   // Suspicions are not synced: they expire on their own, and digests ignore them.
   const isSuspicion = one.state === 'suspect' && one.incarnation === other.incarnation

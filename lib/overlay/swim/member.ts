@@ -58,10 +58,10 @@ const ranks: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dea
 const weights: Readonly<Record<Seen, number>> = { silent: 0, accepting: 1, refused: 2 }
 
 /** What orders records of one member. */
-export type Word = Pick<MemberRecord, 'epoch' | 'incarnation' | 'state'>
+export type MemberVersion = Pick<MemberRecord, 'epoch' | 'incarnation' | 'state'>
 
 /** Positive if `one` is newer, negative if `other` is newer, and 0 if they rank equally. */
-export function compareRecords(one: Word, other: Word): number {
+export function compareRecords(one: MemberVersion, other: MemberVersion): number {
   return one.epoch - other.epoch || one.incarnation - other.incarnation || ranks[one.state] - ranks[other.state]
 }
 

@@ -80,8 +80,11 @@ export function resolveSwimOptions(given: SwimOptions = {}): ResolvedSwimOptions
   return Object.freeze(options)
 }
 
-function invalid(name: string, words: string, got: unknown): SkeinError {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `swim.${name}: ${words}, got ${String(got)}`, { option: `swim.${name}`, got })
+function invalid(name: string, message: string, got: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `swim.${name}: ${message}, got ${String(got)}`, {
+    option: `swim.${name}`,
+    got,
+  })
 }
 
 /** The shortest and the longest a suspicion may last in a group of `members`. @see Lifeguard (arXiv 1707.00788) §IV-B; SWIM §4.2 */

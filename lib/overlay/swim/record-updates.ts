@@ -171,9 +171,9 @@ export class Ledger {
   }
 
   /** Stores a newer record and emits its events. Spreads the record unless its origin is `history`. */
-  #accept(word: MemberRecord, origin: 'news' | 'history' | 'conclusion'): boolean {
+  #accept(update: MemberRecord, origin: 'news' | 'history' | 'conclusion'): boolean {
     // Recipients already share an alive record. Each member builds its own accusation lists, so those records need interning.
-    const record = word.state === 'alive' ? word : this.#local.share(word)
+    const record = update.state === 'alive' ? update : this.#local.share(update)
     const held = this.#local.table.get(record.id)
     const known = held?.epoch === record.epoch ? held.profile : undefined
     const isKnownNewer = known !== undefined && known.version > (record.profile?.version ?? 0)

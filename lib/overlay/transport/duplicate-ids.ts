@@ -43,8 +43,8 @@ export class DuplicateIds {
     const hasAnswered = probe !== undefined && before.answeredProbe >= probe.number
     if (probe === undefined || hasAnswered) this.#probes.set(before, { number: before.probe(), sentMs: nowMs })
     if (hasAnswered) {
-      const words = `another process runs as node ${node} and answers: was its data directory copied? Stop one of the two, and give a new peer an empty directory`
-      return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: node })
+      const message = `another process runs as node ${node} and answers: was its data directory copied? Stop one of the two, and give a new peer an empty directory`
+      return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: node })
     }
     if (probe !== undefined && nowMs - probe.sentMs >= answerMs) return undefined
     return new SkeinError('ERR_SKEIN_BUSY', `an older link of node ${node} is up and was asked for a sign of life; try again`, {

@@ -147,9 +147,9 @@ export class Handshake {
     const theirs = readHello(payload)
     const agreed = Math.min(ours.max, theirs.max)
     if (agreed < Math.max(ours.min, theirs.min)) {
-      const words = `${this.#self.remote} speaks wire versions ${theirs.min} to ${theirs.max}, this peer ${ours.min} to ${ours.max}; upgrade the older one`
+      const message = `${this.#self.remote} speaks wire versions ${theirs.min} to ${theirs.max}, this peer ${ours.min} to ${ours.max}; upgrade the older one`
       // Send no refusal: the other end has both hellos and reaches the same result.
-      return failed(new SkeinError('ERR_SKEIN_WIRE_VERSION', words, { ours: ours.max, theirs: theirs.max }))
+      return failed(new SkeinError('ERR_SKEIN_WIRE_VERSION', message, { ours: ours.max, theirs: theirs.max }))
     }
     this.#version = agreed
     if (this.#side === 'acceptor') return this.#wait('claim')
@@ -191,9 +191,9 @@ export class Handshake {
 
   #onRefuse({ code, message, detail, proof }: Extract<Message, { type: 'refuse' }>): Step {
     const address = this.#self.remote
-    const words = `${address} refused the connection: ${message}`
-    if (fromAnybody.has(code) || this.#isAuthority(code, proof)) return failed(errorFromWire(code, words, detail, 'link'))
-    return failed(new SkeinError('ERR_SKEIN_UNREACHABLE', `${words} (the sender is not authenticated as a manager)`, { address }))
+    const text = `${address} refused the connection: ${message}`
+    if (fromAnybody.has(code) || this.#isAuthority(code, proof)) return failed(errorFromWire(code, text, detail, 'link'))
+    return failed(new SkeinError('ERR_SKEIN_UNREACHABLE', `${text} (the sender is not authenticated as a manager)`, { address }))
   }
 
   /**
@@ -218,8 +218,8 @@ export class Handshake {
     const { node, role, instance: ours, remote } = this.#self
     if (node === '' || theirs !== node) return undefined
     if (role === 'manager' && theirRole !== 'manager') {
-      const words = `certificate (wrong-role): ${remote} has an older key of this node, which is a manager since`
-      return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'wrong-role' })
+      const message = `certificate (wrong-role): ${remote} has an older key of this node, which is a manager since`
+      return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', message, { reason: 'wrong-role' })
     }
     if (theirInstance === ours) {
       return new SkeinError('ERR_SKEIN_PRECONDITION', `${remote} leads back to this peer itself`, {
@@ -227,8 +227,8 @@ export class Handshake {
         reason: 'misconfigured',
       })
     }
-    const words = `another process uses the node id ${node}; give each its own data directory`
-    return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: node })
+    const message = `another process uses the node id ${node}; give each its own data directory`
+    return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: node })
   }
 
   #mistaken({ node, role }: Identity): SkeinError | undefined {

@@ -210,7 +210,7 @@ export class LinkPool implements AsyncDisposable {
       return await abortable(this.#shake(connection, 'dialler', purpose, meant), giveUp.signal, `dial ${address}`)
     } catch (error) {
       const isLate = isSkeinError(giveUp.signal.reason, 'ERR_SKEIN_UNREACHABLE')
-      if (isLate && hasStalledAfterConnect(error)) throw noAnswer(address, deadlineMs, stalledWords)
+      if (isLate && hasStalledAfterConnect(error)) throw noAnswer(address, deadlineMs, stalledMessage)
       throw giveUp.signal.aborted ? giveUp.signal.reason : error
     } finally {
       cancel()
@@ -619,7 +619,7 @@ function stopped(): SkeinError {
   return new SkeinError('ERR_SKEIN_STOPPED', 'the links of this peer are stopped', { what: 'links' })
 }
 
-const stalledWords =
+const stalledMessage =
   '; TCP connected, but TLS stalled, so the peer is frozen or overloaded, or the path drops large packets (lower the MTU)'
 
 function noAnswer(address: string, timeoutMs: number, more = ''): SkeinError {

@@ -422,8 +422,8 @@ export class Link implements RpcLink {
     const { identity } = this.#known()
     this.#state = 'down'
     this.#finish(end)
-    const words = `the connection to ${identity.node || identity.role} at ${this.remote} is down (${end.evidence}${end.reason && `: ${end.reason}`})`
-    this.#rpc.close(new SkeinError('ERR_SKEIN_LINK_LOST', words, { node: identity.node }))
+    const message = `the connection to ${identity.node || identity.role} at ${this.remote} is down (${end.evidence}${end.reason && `: ${end.reason}`})`
+    this.#rpc.close(new SkeinError('ERR_SKEIN_LINK_LOST', message, { node: identity.node }))
     this.#deps.events.down(this, end)
   }
 
@@ -496,14 +496,14 @@ function selfOf({ host, options, instance, connection, side, purpose, meant }: L
 }
 
 function unfinished(address: string, timeoutMs: number): SkeinError {
-  const words = `${address} did not finish its handshake in ${timeoutMs} ms`
-  const cause = new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'handshake', timeoutMs })
-  return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address }, { cause })
+  const message = `${address} did not finish its handshake in ${timeoutMs} ms`
+  const cause = new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'handshake', timeoutMs })
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address }, { cause })
 }
 
 function brokenOff(address: string, { evidence, reason }: ConnectionEnd): SkeinError {
-  const words = `${address} closed the connection during the handshake${reason && `: ${reason}`}`
+  const message = `${address} closed the connection during the handshake${reason && `: ${reason}`}`
   // `evidenceOf` reads this error code.
-  const cause = evidence === 'reset' ? Object.assign(new Error(words), { code: 'ECONNRESET' }) : undefined
-  return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address }, { cause })
+  const cause = evidence === 'reset' ? Object.assign(new Error(message), { code: 'ECONNRESET' }) : undefined
+  return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address }, { cause })
 }

@@ -24,20 +24,20 @@ export function errorToWire(error: unknown, method = ''): WireError {
 
 /** The error the other end meant. A code that is not one of skein's becomes ERR_SKEIN_REMOTE. */
 export function errorFromWire(code: string, message: string, detail: unknown, method: string): SkeinError {
-  const words = message.slice(0, messageMaxChars)
-  if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', words, { method })
+  const text = message.slice(0, messageMaxChars)
+  if (!codeForm.test(code)) return new SkeinError('ERR_SKEIN_REMOTE', text, { method })
   // The caller adds the remedy, because the older release that sends this error does not.
-  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(words) ? methods.get(method)?.level : undefined
+  const level = code === 'ERR_SKEIN_UNKNOWN_METHOD' && !hasUpgradeAdvice(text) ? methods.get(method)?.level : undefined
   if (level !== undefined)
-    return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${words}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {
+    return new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', `${text}, which needs ${firstReleaseOf(level)}; ${upgradeAdvice}`, {
       method,
     })
   // Unknown codes from a newer peer pass too. Callers compare codes as strings, and the detail is only displayed.
   const known = code as ErrorCode
   return new SkeinError(
     known,
-    words,
-    (typeof detail === 'object' && detail !== null ? upgradedDetail(code, words, detail) : {}) as ErrorDetail[ErrorCode],
+    text,
+    (typeof detail === 'object' && detail !== null ? upgradedDetail(code, text, detail) : {}) as ErrorDetail[ErrorCode],
   )
 }
 

@@ -283,8 +283,8 @@ export class Rpc {
     const limit = isControl(head.method) ? controlValuesMax : linkMax
     const size = countValues(bytes)
     if (size === undefined || size <= limit) return false
-    const words = `${head.method}: ${size} values in one request, at most ${limit}; send less at a time`
-    const refusal = new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'values in one request', size, limit })
+    const message = `${head.method}: ${size} values in one request, at most ${limit}; send less at a time`
+    const refusal = new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'values in one request', size, limit })
     this.#send({ type: 'error', id: head.id, ...errorToWire(refusal) })
     return true
   }
@@ -549,12 +549,12 @@ function tooMuch(): SkeinError {
   })
 }
 
-function tooMany(calls: number, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', `${calls} calls on one link are ${words}`, { limit: 'calls' })
+function tooMany(calls: number, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', `${calls} calls on one link are ${message}`, { limit: 'calls' })
 }
 
-function wrongMode(method: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `${method} answers with ${words}`, { what: method, reason: 'misconfigured' })
+function wrongMode(method: string, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `${method} answers with ${message}`, { what: method, reason: 'misconfigured' })
 }
 
 function abortedCall(method: string, signal: AbortSignal | undefined): SkeinError {

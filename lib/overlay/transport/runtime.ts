@@ -8,8 +8,8 @@ import { runtimeName } from '../../base/runtime-name.js'
  */
 export function checkRuntime(socket: object = TLSSocket.prototype, versions: NodeJS.Dict<string> = process.versions): void {
   if ('exportKeyingMaterial' in socket) return
-  const words = `skein cannot run on ${runtimeName(versions)}: its node:tls lacks exportKeyingMaterial, which secures the links between peers; use Node.js`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'runtime', reason: 'unsupported' })
+  const message = `skein cannot run on ${runtimeName(versions)}: its node:tls lacks exportKeyingMaterial, which secures the links between peers; use Node.js`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'runtime', reason: 'unsupported' })
 }
 
 /** Why this runtime cannot dial, or undefined. An older Bun replaces `ws` with a module that ignores the socket it is given. */

@@ -91,13 +91,13 @@ export function strange(
   { cluster, serverName, role }: Credentials,
   cause?: unknown,
 ): SkeinError<'ERR_SKEIN_OTHER_CLUSTER'> {
-  const words =
+  const message =
     role === 'key'
       ? `${address} responds, but not as a manager that knows this access key: it is a worker or of another cluster, or the key was made after the backup that was restored; check the addresses after the @`
       : `${address} responds, but not as a peer of ${cluster === undefined ? 'the cluster of this join string' : `cluster ${cluster}`}: it belongs to another one (or the root was rotated long ago: take the join string again)`
   return new SkeinError(
     'ERR_SKEIN_OTHER_CLUSTER',
-    words,
+    message,
     { ours: cluster ?? serverName, theirs: 'unknown', reason: 'unrecognized' },
     { cause },
   )

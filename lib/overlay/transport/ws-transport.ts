@@ -265,9 +265,9 @@ function connectNamed(options: ConnectionOptions & { readonly host: string }, se
 }
 
 function unreachable(address: string, cause: Error): SkeinError {
-  const words = cause instanceof AggregateError ? messageOf(cause.errors.at(-1)) : messageOf(cause)
+  const message = cause instanceof AggregateError ? messageOf(cause.errors.at(-1)) : messageOf(cause)
   // OpenSSL reports a reply that is not TLS with this message.
-  const why = words.includes('wrong version number') ? 'another program listens there: it speaks no TLS' : words
+  const why = message.includes('wrong version number') ? 'another program listens there: it speaks no TLS' : message
   return new SkeinError('ERR_SKEIN_UNREACHABLE', `${address} cannot be reached: ${why}`, { address }, { cause })
 }
 

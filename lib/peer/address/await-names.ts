@@ -33,8 +33,8 @@ export async function awaitNames(deps: AwaitNamesDeps): Promise<void> {
   const endMs = clock.now() + waitMs
   while (!signal.aborted && (await seeds.list()).length === 0) {
     if (clock.now() >= endMs) {
-      const words = 'no name of the join string resolves, so this peer advertises the address of its default route'
-      logger.warn({ names: seeds.unknown }, `${words}; if the other peers are on another network, set advertise`)
+      const message = 'no name of the join string resolves, so this peer advertises the address of its default route'
+      logger.warn({ names: seeds.unknown }, `${message}; if the other peers are on another network, set advertise`)
       return
     }
     await pause(clock, retryMs, signal)

@@ -40,8 +40,8 @@ export async function openPool(listen: string, role: NodeRole, host: LinkHost, g
       return LinkPool.listen(host, { ...options, listen: listen.replace('[::]', '0.0.0.0') })
     })
   if (role === 'worker') return LinkPool.client(host, options)
-  const words = `listen: a manager must accept connections; give it an address to listen on, or join with a worker's token`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: listen })
+  const message = `listen: a manager must accept connections; give it an address to listen on, or join with a worker's token`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'listen', got: listen })
 }
 
 /** What a peer knows of its host's place in the network. */

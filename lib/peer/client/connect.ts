@@ -1,6 +1,6 @@
 import { makeId } from '../../base/ids.js'
 import type { Logger } from '../../base/logger.js'
-import { guarded, isLogger, loggerWords, stderrLogger } from '../../base/loggers.js'
+import { guarded, invalidLoggerMessage, isLogger, stderrLogger } from '../../base/loggers.js'
 import { systemClock, systemRandom } from '../../base/system.js'
 import { ClientLinks, type ClientNetwork } from '../../control/client/connection/client-links.js'
 import { LinkCaller } from '../../control/client/connection/link-caller.js'
@@ -53,7 +53,8 @@ export async function connectOver(network: ClientNetwork, url: string, o: Client
 export function checkConnect(url: string, o: ClientOptions): Logger {
   refuseUnknown('connect', o, ['signal', 'discover', 'logger', 'reread', 'thread', 'hangMs'], sharedOptions)
   if (typeof url !== 'string') throw invalidOption('url', `connect: expected a join string, got ${typeof url}`, undefined)
-  if (o.logger !== undefined && !isLogger(o.logger)) throw invalidOption('logger', `connect: logger: ${loggerWords}`, undefined)
+  if (o.logger !== undefined && !isLogger(o.logger))
+    throw invalidOption('logger', `connect: logger: ${invalidLoggerMessage}`, undefined)
   if (o.reread !== undefined && typeof o.reread !== 'function')
     throw invalidOption('reread', 'connect: reread: expected a function that resolves with a URL', undefined)
   const logger = o.logger === undefined ? stderrLogger() : guarded(o.logger)

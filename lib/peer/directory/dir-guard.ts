@@ -41,8 +41,8 @@ export class DirGuard {
       isGone = true
     }
     const what = isGone ? 'was removed' : 'was replaced by another'
-    const words = `dir ${this.#path}: ${what} while this peer ran. If it was moved, start the peer again from where it is now; otherwise its state is lost, and it joins as a new node`
-    throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: this.#path })
+    const message = `dir ${this.#path}: ${what} while this peer ran. If it was moved, start the peer again from where it is now; otherwise its state is lost, and it joins as a new node`
+    throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: this.#path })
   }
 
   /** Calls `lost` once, after two failed checks in a row. One failure may be a brief move or a recreated symlink. */

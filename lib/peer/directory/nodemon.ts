@@ -38,8 +38,8 @@ export async function warnOfNodemon(dir: string, logger: Pick<Logger, 'warn'>): 
   const commands = [...lines, process.env._, process.env.npm_lifecycle_script].map((line = '') => line.replaceAll('\0', ' '))
   if (!commands.some(isNodemon)) return
   const settings = (await textOf('nodemon.json')) || ((await textOf('package.json')).split('"nodemonConfig"')[1] ?? '')
-  const words = nodemonWarning({ dir: relative('.', dir), commands, settings })
-  if (words !== undefined) logger.warn({}, words)
+  const message = nodemonWarning({ dir: relative('.', dir), commands, settings })
+  if (message !== undefined) logger.warn({}, message)
 }
 
 function isNodemon(command: string): boolean {

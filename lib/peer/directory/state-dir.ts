@@ -121,8 +121,8 @@ export async function readIdentity(dir: StateDir): Promise<StoredIdentity | unde
       { cause },
     )
   }
-  const words = `dir ${dir.path}: a newer release has used it; this one is ${releaseVersion}. Start the newer release again: older releases cannot read what the cluster has written since`
-  throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: dir.path })
+  const message = `dir ${dir.path}: a newer release has used it; this one is ${releaseVersion}. Start the newer release again: older releases cannot read what the cluster has written since`
+  throw new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: dir.path })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_DIR_UNUSABLE */
@@ -188,6 +188,6 @@ async function makeDirectory(path: string): Promise<void> {
 /** Wraps a file system error with the directory's path and a remedy. */
 export function unusable({ path }: Pick<StateDir, 'path'>, cause: unknown): SkeinError {
   const advice = otherOwnerAdvice(path, cause) ?? 'give a directory this user can write, or make this one writable'
-  const words = `dir ${path}: ${messageOf(cause)}; ${advice}`
-  return diskFull(path, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: path }, { cause })
+  const message = `dir ${path}: ${messageOf(cause)}; ${advice}`
+  return diskFull(path, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: path }, { cause })
 }

@@ -46,8 +46,8 @@ export class Announcements {
       throw invalidOption('name', 'announce: expected a name of 1 to 63 letters, digits, dots, dashes or underscores', name)
     const { success, output: addresses } = v.safeParse(addressesSchema, given)
     if (!success || Array.isArray(given)) {
-      const words = `announce ${name}: expected named addresses that others can connect to, such as { http: '10.0.0.5:8080' }; a wildcard host or port 0 is not reachable`
-      throw invalidOption('addresses', words, undefined)
+      const message = `announce ${name}: expected named addresses that others can connect to, such as { http: '10.0.0.5:8080' }; a wildcard host or port 0 is not reachable`
+      throw invalidOption('addresses', message, undefined)
     }
     if (this.#source === undefined) throw new SkeinError('ERR_SKEIN_STOPPED', 'announce: this peer has stopped', { what: 'peer' })
     this.#publish(new Map([...this.#own, [name, addresses]]))
@@ -81,8 +81,8 @@ export class Announcements {
     if (this.#source === undefined) return
     const meta = own.size === 0 ? new Uint8Array() : Uint8Array.from(encode({ announced: [...own] }))
     if (meta.length > metaBytesMax) {
-      const words = `announce: this peer's names and addresses need ${meta.length} bytes, at most ${metaBytesMax}; announce fewer, or use ephemeral keys`
-      throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'announcements', size: meta.length, limit: metaBytesMax })
+      const message = `announce: this peer's names and addresses need ${meta.length} bytes, at most ${metaBytesMax}; announce fewer, or use ephemeral keys`
+      throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'announcements', size: meta.length, limit: metaBytesMax })
     }
     this.#own = own
     this.#source.members.setMeta(this.#isWithheld ? new Uint8Array() : meta)

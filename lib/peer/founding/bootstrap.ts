@@ -39,7 +39,7 @@ import {
   readMeetRequest,
   readMemory,
 } from './founding-messages.js'
-import { FoundingObstacles, otherNumberWords } from './obstacles.js'
+import { expectMismatchMessage, FoundingObstacles } from './obstacles.js'
 import { type Attendee, type Decision, type Effects, FoundingCore, type Question } from './paxos.js'
 import { type ProbeResult, Probes, unreachableMs } from './probes.js'
 
@@ -197,7 +197,7 @@ export class Bootstrap {
     const { expect, clock } = this.#deps
     if (theirs === expect) return
     this.#obstacles.otherNumber(from.address, theirs, clock.now())
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', otherNumberWords(expect, theirs), {
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', expectMismatchMessage(expect, theirs), {
       what: otherNumber,
       reason: 'misconfigured',
     })
@@ -206,8 +206,8 @@ export class Bootstrap {
   #refuseSameName({ id, name, address }: Person): void {
     const { self } = this.#deps
     if (id === self.id || name !== self.name) return
-    const words = `name: two founders are named ${name} (${self.address} and ${address}); give each its own name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
+    const message = `name: two founders are named ${name} (${self.address} and ${address}); give each its own name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name })
   }
 
   /** Gives up on a conflict that only different options can resolve. */
@@ -402,6 +402,6 @@ async function makeBeginning(
 }
 
 function wrongSecret(): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> {
-  const words = 'join token, secret: it does not match the bootstrap token this peer was given'
-  return new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', words, { part: 'secret' })
+  const message = 'join token, secret: it does not match the bootstrap token this peer was given'
+  return new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', message, { part: 'secret' })
 }

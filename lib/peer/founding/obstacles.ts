@@ -71,8 +71,8 @@ export class FoundingObstacles {
     this.#outnumberedSinceMs ??= nowMs
     if (nowMs - this.#outnumberedSinceMs < patienceMs) return undefined
     const [other] = [...this.#otherNumbers].map(([address, { expect }]) => `${address} of ${expect ?? 'another number'}`)
-    const words = `expect: this peer bootstraps a cluster of ${this.#expect}, ${other}; give all initial managers the same number`
-    return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'expect', got: this.#expect })
+    const message = `expect: this peer bootstraps a cluster of ${this.#expect}, ${other}; give all initial managers the same number`
+    return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'expect', got: this.#expect })
   }
 
   /** Names the participants that respond at some address, but not at the one that they advertise. Undefined if there is none. */
@@ -109,6 +109,6 @@ export class FoundingObstacles {
 }
 
 /** The error text for a peer with a different `expect`. */
-export function otherNumberWords(ours: number, theirs: number): string {
+export function expectMismatchMessage(ours: number, theirs: number): string {
   return `expect: one bootstraps a cluster of ${ours}, another one of ${theirs}; give all of them the same number`
 }

@@ -39,8 +39,8 @@ export async function ownRecordGone(deps: OwnRecordDeps): Promise<SkeinError | u
       if (error === undefined || isDemoted) known()
       if (isSkeinError(error, 'ERR_SKEIN_REMOVED')) return error
       if (!signal.aborted && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND')) {
-        const words = `node ${node}: this cluster has no record of it; start it with an empty directory and a join string`
-        return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: node })
+        const message = `node ${node}: this cluster has no record of it; start it with an empty directory and a join string`
+        return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'node', ref: node })
       }
     }
   }

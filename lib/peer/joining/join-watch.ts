@@ -41,8 +41,8 @@ export async function warnOfIgnoredJoin({ dir, token, credentials, clock, logger
   // The token may come from a root rotation that this peer is about to learn of.
   if (token.seed === undefined && standalone !== true) await pause(clock, probeEveryMs, signal)
   while (!signal.aborted && !isOf(credentials.state, token)) {
-    const words = `join is ignored: dir ${dir} belongs to cluster ${cluster}, which does not know this join string. To join the other cluster, stop this peer and empty the directory. To keep this cluster, remove join or replace it with the output of skein invite`
-    logger.warn({ dir, cluster, code: 'ERR_SKEIN_OTHER_CLUSTER' }, words)
+    const message = `join is ignored: dir ${dir} belongs to cluster ${cluster}, which does not know this join string. To join the other cluster, stop this peer and empty the directory. To keep this cluster, remove join or replace it with the output of skein invite`
+    logger.warn({ dir, cluster, code: 'ERR_SKEIN_OTHER_CLUSTER' }, message)
     await pause(clock, warnEveryMs, signal)
   }
 }

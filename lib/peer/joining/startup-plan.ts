@@ -67,8 +67,8 @@ export async function planPeer(deps: StartupPlanDeps): Promise<Plan> {
 /** Established keys without an identity mean a lost file. Founding again would overwrite the key to the peer's log. */
 function refuseLostIdentity({ dir, keys }: StartupPlanDeps): void {
   if (keys?.certificate === undefined || keys.founding !== undefined) return
-  const words = `dir ${dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
-  throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'identity.json' })
+  const message = `dir ${dir}: it holds the keys of a peer, but its identity (identity.json) is missing; restore it from a backup, or give this peer an empty directory`
+  throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'identity.json' })
 }
 
 function comeBack(
@@ -77,8 +77,8 @@ function comeBack(
   invitation: Invitation | undefined,
 ): Plan {
   if (keys === undefined) {
-    const words = `dir ${dir}: its keys (keys.json) are missing; restore them from a backup, or remove the directory and join again as a new node`
-    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'keys.json' })
+    const message = `dir ${dir}: its keys (keys.json) are missing; restore them from a backup, or remove the directory and join again as a new node`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'keys.json' })
   }
   refuseOthersKeys(dir, stored, keys)
   const isFounded = stored.hasLog === true && stored.founding !== true
@@ -109,8 +109,8 @@ function comeBack(
 function refuseOthersKeys(dir: string | undefined, { node }: StoredIdentity, { certificate }: StoredKeys): void {
   const owner = certificate && readCertificate(certificate).subject.name
   if (owner === undefined || owner === node) return
-  const words = `dir ${dir}: identity.json is of node ${node}, and keys.json of node ${owner}; put back the one that belongs here, or give this peer an empty directory to join as a new node`
-  throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: 'keys.json' })
+  const message = `dir ${dir}: identity.json is of node ${node}, and keys.json of node ${owner}; put back the one that belongs here, or give this peer an empty directory to join as a new node`
+  throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: 'keys.json' })
 }
 
 /** Everything the first leader needs to write the first records; kept on disk until they are written. */

@@ -22,8 +22,8 @@ export interface StartupWatchDeps {
 }
 
 /** Delay before a wait is first logged: enough for an election or two, yet short for a watching user. */
-const firstWordMs = 5_000
-const nextWordMs = 30_000
+const firstLogMs = 5_000
+const nextLogMs = 30_000
 /** How long a manager may take to learn of a node's key, during founding or while catching up. */
 const heardByMs = 30_000
 const unheardYet = 'the managers have not heard of this node’s key yet'
@@ -155,9 +155,9 @@ export class StartupWatch {
         { waitedSeconds, ...(why !== undefined && { why }) },
         `still waiting until ${what}${why === undefined ? '' : `; ${why}`}`,
       )
-      cancel = clock.after(nextWordMs, say)
+      cancel = clock.after(nextLogMs, say)
     }
-    cancel = clock.after(firstWordMs, say)
+    cancel = clock.after(firstLogMs, say)
     return () => cancel()
   }
 }

@@ -47,8 +47,8 @@ export async function checkSameCluster({ dir, cluster, token, seeds, transport, 
   }
   const theirs = clusters.find((each) => each !== undefined && each !== cluster)
   if (theirs === undefined) return
-  const words = `dir ${dir} belongs to cluster ${cluster}, the join string to another one; give this peer another directory`
-  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: cluster, theirs, reason: 'directory' })
+  const message = `dir ${dir} belongs to cluster ${cluster}, the join string to another one; give this peer another directory`
+  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', message, { ours: cluster, theirs, reason: 'directory' })
 }
 
 interface Restart extends Pick<Doubt, 'dir' | 'token'> {
@@ -63,8 +63,8 @@ interface Restart extends Pick<Doubt, 'dir' | 'token'> {
  */
 export function refuseStandalone({ dir, stored, token, expect = 1 }: Restart): void {
   if (stored.standalone !== true || token.seed === undefined || expect <= 1) return
-  const words = `dir ${dir} holds a cluster that was started without join, but join and expect describe another one; empty the directory (if it was copied into an image, add it to .dockerignore), or remove those options to keep its data`
-  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, {
+  const message = `dir ${dir} holds a cluster that was started without join, but join and expect describe another one; empty the directory (if it was copied into an image, add it to .dockerignore), or remove those options to keep its data`
+  throw new SkeinError('ERR_SKEIN_OTHER_CLUSTER', message, {
     ours: stored.cluster,
     theirs: foundingRoot(token.seed).cluster,
     reason: 'directory',

@@ -93,8 +93,8 @@ export class OwnKeys {
   /** Whether a node may link here, as far as a worker knows. */
   admit(node: string): SkeinError | undefined {
     if (!this.removed.has(node)) return undefined
-    const words = `node ${node} was removed from this cluster; join again with an empty directory`
-    return new SkeinError('ERR_SKEIN_REMOVED', words, { node })
+    const message = `node ${node} was removed from this cluster; join again with an empty directory`
+    return new SkeinError('ERR_SKEIN_REMOVED', message, { node })
   }
 
   /** Applies a trust update. Returns true if its version is newer than the known one. */

@@ -58,8 +58,8 @@ export async function bringDown({ dir, socket, usualSocket, signal }: DownOption
 async function runningPeerOf(dir: StateDir): Promise<number | undefined> {
   if (process.platform === 'linux') return holderOf(dir)
   if ((await stat(join(dir.path, 'control.json')).catch(() => undefined)) === undefined) return undefined
-  const words = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
-  throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir: dir.path })
+  const message = `dir ${dir.path}: its peer seems to run; stop the peer first, or remove control.json if it has crashed`
+  throw new SkeinError('ERR_SKEIN_DIR_IN_USE', message, { dir: dir.path })
 }
 
 /**

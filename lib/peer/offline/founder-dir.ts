@@ -68,8 +68,8 @@ export async function refuseUsed(dir: string): Promise<void> {
   if (names.length === 0) return
   if (names.includes('db')) await forOwner(dir, () => refuseRunning(dir))
   const shown = names.slice(0, 3).join(', ')
-  const words = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty', reason: 'not-empty' })
+  const message = `dir ${dir}: it is not empty (${shown}${names.length > 3 ? ', …' : ''}); restore into a new directory. Nothing in it was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
 }
 
 /**
@@ -151,7 +151,7 @@ export async function refuseRunning(dir: string): Promise<void> {
     await (await LevelStorage.open(stateDirAt(dir).db)).close()
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) return // the caller refuses a damaged database as "not empty"
-    const words = `dir ${dir}: a peer runs on it; restore into a new directory. Nothing in it was changed`
-    throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir }, { cause: error })
+    const message = `dir ${dir}: a peer runs on it; restore into a new directory. Nothing in it was changed`
+    throw new SkeinError('ERR_SKEIN_DIR_IN_USE', message, { dir }, { cause: error })
   }
 }

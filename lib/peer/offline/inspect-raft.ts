@@ -231,13 +231,13 @@ function entryLine(
 }
 
 function opsOf(entry: ReturnType<typeof decodeEntry>, opener: LogOpener): string[] {
-  if (entry !== 'next-put' && 'ops' in entry) return entry.ops.map(wordsOf)
+  if (entry !== 'next-put' && 'ops' in entry) return entry.ops.map(describeOp)
   if (entry !== 'next-put') opener.keysLeft = [...entry.keys]
   return [`kv.put ${opener.keysLeft?.shift() ?? ''}`]
 }
 
 /** The operation and its target, such as `kv.put colour`. Values are omitted because they may be secrets. */
-function wordsOf(op: Op): string {
+function describeOp(op: Op): string {
   if ('key' in op) return `${op.op} ${op.key}`
   if ('id' in op) return `${op.op} ${op.id}`
   return 'service' in op ? `${op.op} ${op.service}` : op.op

@@ -15,8 +15,8 @@ import { forOwner } from '../directory/owner.js'
  */
 export async function lockPeerDir(dir: string, passphrase: string, old?: string): Promise<void> {
   if (old === undefined && (await new KeyStore(dir).isLocked())) {
-    const words = `the keys in ${dir} are locked already; \`skein lock --change\` gives them another passphrase`
-    throw new SkeinError('ERR_SKEIN_LOCKED', words, { dir, tried: false })
+    const message = `the keys in ${dir} are locked already; \`skein lock --change\` gives them another passphrase`
+    throw new SkeinError('ERR_SKEIN_LOCKED', message, { dir, tried: false })
   }
   await forOwner(dir, () => reseal(dir, old, passphrase))
 }

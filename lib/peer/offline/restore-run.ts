@@ -66,8 +66,8 @@ export async function isFounded(dir: string, asked: RunRequest): Promise<boolean
   if (note !== undefined && identity !== undefined && identity.cluster === (note.cluster ?? identity.cluster)) {
     const difference = differenceOf(note, asked)
     if (difference === undefined) return true
-    const words = `dir ${dir}: its cluster was restored ${difference}; start it without --restore, or restore into a new directory. Nothing in it was changed`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'directory is not empty', reason: 'not-empty' })
+    const message = `dir ${dir}: its cluster was restored ${difference}; start it without --restore, or restore into a new directory. Nothing in it was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'directory is not empty', reason: 'not-empty' })
   }
   if (note !== undefined && note.cluster === undefined) {
     await refuseRunning(dir)

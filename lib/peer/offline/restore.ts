@@ -130,7 +130,7 @@ export async function foundFrom(
 ): Promise<RestoredCluster> {
   // Loaded lazily: the store and Raft storage are half of all modules, and most peers never restore.
   const [
-    { BackupReader, FoundedTables, headBytes, missingWords, readHead, restoreWarnings },
+    { BackupReader, FoundedTables, headBytes, missingBlobWarnings, readHead, restoreWarnings },
     { planFounder, refuseUsed, writeFounder },
   ] = await Promise.all([import('../../features/backup/index.js'), import('./founder-dir.js')])
   await refuseUsed(dir)
@@ -159,7 +159,7 @@ export async function foundFrom(
     }
     await writeFounder(dir, founder, () => whole as Tables, parts())
     const restored = whole as Tables
-    const missing = missingWords(restored)
+    const missing = missingBlobWarnings(restored)
     const { cluster, created, release } = head
     const warnings = restoreWarnings(restored, created, founder.nowMs)
     const nodes = [...restored.nodes(), ...(restored.cluster?.rebuild?.nodes ?? [])].map((node) => node.name)
@@ -203,7 +203,7 @@ async function* chunksOf(file: string): AsyncGenerator<Uint8Array> {
   try {
     yield* createReadStream(file, { highWaterMark: chunkBytes })
   } catch (cause) {
-    const words = `${file}: the backup cannot be read: ${messageOf(cause)}; give a file that \`skein backup\` wrote`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause })
+    const message = `${file}: the backup cannot be read: ${messageOf(cause)}; give a file that \`skein backup\` wrote`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file }, { cause })
   }
 }

@@ -137,6 +137,6 @@ export function asBroken(error: unknown): unknown {
   return isOfLink ? broken(messageOf(error), error) : error
 }
 
-function broken(words: string, cause?: unknown): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'interrupted' }, { cause })
+function broken(message: string, cause?: unknown): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'interrupted' }, { cause })
 }

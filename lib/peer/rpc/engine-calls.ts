@@ -62,10 +62,10 @@ export function engineStoreHost(caller: ControlCaller, cluster: string, ref: str
         throw error
       }
     },
-    progress(image, words, tenant) {
+    progress(image, message, tenant) {
       // The next report replaces a lost one.
       caller
-        .call('images.progress', { ref, image, words, ...(tenant && { tenant }) }, headOf('pull', undefined))
+        .call('images.progress', { ref, image, words: message, ...(tenant && { tenant }) }, headOf('pull', undefined))
         .catch(() => undefined)
     },
   }

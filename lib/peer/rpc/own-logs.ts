@@ -69,8 +69,8 @@ async function* logs(deps: OwnLogsDeps, request: LogRequest, signal?: AbortSigna
   } catch (error) {
     if (signal?.aborted) return
     if (hasBegun || !(error instanceof SkeinError) || !isDisconnect(error) || deps.stopping.aborted) throw error
-    const words = `${error.message}; without a manager, a node gives only the output of its own tasks, so ask on the task's node`
-    if (reading === undefined) throw new SkeinError(error.code, words, error.detail, { cause: error })
+    const message = `${error.message}; without a manager, a node gives only the output of its own tasks, so ask on the task's node`
+    if (reading === undefined) throw new SkeinError(error.code, message, error.detail, { cause: error })
   }
   yield* withoutManager(reading, request, new LogPosition(request))
 }

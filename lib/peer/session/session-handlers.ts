@@ -112,7 +112,7 @@ export function installSessionHandlers(handlers: Map<string, RpcHandler>, deps: 
   for (const act of ['open', 'report', 'leave'] as const) {
     handlers.set(`session.${act}`, async (given, { identity, signal }) => {
       // Validate before forwarding: input that breaks a decoder would otherwise break the link between managers.
-      const params = wordsOf(act, given)
+      const params = parseParams(act, given)
       if (act === 'open') await manager().servingWithin(leaderWaitMs, signal)
       const leader = relayTo(manager())
       const answer =
@@ -180,7 +180,7 @@ function lostLeader(error: unknown): unknown {
   return new SkeinError('ERR_SKEIN_NOT_LEADER', 'the leader is gone; ask again', { leader: undefined }, { cause: error })
 }
 
-function wordsOf(act: 'open' | 'report' | 'leave', params: unknown): unknown {
+function parseParams(act: 'open' | 'report' | 'leave', params: unknown): unknown {
   if (act === 'open') return helloOf(params)
   return act === 'report' ? read(reportsSchema, params) : read(leaveSchema, params)
 }

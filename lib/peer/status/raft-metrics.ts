@@ -23,7 +23,7 @@ export function raftMetricsOf(metrics: RaftRunnerMetrics): Readonly<Record<strin
 }
 
 function publicName(name: string, type: string): string {
-  const words = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+  const snakeCase = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
   const counts = type === 'number' && !(gauges as ReadonlySet<string>).has(name)
-  return `skein_raft_${words}${counts ? '_total' : ''}`
+  return `skein_raft_${snakeCase}${counts ? '_total' : ''}`
 }

@@ -31,18 +31,18 @@ export async function checkLeave(peer: Pick<Cluster, 'nodes' | 'clusterStatus'> 
   const { items, stale } = await peer.nodes.list()
   const { voters, reachable }: Status['quorum'] = (await peer.clusterStatus()).quorum
   if (stale) {
-    const words = `leave refused: only ${reachable} of ${voters} managers respond. Bring managers back, or call stop()`
-    throw new SkeinError('ERR_SKEIN_NO_QUORUM', words, { voters, reachable })
+    const message = `leave refused: only ${reachable} of ${voters} managers respond. Bring managers back, or call stop()`
+    throw new SkeinError('ERR_SKEIN_NO_QUORUM', message, { voters, reachable })
   }
   const self = items.find(({ id }) => id === peer.id)
   if (self?.role !== 'manager') return
   if (!items.some(({ id, role, state }) => id !== self.id && role === 'manager' && state !== 'down')) {
-    const words = `leave refused: ${self.name} is the last running manager. Start another manager first, or call stop()`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager', reason: 'quorum-at-risk' })
+    const message = `leave refused: ${self.name} is the last running manager. Start another manager first, or call stop()`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'last manager', reason: 'quorum-at-risk' })
   }
   if (self.raft === 'learner' || voters === 1 || (reachable - 1) * 2 > voters - 1) return
-  const words = `leave refused: without ${self.name}, ${reachable - 1} of ${voters - 1} voters would respond, which is not a majority. Bring a manager back or remove a dead one first, or call stop()`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
+  const message = `leave refused: without ${self.name}, ${reachable - 1} of ${voters - 1} voters would respond, which is not a majority. Bring a manager back or remove a dead one first, or call stop()`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
 /** Removes a worker's record, or confirms that a manager has removed its own. Returns the reason if that failed. Never rejects. */
@@ -62,6 +62,6 @@ export async function removeOwnNode({ node, clock, random, pool, managers }: Lea
 }
 
 export function notRemoved(name: string, cause: unknown): SkeinError {
-  const words = `leave: this peer has stopped, but may still be on the list of nodes (${messageOf(cause)}); remove it with skein node rm ${name}`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'not removed', reason: 'node-not-removed' }, { cause })
+  const message = `leave: this peer has stopped, but may still be on the list of nodes (${messageOf(cause)}); remove it with skein node rm ${name}`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'not removed', reason: 'node-not-removed' }, { cause })
 }

@@ -35,8 +35,8 @@ export function checkStop(options: StopOptions, dir: string | undefined): void {
   if (options.constructor === Object)
     refuseUnknown('stop', options, ['drain', 'timeoutMs', 'tasks'], [...sharedOptions, 'shutdownTimeoutMs'])
   const { drain, tasks = 'stop' } = options
-  const refusal = (words: string): SkeinError =>
-    new SkeinError('ERR_SKEIN_INVALID_OPTION', `stop: tasks: ${words}`, { option: 'tasks', got: tasks })
+  const refusal = (message: string): SkeinError =>
+    new SkeinError('ERR_SKEIN_INVALID_OPTION', `stop: tasks: ${message}`, { option: 'tasks', got: tasks })
   if (tasks === 'stop') return
   if (tasks !== 'keep') throw refusal(`expected 'stop' or 'keep', got ${String(tasks)}`)
   if (drain) throw refusal("'keep' and drain exclude each other; choose one")

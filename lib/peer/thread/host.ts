@@ -35,7 +35,8 @@ export class Host {
   constructor(data: ThreadData) {
     this.#data = data
     this.channel = new CallChannel(data.ports.calls)
-    const to = (level: keyof Logger) => (fields: object, words: string) => this.outbox.push({ type: 'log', level, fields, words })
+    const to = (level: keyof Logger) => (fields: object, message: string) =>
+      this.outbox.push({ type: 'log', level, fields, words: message })
     this.logger = data.hasLogger
       ? { debug: to('debug'), info: to('info'), warn: to('warn'), error: to('error') }
       : stderrLogger(toStderr)

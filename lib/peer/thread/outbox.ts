@@ -26,8 +26,8 @@ export class Outbox {
   async #sendAll(): Promise<void> {
     while (this.#waiting.size > 0) {
       const [notices, { dropped }] = [this.#waiting.drain(), this.#waiting]
-      const words = `${dropped} log lines or events were dropped while the app was blocked`
-      if (dropped > 0) notices.push({ type: 'log', level: 'warn', fields: { dropped }, words })
+      const message = `${dropped} log lines or events were dropped while the app was blocked`
+      if (dropped > 0) notices.push({ type: 'log', level: 'warn', fields: { dropped }, words: message })
       this.#waiting.dropped = 0
       await this.#send(notices)
     }

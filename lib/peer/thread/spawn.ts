@@ -41,6 +41,6 @@ function findEntry(): string {
   // A CommonJS bundle has no `import.meta.url`.
   const url = String(import.meta.url).replace(/[^/]*$/, file)
   if (url.startsWith('file:') && existsSync(new URL(url))) return url
-  const words = `thread: skein is bundled without ${file}; keep skein out of the bundle, as with esbuild's --external:skein, or leave thread out`
-  throw new SkeinError('ERR_SKEIN_MODULE_MISSING', words, { module: file })
+  const message = `thread: skein is bundled without ${file}; keep skein out of the bundle, as with esbuild's --external:skein, or leave thread out`
+  throw new SkeinError('ERR_SKEIN_MODULE_MISSING', message, { module: file })
 }

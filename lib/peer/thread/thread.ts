@@ -66,8 +66,8 @@ export class Thread {
     const beforeMs = systemClock.now()
     const threadMs = await this.channel.call('now')
     if (beforeMs <= threadMs && threadMs <= systemClock.now()) return
-    const words = `thread: cannot be used on ${runtimeName()}, because its threads do not share the clock of process.hrtime; remove the option, or use Node.js`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'runtime', reason: 'unsupported' })
+    const message = `thread: cannot be used on ${runtimeName()}, because its threads do not share the clock of process.hrtime; remove the option, or use Node.js`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'runtime', reason: 'unsupported' })
   }
 
   nextId(): number {
@@ -118,7 +118,7 @@ export class Thread {
   }
 
   /**
-   * A thread that runs out of memory closes its ports without a word, and the leader ends its leases after `deathGraceMs`. So once
+   * A thread that runs out of memory closes its ports silently, and the leader ends its leases after `deathGraceMs`. So once
    * its beat is late, only an answer proves that it runs.
    */
   provesAlive(untilMs: number): boolean {

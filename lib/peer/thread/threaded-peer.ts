@@ -4,14 +4,14 @@ import { whenAborted } from '../../base/async/abort.js'
 import { awaitHostStop } from '../../base/async/handler-group.js'
 import { messageOf } from '../../base/errors.js'
 import { systemClock, systemRandom } from '../../base/system.js'
-import { noThreadWords } from '../../features/machines/index.js'
+import { noThreadMessage } from '../../features/machines/index.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
 import type { Endpoints } from '../../protocol/contract/networks.js'
 import { AppEvents, warnIfUnknown } from '../app-events.js'
 import { AppSide } from '../client/app-side.js'
 import { ClusterMembers } from '../cluster-members.js'
 import { publicEndpoints } from '../discovery/public-endpoints.js'
-import { driverModuleWords, isModule } from '../driver-module.js'
+import { driverModuleMessage, isModule } from '../driver-module.js'
 import { sampleStalls } from '../event-sources.js'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from '../options.js'
 import { checkLeaveOptions, checkStop, type LeaveOptions, type StopOptions } from '../stopping/stop-options.js'
@@ -29,9 +29,9 @@ export async function createPeerInThread(given: PeerOptions, hangMs: number, net
   const { drivers, logger, signal, machines: _, ...plain } = given
   const isEmpty = Array.isArray(drivers) && drivers.length === 0
   if (drivers !== undefined && !isModule(drivers) && !isEmpty)
-    throw invalidOption('drivers', `drivers: functions cannot cross into a thread; ${driverModuleWords}`, undefined)
+    throw invalidOption('drivers', `drivers: functions cannot cross into a thread; ${driverModuleMessage}`, undefined)
   const resolved = resolvePeerOptions({ ...given, drivers: [] }, hostname(), systemRandom)
-  if (resolved.machines.size > 0) throw invalidOption('machines', `machines: ${noThreadWords}`, undefined)
+  if (resolved.machines.size > 0) throw invalidOption('machines', `machines: ${noThreadMessage}`, undefined)
   const thread = new Thread(resolved.logger, { hangMs, hasLogger: logger !== undefined })
   const options = { ...plain, dir: resolved.dir, drivers: isModule(drivers) ? String(drivers) : drivers }
   let [thrown, term]: [unknown, number | undefined] = [undefined, undefined]

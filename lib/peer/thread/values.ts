@@ -22,7 +22,7 @@ const errorClasses: Readonly<Record<string, ErrorConstructor>> = { TypeError, Ra
  */
 export function pack(value: unknown, tally: Tally = { bytes: 0 }, depth = 0): unknown {
   tally.bytes += typeof value === 'string' ? value.length : 8
-  // These arrive as stand-ins, so that validation refuses them in its usual words.
+  // These arrive as stand-ins, so that validation refuses them with its usual message.
   if (typeof value === 'function' || typeof value === 'symbol') return [typeof value]
   if (typeof value !== 'object' || value === null) return value
   if (depth > depthMax) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'a value contains itself', { option: 'value' })

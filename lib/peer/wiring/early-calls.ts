@@ -50,8 +50,8 @@ async function earlyCall(run: Run, context: Context, opened: AbortSignal, verb: 
 
 /** A client then tries its other addresses. */
 function refuseEarly(): Promise<never> {
-  const words = 'this manager is still starting; try again in a moment, or ask another manager'
-  return Promise.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', words, { leader: undefined }))
+  const message = 'this manager is still starting; try again in a moment, or ask another manager'
+  return Promise.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader: undefined }))
 }
 
 /** A stream that another manager has begun to answer stays with that manager. */

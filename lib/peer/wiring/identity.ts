@@ -30,10 +30,10 @@ export async function loadIdentity(peer: PeerState): Promise<void> {
   const store = dir === undefined ? undefined : new KeyStore(dir)
   const { signal } = peer.stopping
   // The app's callbacks may be slow, so a stop aborts them: afterwards another peer may own the directory.
-  const words = await askedPassphrase(passphrase, signal)
-  const keys = await store?.read(words)
-  if (words !== undefined && store?.seals === false) await store.setPassphrase(words)
-  if (words !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
+  const secret = await askedPassphrase(passphrase, signal)
+  const keys = await store?.read(secret)
+  if (secret !== undefined && store?.seals === false) await store.setPassphrase(secret)
+  if (secret !== undefined && dir !== undefined) await removeOpenControlFile({ path: dir })
   const joinString = await askedJoin(join, stored !== undefined, signal)
   const given = joinString === undefined ? undefined : parseJoinString(joinString)
   peer.token = given?.token

@@ -68,7 +68,7 @@ export interface AccessKeys {
 
 /** A hundred years. */
 const lifeMsMax = 36_525 * 86_400_000
-const lifeWords = 'expected milliseconds above 0, and at most 100 years'
+const lifetimeMessage = 'expected milliseconds above 0, and at most 100 years'
 
 /** @internal */
 export const accessVerbs = {
@@ -77,7 +77,9 @@ export const accessVerbs = {
       name: v.string(),
       role: v.picklist(keyRoles, `expected one of ${keyRoles.join(', ')}`),
       fingerprint: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)),
-      expiresInMs: v.optional(v.pipe(v.number(lifeWords), v.minValue(1, lifeWords), v.maxValue(lifeMsMax, lifeWords))),
+      expiresInMs: v.optional(
+        v.pipe(v.number(lifetimeMessage), v.minValue(1, lifetimeMessage), v.maxValue(lifeMsMax, lifetimeMessage)),
+      ),
     }),
     result: returns<{ readonly created: AccessKey; readonly anchor: string; readonly addresses: readonly string[] }>(),
     effect: 'write',

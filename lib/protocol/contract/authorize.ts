@@ -48,8 +48,8 @@ export function authorizeKey(
 ): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
   const { key } = principal
   if (key === undefined || hasRole(principal, needed)) return undefined
-  const words = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${remedyFor(key, needed)}`
-  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: key.role, verb: methodOf(verb) })
+  const message = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${remedyFor(key, needed)}`
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: key.role, verb: methodOf(verb) })
 }
 
 function remedyFor({ namespace }: KeyHolder, needed: NeededRole): string {
@@ -89,8 +89,8 @@ export function refuseToAsk(role: LinkRole, method: string, asker: LinkRole): Sk
     if (scope === 'any') return undefined
   }
   const remedy = 'ask by --dir of a manager, or by --connect or connect() with the manager’s join string'
-  const words = `${method} is for managers, and ${articles[role] ?? 'a'} ${role} was reached; ${remedy}`
-  return new SkeinError('ERR_SKEIN_NOT_LEADER', words, { leader: undefined })
+  const message = `${method} is for managers, and ${articles[role] ?? 'a'} ${role} was reached; ${remedy}`
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader: undefined })
 }
 
 function forbidden(role: LinkRole, verb: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {

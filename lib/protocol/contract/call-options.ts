@@ -31,12 +31,12 @@ export function headOf(
   const deadlineMs = o.deadlineMs ?? defaultDeadlineMs
   const requestId = o.requestId ?? newId()
   if (!(deadlineMs > 0 && deadlineMs <= deadlineMsMax)) {
-    const words = `deadlineMs: expected milliseconds above 0, at most ${deadlineMsMax}, got ${deadlineMs}`
-    throw invalidOption('deadlineMs', words, deadlineMs)
+    const message = `deadlineMs: expected milliseconds above 0, at most ${deadlineMsMax}, got ${deadlineMs}`
+    throw invalidOption('deadlineMs', message, deadlineMs)
   }
   if (!(requestId.length > 0 && requestId.length <= requestIdCharsMax)) {
-    const words = `requestId: expected 1 to ${requestIdCharsMax} characters, got ${requestId.length}`
-    throw invalidOption('requestId', words, requestId)
+    const message = `requestId: expected 1 to ${requestIdCharsMax} characters, got ${requestId.length}`
+    throw invalidOption('requestId', message, requestId)
   }
   return { requestId, deadlineMs, ...signalOf(o), ...(o[fenceKey] && { deploy: o[fenceKey] }) }
 }

@@ -49,6 +49,6 @@ export function unknownOutcome(
   cause: unknown,
   why = 'no response came',
 ): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
-  const words = `${verb}: ${why}; it may have happened. A retry with requestId ${requestId} is safe`
-  return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', words, { requestId }, { cause })
+  const message = `${verb}: ${why}; it may have happened. A retry with requestId ${requestId} is safe`
+  return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, { cause })
 }

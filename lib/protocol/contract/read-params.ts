@@ -30,8 +30,8 @@ export function readParams<V extends AnyVerb>(verb: V, params: unknown, call: st
 function refuseTooMany(call: string, params: unknown): void {
   const size = countEntries(params, 0)
   if (size <= entriesMax) return
-  const words = `${call}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'entries', size, limit: entriesMax })
+  const message = `${call}: more than ${entriesMax} entries in one request; keep long lists in a config or a file`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'entries', size, limit: entriesMax })
 }
 
 /** Stops counting soon after the limit. Later validation rejects values that are nested too deeply. */

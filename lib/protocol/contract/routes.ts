@@ -88,7 +88,7 @@ export interface Certificates {
 }
 
 const short = v.pipe(v.string(), v.nonEmpty(), v.maxLength(255))
-const holdWords = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
+const holdMessage = `expected 0 to ${holdMsMax} milliseconds; a hold lasts at most 30 s`
 
 /** How long a deploy waits for the proxies to confirm its routes. @internal */
 export const routesWaitMs = 10_000
@@ -100,7 +100,7 @@ export const routeVerbs = {
   'routes.hold': verb({
     params: v.strictObject({
       ref: short,
-      forMs: v.pipe(v.number(holdWords), v.minValue(0, holdWords), v.maxValue(holdMsMax, holdWords)),
+      forMs: v.pipe(v.number(holdMessage), v.minValue(0, holdMessage), v.maxValue(holdMsMax, holdMessage)),
     }),
     result: returns<Hold>(),
     effect: 'write',

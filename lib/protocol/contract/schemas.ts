@@ -1,7 +1,7 @@
 /** The schemas that the verbs of several nouns share. */
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
-import { hasProtoKey, mapOf, protoKeyWords } from '../../model/validate.js'
+import { hasProtoKey, mapOf, protoKeyMessage } from '../../model/validate.js'
 
 export const nothing = v.strictObject({})
 export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
@@ -26,5 +26,5 @@ export const key = v.pipe(
 /** Only checks that the spec is an object. The model validates the fields and reports their paths. */
 export const spec = v.pipe(
   v.custom<ServiceSpec>((value) => typeof value === 'object' && value !== null && !Array.isArray(value), 'an object'),
-  v.check((value) => !hasProtoKey(value), protoKeyWords),
+  v.check((value) => !hasProtoKey(value), protoKeyMessage),
 )

@@ -110,7 +110,7 @@ function keysOf(secret: Uint8Array): KeyPair {
   return keyPairOf(createPrivateKey({ key: { kty: 'EC', crv: 'P-256', d, x, y } as never, format: 'jwk' }))
 }
 
-function bad(part: string, words: string): SkeinError {
+function bad(part: string, message: string): SkeinError {
   const remedy = 'copy the key again, or ask an admin to make another with skein access create'
-  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `access key, ${part}: ${words}; ${remedy}`, { part })
+  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `access key, ${part}: ${message}; ${remedy}`, { part })
 }

@@ -209,6 +209,6 @@ function fingerprintOfSecret(secret: string): string {
   return createHash('sha256').update(`skein token ${secret}`).digest('hex')
 }
 
-function badSecret(part: 'revoked' | 'role' | 'secret', words: string): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> {
-  return new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', `join token, ${part}: ${words}`, { part })
+function badSecret(part: 'revoked' | 'role' | 'secret', message: string): SkeinError<'ERR_SKEIN_BAD_JOIN_SECRET'> {
+  return new SkeinError('ERR_SKEIN_BAD_JOIN_SECRET', `join token, ${part}: ${message}`, { part })
 }

@@ -210,6 +210,6 @@ function splitOnce(line: string): readonly [string, string] {
   return [line.slice(0, at), line.slice(at + 1)]
 }
 
-function malformed(words: string): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
-  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', `certificate: cannot be read: ${words}`, { reason: 'malformed' })
+function malformed(message: string): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
+  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', `certificate: cannot be read: ${message}`, { reason: 'malformed' })
 }

@@ -218,6 +218,6 @@ export function hex(text: string): string | undefined {
   return digits.length === 64 ? digits : undefined
 }
 
-function badPart(part: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `join string, ${part}: ${words}`, { part })
+function badPart(part: string, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `join string, ${part}: ${message}`, { part })
 }

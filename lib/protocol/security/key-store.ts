@@ -108,8 +108,8 @@ export class KeyStore {
     try {
       await writeWhole(this.file, `${JSON.stringify(form)}\n`)
     } catch (cause) {
-      const words = `dir ${this.#dir}: ${messageOf(cause)}; ${otherOwnerAdvice(this.#dir, cause) ?? 'make it writable for this user'}`
-      throw diskFull(this.#dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir: this.#dir }, { cause })
+      const message = `dir ${this.#dir}: ${messageOf(cause)}; ${otherOwnerAdvice(this.#dir, cause) ?? 'make it writable for this user'}`
+      throw diskFull(this.#dir, cause) ?? new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir: this.#dir }, { cause })
     }
   }
 
@@ -124,8 +124,8 @@ export class KeyStore {
    */
   async setPassphrase(passphrase: string | undefined): Promise<void> {
     if (passphrase === '') {
-      const words = 'passphrase: got an empty one, which protects nothing; give another, or none'
-      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'passphrase', got: '' })
+      const message = 'passphrase: got an empty one, which protects nothing; give another, or none'
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'passphrase', got: '' })
     }
     if (passphrase === undefined) {
       this.#lock = undefined
@@ -164,8 +164,8 @@ export class KeyStore {
     const remedy = tried
       ? 'give the right one (option `passphrase`, env SKEIN_PASSPHRASE)'
       : `give the passphrase (option \`passphrase\`, env SKEIN_PASSPHRASE), or take the lock off with \`skein unlock --dir ${this.#dir}\``
-    const words = `the keys in ${this.#dir} are locked: ${what}; ${remedy}`
-    return new SkeinError('ERR_SKEIN_LOCKED', words, { dir: this.#dir, tried })
+    const message = `the keys in ${this.#dir} are locked: ${what}; ${remedy}`
+    return new SkeinError('ERR_SKEIN_LOCKED', message, { dir: this.#dir, tried })
   }
 }
 
@@ -266,6 +266,6 @@ function bytes(base64: string): Uint8Array {
 }
 
 function corrupt(file: string, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
-  const words = `${file}: not a key file this version understands; restore it from a backup, or remove the directory and join again as a new node`
-  return new SkeinError('ERR_SKEIN_CORRUPT', words, { file }, { cause })
+  const message = `${file}: not a key file this version understands; restore it from a backup, or remove the directory and join again as a new node`
+  return new SkeinError('ERR_SKEIN_CORRUPT', message, { file }, { cause })
 }

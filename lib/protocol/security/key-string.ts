@@ -61,6 +61,6 @@ function decode(text: string): Buffer {
   return Buffer.from(text, 'base64url')
 }
 
-function bad(part: string, words: string): SkeinError<'ERR_SKEIN_BAD_JOIN_STRING'> {
-  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `key string, ${part}: ${words}`, { part })
+function bad(part: string, message: string): SkeinError<'ERR_SKEIN_BAD_JOIN_STRING'> {
+  return new SkeinError('ERR_SKEIN_BAD_JOIN_STRING', `key string, ${part}: ${message}`, { part })
 }

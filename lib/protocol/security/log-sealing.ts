@@ -47,8 +47,8 @@ export class LogSealing {
     if (!isContinuation(data)) this.#last = { index, term, rest: this.#commandsIn(data, index).toReversed() }
     else if (this.isMidBatch(index - 1) && term === this.#last.term) this.#last.index = index
     else {
-      const words = `entry ${index} of the raft log continues a batch whose start is missing; remove the directory and join again as a new node`
-      throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: `entry ${index} of the raft log` })
+      const message = `entry ${index} of the raft log continues a batch whose start is missing; remove the directory and join again as a new node`
+      throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: `entry ${index} of the raft log` })
     }
     return this.#last.rest.pop() as Uint8Array
   }

@@ -22,8 +22,8 @@ export async function keyFromPassphrase(
   salt: Uint8Array = randomBytes(passphraseSaltBytes),
 ): Promise<PassphraseKey> {
   if (typeof passphrase !== 'string' || passphrase === '') {
-    const words = 'passphrase: expected a text that is not empty; it is what opens the backup'
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'passphrase' })
+    const message = 'passphrase: expected a text that is not empty; it is what opens the backup'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'passphrase' })
   }
   return await new Promise((resolve, reject) =>
     scrypt(passphrase, salt, sealKeyBytes, cost, (error, key) => (error === null ? resolve({ salt, key }) : reject(error))),

@@ -134,6 +134,6 @@ function hasSalt(sealed: Uint8Array, salt: Uint8Array): boolean {
 }
 
 function corrupt(what: string, why: string, cause?: unknown): SkeinError<'ERR_SKEIN_CORRUPT'> {
-  const words = `${what} cannot be opened: ${why}; restore the directory whole from one copy, or remove it and join again as a new node`
-  return new SkeinError('ERR_SKEIN_CORRUPT', words, { file: what }, { cause })
+  const message = `${what} cannot be opened: ${why}; restore the directory whole from one copy, or remove it and join again as a new node`
+  return new SkeinError('ERR_SKEIN_CORRUPT', message, { file: what }, { cause })
 }

@@ -196,9 +196,9 @@ function iso(atMs: number): string {
 
 function bad(
   reason: SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'>['detail']['reason'],
-  words: string,
+  message: string,
 ): SkeinError<'ERR_SKEIN_BAD_CERTIFICATE'> {
-  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', `certificate (${reason}): ${words}`, { reason })
+  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', `certificate (${reason}): ${message}`, { reason })
 }
 
 function otherCluster(ours: string, theirs: string): SkeinError<'ERR_SKEIN_OTHER_CLUSTER'> {

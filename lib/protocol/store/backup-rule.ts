@@ -42,8 +42,8 @@ export function unsealed<Item extends Sealed>(record: Item, { unseal }: Saving, 
   try {
     return { ...record, sealed: unseal(record) }
   } catch (cause) {
-    const words = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${remedy}`
-    throw new SkeinError('ERR_SKEIN_CORRUPT', words, { file: what }, { cause })
+    const message = `${what}: it does not open with this cluster's key, and a backup without it would not be whole; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_CORRUPT', message, { file: what }, { cause })
   }
 }
 

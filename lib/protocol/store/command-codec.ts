@@ -15,8 +15,8 @@ export const commandBytesMax = 1.5 * 1024 * 1024
 export function encodeCommand(command: StoreCommand): Uint8Array {
   const data = encode(packPut(command) ?? command)
   if (data.length <= commandBytesMax) return data
-  const words = `command: ${data.length} bytes, at most ${commandBytesMax}; split it into several`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'command', size: data.length, limit: commandBytesMax })
+  const message = `command: ${data.length} bytes, at most ${commandBytesMax}; split it into several`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'command', size: data.length, limit: commandBytesMax })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_BAD_MESSAGE with the path of what is wrong, ERR_SKEIN_INVALID_SPEC */

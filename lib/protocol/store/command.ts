@@ -30,6 +30,6 @@ export const opReader: Reader<Op> = readerOf(Object.fromEntries(entries)) as Rea
 export function operationOf({ op }: Op): Operation<Op> {
   const known = operations.get(op)
   if (known !== undefined) return known
-  const words = `operation ${op}: unknown to this version; bring every manager to the same version`
-  throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: 'ops' })
+  const message = `operation ${op}: unknown to this version; bring every manager to the same version`
+  throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: 'ops' })
 }

@@ -12,8 +12,8 @@ const tasksPerPause = 2_000
 /** Describes the first ten violated invariants. Empty if all invariants hold. */
 export function brokenInvariants(tables: Tables): readonly string[] {
   const broken: string[] = []
-  for (const words of findings(tables)) {
-    if (words !== undefined) broken.push(words)
+  for (const message of findings(tables)) {
+    if (message !== undefined) broken.push(message)
     if (broken.length === brokenMax) break
   }
   return broken
@@ -22,9 +22,9 @@ export function brokenInvariants(tables: Tables): readonly string[] {
 /** Like `brokenInvariants`, but yields to the event loop. The tables must not change while it runs. */
 export async function brokenInvariantsInTurns(tables: Tables): Promise<readonly string[]> {
   const broken: string[] = []
-  for (const words of findings(tables)) {
-    if (words === undefined) await setImmediate()
-    else broken.push(words)
+  for (const message of findings(tables)) {
+    if (message === undefined) await setImmediate()
+    else broken.push(message)
     if (broken.length === brokenMax) break
   }
   return broken

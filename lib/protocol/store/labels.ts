@@ -18,8 +18,8 @@ export function mergeLabels(was: Labels, changes: Readonly<Record<string, string
   const labels = checkLabels(Object.fromEntries(Object.entries(merged).filter(([, value]) => value !== null)))
   const size = labelsBytes(labels)
   if (size <= labelsBytesMax || size <= labelsBytes(was)) return labels
-  const words = `labels: ${size} bytes together, at most ${labelsBytesMax}; take some away, or keep the data in a key or a config`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'labels', size, limit: labelsBytesMax })
+  const message = `labels: ${size} bytes together, at most ${labelsBytesMax}; take some away, or keep the data in a key or a config`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'labels', size, limit: labelsBytesMax })
 }
 
 export function labelsBytes(labels: Labels): number {

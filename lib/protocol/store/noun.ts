@@ -30,7 +30,7 @@ export interface KindOfRow<Key, Item, IsWatched = boolean> {
   readonly isFlat?: true
   /** Nobody asks for one change of each row, so a draft keeps every write. That saves hashing the keys. */
   readonly keepsEveryWrite?: true
-  /** Derives events from a change. All replicas must derive the same events: other rules or words need a new level. */
+  /** Derives events from a change. All replicas must derive the same events: other rules or messages need a new level. */
   readonly events?: NoInfer<(was: Item | undefined, now: Item | undefined, note: Note) => void>
 }
 

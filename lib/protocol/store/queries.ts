@@ -117,8 +117,8 @@ function onlyOne<T>(kind: string, ref: string, found: readonly T[], idOf: (item:
   if (found.length === 1) return first
   const candidates = found.slice(0, candidatesMax).map(idOf)
   const more = found.length > candidates.length ? `, and ${found.length - candidates.length} more` : ''
-  const words = `${kind} ${JSON.stringify(ref)}: may be any of ${candidates.join(', ')}${more}; give more of the id`
-  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind, ref, candidates })
+  const message = `${kind} ${JSON.stringify(ref)}: may be any of ${candidates.join(', ')}${more}; give more of the id`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind, ref, candidates })
 }
 
 function idOf(item: { readonly id: string }): string {

@@ -148,6 +148,6 @@ class SnapshotReader {
   }
 }
 
-function refusal(words: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `snapshot of the store: ${words}`, { path: 'snapshot' })
+function refusal(message: string): SkeinError<'ERR_SKEIN_BAD_MESSAGE'> {
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', `snapshot of the store: ${message}`, { path: 'snapshot' })
 }

@@ -194,8 +194,8 @@ export class Store implements AsyncDisposable {
   async restore(chunks: AsyncIterable<Uint8Array>, { index }: { readonly index: number }): Promise<void> {
     const tables = await tablesFromChunks(chunks)
     if (tables.version > index) {
-      const words = `snapshot of the store: holds entries up to ${tables.version}, but was sent for ${index}`
-      throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: 'snapshot' })
+      const message = `snapshot of the store: holds entries up to ${tables.version}, but was sent for ${index}`
+      throw new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: 'snapshot' })
     }
     tables.version = index
     this.#tables = tables
@@ -330,7 +330,7 @@ export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: fals
   // The casts are safe: code and detail come from a SkeinError that apply caught.
   return new SkeinError(
     code as ErrorCode,
-    message || wordsOf(code, detail),
+    message || rejectionMessage(code, detail),
     upgradedDetail(code, message, detail) as ErrorDetail[ErrorCode],
   )
 }
@@ -338,7 +338,7 @@ export function refusalOf({ code, message, detail }: Extract<Outcome, { ok: fals
 /**
  * Builds the message for a repeated request that was refused. Stored outcomes have no message, because wording varies by release.
  */
-function wordsOf(code: string, detail: unknown): string {
+function rejectionMessage(code: string, detail: unknown): string {
   const said = typeof detail === 'object' && detail !== null ? Object.entries(detail) : []
   const facts = said.map(([key, value]) => `${key} ${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
   return `this request was refused already (${[code, ...facts].join(', ')}); check the current state and send a new request`

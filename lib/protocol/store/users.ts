@@ -15,8 +15,13 @@ const namedMax = 10
 export function refuseUsed(view: View, kind: UsedKind, { id, name }: NamedHead): void {
   const users = servicesUsing(view, kind, id)
   if (users.length === 0) return
-  const words = `${kind} ${name} is used by ${named(users)}; update or remove those services first`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: `${kind} is used`, reason: 'in-use', name, holder: named(users) })
+  const message = `${kind} ${name} is used by ${named(users)}; update or remove those services first`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, {
+    what: `${kind} is used`,
+    reason: 'in-use',
+    name,
+    holder: named(users),
+  })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND */

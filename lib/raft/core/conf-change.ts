@@ -6,18 +6,18 @@ import type { ConfChange, ConfChangeSingle, Entry, EntryType, RaftId } from './s
  * that is not automatic. An empty automatic change, which leaves a joint configuration, encodes as empty data.
  */
 export function encodeConfChange(change: ConfChange): { readonly type: EntryType; readonly data: Uint8Array } {
-  const words = change.changes.map(({ type, nodeId }) => {
+  const parts = change.changes.map(({ type, nodeId }) => {
     if (!singleForm.test(`${type}${nodeId}`) || !Number.isSafeInteger(nodeId)) {
       throw badChange(`change ${type}${nodeId}: expected one of v, l, r, u and a raft id from 1`)
     }
     return `${type}${nodeId}`
   })
   if (change.v1 === true) {
-    if (words.length !== 1) throw badChange(`a v1 change changes one peer, got ${words.length}: leave out v1`)
+    if (parts.length !== 1) throw badChange(`a v1 change changes one peer, got ${parts.length}: leave out v1`)
   } else if (change.transition === 'implicit' || change.transition === 'explicit') {
-    words.unshift(change.transition)
+    parts.unshift(change.transition)
   }
-  return { type: change.v1 === true ? 'EntryConfChange' : 'EntryConfChangeV2', data: new TextEncoder().encode(words.join(' ')) }
+  return { type: change.v1 === true ? 'EntryConfChange' : 'EntryConfChangeV2', data: new TextEncoder().encode(parts.join(' ')) }
 }
 
 /**
@@ -28,9 +28,9 @@ export function decodeConfChange(
   entry: Pick<Entry, 'type' | 'data' | 'index'>,
 ): ConfChange & Required<Pick<ConfChange, 'transition'>> {
   const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(entry.data)
-  const words = text === '' ? [] : text.split(' ')
-  const transition = words[0] === 'implicit' || words[0] === 'explicit' ? words[0] : 'auto'
-  const changes = (transition === 'auto' ? words : words.slice(1)).map((word) => parseSingle(word, entry.index))
+  const parts = text === '' ? [] : text.split(' ')
+  const transition = parts[0] === 'implicit' || parts[0] === 'explicit' ? parts[0] : 'auto'
+  const changes = (transition === 'auto' ? parts : parts.slice(1)).map((word) => parseSingle(word, entry.index))
   if (entry.type === 'EntryConfChangeV2') return { transition, changes }
   if (entry.type === 'EntryConfChange' && transition === 'auto' && changes.length === 1) return { v1: true, transition, changes }
   throw badData(entry.index, `${entry.type} with ${changes.length} changes`)

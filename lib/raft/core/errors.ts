@@ -68,8 +68,8 @@ export function proposalDropped(reason: DropReason): RaftError {
 }
 
 export function otherHistory({ index, ours, theirs }: { index: number; ours: number; theirs: number }): RaftError {
-  const words = `entry ${index} is committed here in term ${ours}, and the leader has another one there, of term ${theirs}`
-  return new RaftError('ERR_OTHER_HISTORY', words)
+  const message = `entry ${index} is committed here in term ${ours}, and the leader has another one there, of term ${theirs}`
+  return new RaftError('ERR_OTHER_HISTORY', message)
 }
 
 /** True for a RaftError of this code, also when two copies of skein are loaded. */

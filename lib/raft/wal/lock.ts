@@ -18,8 +18,8 @@ export async function lockDir(dir: string): Promise<() => Promise<void>> {
     return release(await LevelStorage.open(path, { whenDamaged: 'empty' }))
   } catch (error) {
     if (isSkeinError(error, 'ERR_SKEIN_DIR_IN_USE')) {
-      const words = `${dir} is in use by another running process; stop it first, or give this one a directory of its own`
-      throw new SkeinError('ERR_SKEIN_DIR_IN_USE', words, { dir }, { cause: error })
+      const message = `${dir} is in use by another running process; stop it first, or give this one a directory of its own`
+      throw new SkeinError('ERR_SKEIN_DIR_IN_USE', message, { dir }, { cause: error })
     }
     throw error
   }

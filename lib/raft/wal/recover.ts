@@ -268,8 +268,8 @@ export function openFailure(dir: string, error: unknown): SkeinError {
   const full = diskFull(path ?? dir, error)
   if (full !== undefined) return full
   if (unusableCodes.has(code)) {
-    const words = `cannot use the directory ${dir}: ${messageOf(error)}; give one this process may create, read and write`
-    return new SkeinError('ERR_SKEIN_DIR_UNUSABLE', words, { dir }, { cause: error })
+    const message = `cannot use the directory ${dir}: ${messageOf(error)}; give one this process may create, read and write`
+    return new SkeinError('ERR_SKEIN_DIR_UNUSABLE', message, { dir }, { cause: error })
   }
   return storageFailure(path ?? dir, error, 'Check the disk, then start this peer again')
 }

@@ -30,7 +30,7 @@ export class Replay {
     if (hardState !== undefined) this.#hardState = mergeHardState(this.#hardState, hardState)
   }
 
-  /** @throws {ReplayError} in words for the operator, when entries are missing or the states contradict each other */
+  /** @throws {ReplayError} with a message for the operator, when entries are missing or the states contradict each other */
   contents(): WalContents {
     const base = this.#snapshot?.index ?? 0
     const entries = this.#entries.filter((entry) => entry.index > base)

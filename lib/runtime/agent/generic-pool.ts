@@ -65,8 +65,8 @@ export class GenericPool {
       const declared = ofKind(this.#declared, kind) ?? []
       const amount = amountOf(need, declared.length)
       if (amount > declared.length) {
-        const words = `the task reserves ${amount} ${kind}, and this node declares ${declared.length}`
-        throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
+        const message = `the task reserves ${amount} ${kind}, and this node declares ${declared.length}`
+        throw new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task: id })
       }
       const taken = new Set([...this.#held.values()].flatMap((ids) => ofKind(ids, kind) ?? []))
       const free = declared.filter((each) => !taken.has(each))

@@ -67,8 +67,8 @@ export class PayloadVault {
     for (const { id, target } of refs) {
       const data = this.#held.get(id)
       if (data === undefined) {
-        const words = `${this.#kind} ${target} (${id}): the cluster has it no more, or its managers cannot open it`
-        throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task })
+        const message = `${this.#kind} ${target} (${id}): the cluster has it no more, or its managers cannot open it`
+        throw new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task })
       }
       found.set(target, Uint8Array.from(data))
     }

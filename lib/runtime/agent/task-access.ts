@@ -83,8 +83,8 @@ export class TaskAccess {
     const [namespace, id] = [this.#namespaceOf(task), this.#keyOf(task, callersId)]
     const own = [...this.#commands.values()].filter((each) => each.namespace === namespace).length
     if (namespace !== undefined && own >= commandsOfTenantMax) {
-      const words = `namespace ${namespace} already runs ${own} commands on this node, which is its limit; stop one first`
-      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'exec' })
+      const message = `namespace ${namespace} already runs ${own} commands on this node, which is its limit; stop one first`
+      throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'exec' })
     }
     if (this.#commands.size >= commandsMax || this.#commands.has(id))
       throw new SkeinError(

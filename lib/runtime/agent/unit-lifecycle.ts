@@ -185,8 +185,8 @@ export function checkUnit(unit: Unit, { id, spec: { driver } }: AssignedTask): U
   const has = (name: keyof Unit): boolean => typeof (unit as Partial<Unit> | undefined)?.[name] === 'function'
   if (unitParts.every(has)) return unit
   const missing = unitParts.filter((name) => !has(name)).join(', ')
-  const words = `driver ${driver}: what prepare() resolved with is no unit: it has no ${missing}`
-  throw new SkeinError('ERR_SKEIN_TASK_REJECTED', words, { task: id })
+  const message = `driver ${driver}: what prepare() resolved with is no unit: it has no ${missing}`
+  throw new SkeinError('ERR_SKEIN_TASK_REJECTED', message, { task: id })
 }
 
 /** The driver interface carries text, of any length. */

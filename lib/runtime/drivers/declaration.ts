@@ -1,4 +1,4 @@
-import { abilitiesOf, type Declarations, wordsOf } from '../../model/nodes/driver-abilities.js'
+import { abilitiesOf, abilityNamesOf, type Declarations } from '../../model/nodes/driver-abilities.js'
 import type { RuntimeDriver } from './driver.js'
 
 /**
@@ -12,9 +12,9 @@ export function declarationsOf(drivers: readonly RuntimeDriver[]): Declarations 
     drivers.flatMap((driver) => {
       const { name, abilities } = driver
       if (abilities === undefined) return []
-      const words = wordsOf(abilitiesOf(name, { [name]: driver === storing ? [...abilities, 'store'] : abilities }))
+      const abilityNames = abilityNamesOf(abilitiesOf(name, { [name]: driver === storing ? [...abilities, 'store'] : abilities }))
       const known = abilitiesOf(name)
-      return !known.isAssumed && wordsOf(known).join() === words.join() ? [] : [[name, words]]
+      return !known.isAssumed && abilityNamesOf(known).join() === abilityNames.join() ? [] : [[name, abilityNames]]
     }),
   )
 }

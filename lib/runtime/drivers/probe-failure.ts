@@ -2,7 +2,7 @@
 import { messageOf, SkeinError } from '../../base/errors.js'
 import type { ExecOptions } from '../../model/tasks/task-io.js'
 
-/** The words of runc, crun and the engines for a command that the container itself cannot start. */
+/** The error messages of runc, crun and the engines for a command that the container itself cannot start. */
 const unstartable =
   /OCI runtime|unable to start container process|executable file .*not found|exec format error|unable to find (?:user|group)|is paused/
 

@@ -45,6 +45,6 @@ export async function digestOf(folder: Folder, signal?: AbortSignal, count?: (by
 }
 
 export function changedMeanwhile(what: string): SkeinError {
-  const words = `${what} changed while it was read; stop the program that writes there, or list the file in .skeinignore`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'files', reason: 'changed' })
+  const message = `${what} changed while it was read; stop the program that writes there, or list the file in .skeinignore`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'files', reason: 'changed' })
 }

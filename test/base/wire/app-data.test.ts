@@ -41,7 +41,7 @@ t.test('a value that would lose something is rejected with its path', async (t) 
   const circle = { next: [] as unknown[] }
   circle.next.push(new Converted(circle))
   const endless = (): object => ({ toJSON: endless })
-  for (const [value, words] of [
+  for (const [value, message] of [
     [circle, /^data\.a\.next\[0\]: a circular reference/],
     [[1, () => 1], /^data\.a\[1\]: .*a function$/],
     [new Map([['k', 1]]), /^data\.a: .*Map, which would lose its contents$/],
@@ -56,5 +56,5 @@ t.test('a value that would lose something is rejected with its path', async (t) 
     [nested(63), /…: nested deeper than 63 levels$/],
     [new Array(2 ** 31), /^data: at least 10001 bytes/],
   ] as const)
-    t.match(pack({ a: value }), { words })
+    t.match(pack({ a: value }), { message })
 })

@@ -94,7 +94,7 @@ t.test('more bytes than the limit are refused unread', async (t) => {
   t.throws(() => decode(encode('hello'), 3), { code: 'ERR_SKEIN_BAD_MESSAGE', message: /at most 3/ })
 })
 
-const refusals: readonly (readonly [words: string, hex: string, fault: RegExp])[] = [
+const refusals: readonly (readonly [title: string, hex: string, fault: RegExp])[] = [
   ['nothing at all', '', /ends early/],
   ['an array that claims four billion items', 'ddffffffff', /claims 4294967295 values/],
   ['a map that claims more than is there', 'df7fffffff01', /claims/],
@@ -105,8 +105,8 @@ const refusals: readonly (readonly [words: string, hex: string, fault: RegExp])[
   ['an extension type', 'd40100', /not used/],
   ['the token nobody may use', 'c1', /not used/],
 ]
-for (const [words, hex, fault] of refusals) {
-  t.test(`${words}: refused`, async (t) => {
+for (const [title, hex, fault] of refusals) {
+  t.test(`${title}: refused`, async (t) => {
     t.throws(() => decode(Buffer.from(hex, 'hex'), limitBytes), { code: 'ERR_SKEIN_BAD_MESSAGE', message: fault })
   })
 }

@@ -63,7 +63,7 @@ t.test('tiny fragments are refused, including empty ones', async (t) => {
 })
 
 const good = framesOf(1, channels.raft, Uint8Array.of(9, 9))[0] as Uint8Array
-const wrong: readonly (readonly [words: string, bytes: Uint8Array, path: string])[] = [
+const wrong: readonly (readonly [title: string, bytes: Uint8Array, path: string])[] = [
   ['too short for a header', good.subarray(0, headerBytes - 1), 'frame.length'],
   ['cut', good.subarray(0, headerBytes + 1), 'frame.length'],
   ['with a tail', Buffer.concat([good, Uint8Array.of(0)]), 'frame.length'],
@@ -71,8 +71,8 @@ const wrong: readonly (readonly [words: string, bytes: Uint8Array, path: string]
   ['with unknown flags', changed(good, 2, 2), 'frame.flags'],
   ['with a byte in the reserved place', changed(good, 3, 1), 'frame.flags'],
 ]
-for (const [words, bytes, path] of wrong) {
-  t.test(`a frame ${words} is refused`, async (t) => {
+for (const [title, bytes, path] of wrong) {
+  t.test(`a frame ${title} is refused`, async (t) => {
     t.throws(() => readFrame(bytes), { code: 'ERR_SKEIN_BAD_MESSAGE', detail: { path } })
   })
 }

@@ -53,7 +53,7 @@ t.test('below level 8 the cache stores nothing, and large messages are refused',
   t.teardown(() => yard.close())
   const old = await yard.start('0.7.0', 'm1', '--invite')
   const warnings: unknown[] = []
-  const logger = { ...silentLogger, warn: (_: object, words: string) => void warnings.push(words) }
+  const logger = { ...silentLogger, warn: (_: object, message: string) => void warnings.push(message) }
   const client = await connect(old.ready.invite?.manager ?? '', { logger })
   t.teardown(() => client.stop())
   const worker = await startPeer(t, { join: await client.invite('worker') })

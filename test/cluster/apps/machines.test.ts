@@ -168,7 +168,7 @@ t.test('two machines are separate, and one can be removed', async (t) => {
 
 t.test('a snapshot that throws is logged, and refuses only the commands of a new machine', async (t) => {
   const [machine, broken, errors] = [new Ledger(), new Ledger(), [] as string[]]
-  const logger = { debug() {}, info() {}, warn() {}, error: (_: object, words: string) => void errors.push(words) }
+  const logger = { debug() {}, info() {}, warn() {}, error: (_: object, message: string) => void errors.push(message) }
   const dir = freshDir(t)
   const first = await start(t, { dir, logger }, machine)
   await first.ledger.propose(ada)

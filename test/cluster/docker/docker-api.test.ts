@@ -16,7 +16,7 @@ import { eventually, freshDir, startPeer } from '../support.js'
 t.setTimeout(180_000)
 const peer = await startPeer(t, { dir: freshDir(t), name: 'm1' })
 const api = await startApi(t, peer)
-const base64 = (words: string): string => Buffer.from(words).toString('base64')
+const base64 = (text: string): string => Buffer.from(text).toString('base64')
 const refusal = (status: number, message: RegExp) => ({ status, body: { message } })
 
 async function apiOf(t: Test, url: string): Promise<TestApi> {

@@ -87,10 +87,10 @@ t.test('no planted value reaches the report, although errors, events and logs qu
 
   const file = join(freshDir(t), 'report.json')
   writeFileSync(file, 'an earlier report', { mode: 0o644 })
-  const doctor = (key: string, ...words: readonly string[]) =>
-    run(fakeDeps({ env: { SKEIN_CONNECT: key }, connect, clock: systemClock }), 'doctor --report', ...words)
+  const doctor = (key: string, ...args: readonly string[]) =>
+    run(fakeDeps({ env: { SKEIN_CONNECT: key }, connect, clock: systemClock }), 'doctor --report', ...args)
   t.equal(await doctor(keys[0], file), 1, "a worker's token is refused")
-  for (const words of [[''], [file, '--host'], [join(file, 'below')]]) t.equal(await doctor(keys[2], ...words), 2)
+  for (const args of [[''], [file, '--host'], [join(file, 'below')]]) t.equal(await doctor(keys[2], ...args), 2)
   t.equal(readFileSync(file, 'utf8'), 'an earlier report')
   t.equal(await doctor(keys[2], file), 0)
   t.equal(statSync(file).mode & 0o777, 0o600)

@@ -17,9 +17,9 @@ t.test('skein doctor asks a real cluster: no second manager may stop while one i
   const m2 = await startPeer(t, { name: 'm2', dir: dirs[0], join })
   const m3 = await startPeer(t, { name: 'm3', dir: dirs[1], join })
 
-  const examine = async (...words: readonly string[]) => {
+  const examine = async (...args: readonly string[]) => {
     const deps = fakeDeps({ env: { SKEIN_CONNECT: join }, connect, clock: systemClock })
-    const code = await run(deps, 'doctor --format json', ...words)
+    const code = await run(deps, 'doctor --format json', ...args)
     const { safe, findings } = JSON.parse(deps.out()) as { safe: boolean; findings: Finding[] }
     t.equal(code, safe ? 0 : 1)
     return { safe, ...Object.fromEntries(findings.map((finding) => [finding.check, finding])) } as { safe: boolean } & Record<

@@ -42,9 +42,9 @@ async function listOf(cluster: Cluster, deadlineMs = 60_000): Promise<readonly P
   return (await cluster.problems({ deadlineMs })).items.filter(({ kind }) => kind !== 'host')
 }
 
-async function skein(words: string): Promise<{ readonly code: number; readonly out: string }> {
+async function skein(commandLine: string): Promise<{ readonly code: number; readonly out: string }> {
   const deps = fakeDeps({ env: { SKEIN_CONNECT: invitation }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(deps, words), out: deps.out() }
+  return { code: await run(deps, commandLine), out: deps.out() }
 }
 
 t.test('only the admin sets, sees and tests the webhook, and a backup keeps it', slow, async (t) => {

@@ -82,9 +82,9 @@ async function under<T>(request: () => Promise<unknown>, what: string, look: () 
   }
 }
 
-async function skein(key: string, words: string): Promise<string> {
+async function skein(key: string, commandLine: string): Promise<string> {
   const deps = fakeDeps({ env: { SKEIN_CONNECT: key }, clock: systemClock, random: systemRandom, connect })
-  if ((await run(deps, words)) !== 0) throw new Error(`${words}: ${deps.err()}`)
+  if ((await run(deps, commandLine)) !== 0) throw new Error(`${commandLine}: ${deps.err()}`)
   return deps.out()
 }
 

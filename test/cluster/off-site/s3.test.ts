@@ -110,11 +110,11 @@ t.test('a refusal is not repeated, and shows no credential', async (t) => {
     [{ bucket: 'absent' }, /the bucket does not exist/],
     [{ sessionToken: 'the-secret-token' }, /the session token is wrong or has expired/],
   ] as const
-  for (const [more, words] of refusals) {
+  for (const [more, message] of refusals) {
     const error = await open(more)
       .get('a')
       .catch((error: unknown) => error)
-    t.match(error, { code: 'ERR_SKEIN_STORAGE', message: words })
+    t.match(error, { code: 'ERR_SKEIN_STORAGE', message })
     t.notMatch(inspect(error, { depth: null }), 'the-secret')
   }
   t.equal(server.seen.length, refusals.length)

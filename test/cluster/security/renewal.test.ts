@@ -177,12 +177,13 @@ t.test(
     })
     // A worker cannot issue itself a certificate. It logs the problem, and needs a join string.
     const said: string[] = []
-    const hear = (about: object, words: string): number => said.push(`${JSON.stringify(about)} ${words}`)
+    const hear = (about: object, message: string): number => said.push(`${JSON.stringify(about)} ${message}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
     const over = new AbortController()
     const old = { name: 'w1', dir: workerDir, logger, signal: over.signal }
     const trying = createPeerOver({ clock: calendar }, old).then((peer) => peer.stop(), String)
-    const isTold = (words: string): boolean => /\(expired\).*a worker joins again on its directory with a join string/.test(words)
+    const isTold = (message: string): boolean =>
+      /\(expired\).*a worker joins again on its directory with a join string/.test(message)
     await eventually('the worker logs why it is refused', async () => said.some(isTold))
     over.abort()
     await trying
@@ -203,7 +204,7 @@ t.test(
     const join = await first.invite('worker')
     const dir = freshDir(t)
     const said: string[] = []
-    const hear = (about: object, words: string): number => said.push(`${JSON.stringify(about)} ${words}`)
+    const hear = (about: object, message: string): number => said.push(`${JSON.stringify(about)} ${message}`)
     const logger = { debug: hear, info: hear, warn: hear, error: hear }
     const worker = await createPeerOver({ clock: others }, { name: 'w1', dir, join, logger })
     t.teardown(() => worker.stop())

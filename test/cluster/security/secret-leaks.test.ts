@@ -91,7 +91,7 @@ t.test('the search finds a text in every encoding and at any offset', async (t) 
 
 t.test('no log segment, snapshot, database, metric or log line of any peer shows a secret', { timeout: 180_000 }, async (t) => {
   const logged: unknown[] = []
-  const write = (...words: unknown[]): void => void logged.push(words)
+  const write = (...args: unknown[]): void => void logged.push(args)
   const logger = { debug: write, info: write, warn: write, error: write }
   const dirs = [freshDir(t), freshDir(t), freshDir(t)] as const
   const [m1] = [await heardPeer(t, { name: 'm1', dir: dirs[0], availability: 'drain', logger })]

@@ -110,8 +110,8 @@ t.test(
       t.match(await say('active'), { availability: 'active' })
       await follower.nodes.drain(thiefId)
       const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word/ }
-      for (const word of ['active', 'pause'])
-        await t.rejects(say(word), refused, `${word} at ${at === 0 ? 'the leader' : 'a follower'}`)
+      for (const availability of ['active', 'pause'])
+        await t.rejects(say(availability), refused, `${availability} at ${at === 0 ? 'the leader' : 'a follower'}`)
       await t.rejects(say('active', { by: 'client' }), refused, 'the claimed caller is ignored')
       t.equal((await leader.nodes.get(thiefId)).availability, 'drain')
       await leader.nodes.activate(thiefId)

@@ -32,7 +32,7 @@ function up(t: Test, line: string, env: NodeJS.ProcessEnv = {}, main = cliMain) 
     await ended
   }
   t.teardown(stop)
-  const says = (words: RegExp) => eventually(`the peer says ${words}`, async () => words.test(peer.text))
+  const says = (pattern: RegExp) => eventually(`the peer says ${pattern}`, async () => pattern.test(peer.text))
   return Object.assign(peer, { ended, stop, says })
 }
 

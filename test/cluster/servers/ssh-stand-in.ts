@@ -10,8 +10,8 @@ const [config, host] = [after('-F'), after('--')]
 writeFileSync(`${config}.${host}.${process.pid}`, '')
 const answer: number | string = JSON.parse(readFileSync(config, 'utf8'))[host]
 
-function fail(words: string): never {
-  process.stderr.write(`${words}\n`)
+function fail(message: string): never {
+  process.stderr.write(`${message}\n`)
   process.exit(255)
 }
 

@@ -81,7 +81,7 @@ t.test('what cannot be attached or copied is refused by name', async (t) => {
 })
 
 const deploy = { update_config: { monitor: '0s' } }
-const talks = (words: string) => ({ command: ['sh', '-c', `echo ${words}; exec sleep 999`], deploy })
+const talks = (text: string) => ({ command: ['sh', '-c', `echo ${text}; exec sleep 999`], deploy })
 
 t.test('a run from the files deploys only what is missing', async (t) => {
   const source = (db: object) => ({
@@ -96,7 +96,7 @@ t.test('a run from the files deploys only what is missing', async (t) => {
   }
   t.match(await first(source(talks('one')), 'web', ['echo', 'alone'], { dependencies: false }), { text: 'alone' })
   await t.rejects(peer.services.get('shop_db'), { code: 'ERR_SKEIN_NOT_FOUND' })
-  for (const words of ['one', 'two']) t.match(await first(source(talks(words)), 'web'), { text: 'own' })
+  for (const text of ['one', 'two']) t.match(await first(source(talks(text)), 'web'), { text: 'own' })
   t.match((await peer.stacks.get('shop')).services, { length: 1, 0: { name: 'shop_db', specVersion: 1, running: 1 } })
   t.equal((await peer.stacks.history('shop')).items.length, 1)
   await peer.stacks.stop('shop')

@@ -27,9 +27,9 @@ function waiting(name: string, abilities?: readonly DriverAbility[]): RuntimeDri
   return { name, ...(abilities && { abilities }), describe: () => inline.describe(), prepare, given }
 }
 
-/** Resolves when the first task of the service is explained in these words. */
-function explained(peer: Peer, service: string, words: RegExp): Promise<boolean> {
-  return eventually(`${service}: ${words}`, async () => words.test(JSON.stringify(await peer.tasks.why(`${service}.1`))))
+/** Resolves when the first task of the service has an explanation that matches. */
+function explained(peer: Peer, service: string, pattern: RegExp): Promise<boolean> {
+  return eventually(`${service}: ${pattern}`, async () => pattern.test(JSON.stringify(await peer.tasks.why(`${service}.1`))))
 }
 
 t.test('a declaration decides where a task runs, and whether its tag is pinned', async (t) => {

@@ -20,9 +20,9 @@ const allow = ['10.0.0.0/8']
 const guard = (host: string): string => `--route-rm ${host} --route-add host=${host},allow=${allow}`
 const allowOf = async (name: string) => (await services.get(name)).spec.routes?.[0]?.allow
 
-async function skein(words: string) {
+async function skein(commandLine: string) {
   const deps = fakeDeps({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(deps, words), out: deps.out(), err: deps.err() }
+  return { code: await run(deps, commandLine), out: deps.out(), err: deps.err() }
 }
 
 t.test('each rollback of a service prints its changes, without secret values', async (t) => {

@@ -52,10 +52,10 @@ await cluster.services.create(
 )
 
 /** Runs a command in this process over a real connection, which saves a start of Node for each command. */
-async function skein(words: string): Promise<{ readonly code: number; readonly out: string; readonly err: string }> {
+async function skein(commandLine: string): Promise<{ readonly code: number; readonly out: string; readonly err: string }> {
   const env = { SKEIN_CONNECT: clientUrl(fleet) }
   const deps = fakeDeps({ cwd: fleet.dir, env, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(deps, words), out: deps.out(), err: deps.err() }
+  return { code: await run(deps, commandLine), out: deps.out(), err: deps.err() }
 }
 
 const deploy = (release: string, flags = '') => skein(`service update web --env-add RELEASE=${release} ${flags}`.trim())

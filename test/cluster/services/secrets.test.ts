@@ -31,7 +31,7 @@ t.test(
   { timeout: 180_000 },
   async (t) => {
     const logged: unknown[] = []
-    const write = (...words: unknown[]): void => void logged.push(words)
+    const write = (...args: unknown[]): void => void logged.push(args)
     const logger = { debug: write, info: write, warn: write, error: write }
     const dirs = [freshDir(t), freshDir(t), freshDir(t)] as const
     const manager = await startPeer(t, { name: 'm1', dir: dirs[0], availability: 'drain', logger })

@@ -23,7 +23,7 @@ const names = (items: readonly { readonly name: string }[]): string[] => items.m
 t.test('a program plans, deploys, reads and removes stacks', async (t) => {
   const warnings: string[] = []
   const quiet = () => undefined
-  const logger = { debug: quiet, info: quiet, error: quiet, warn: (_: object, words: string) => void warnings.push(words) }
+  const logger = { debug: quiet, info: quiet, error: quiet, warn: (_: object, message: string) => void warnings.push(message) }
   const peer = await startPeer(t, { drivers: drivers(), logger })
   const { stacks } = peer
   const text = `services:

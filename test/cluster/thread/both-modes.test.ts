@@ -67,7 +67,7 @@ t.setTimeout(480_000)
 for (const thread of [false, true]) {
   t.test(`thread: ${thread}`, { timeout: 240_000 }, async (t) => {
     const [lines, stopping] = [[] as string[], new AbortController()]
-    const logger = { ...silentLogger, info: (_: object, words: string) => void lines.push(words) }
+    const logger = { ...silentLogger, info: (_: object, message: string) => void lines.push(message) }
     const web = { dashboard: {}, monitoring: { listen: '127.0.0.1:0' } }
     const options = { thread, dir: freshDir(t), name: 'one', labels: { zone: 'a' }, passphrase: async () => 'a long passphrase' }
     const peer = await start(t, { ...options, ...web, drivers, logger, signal: stopping.signal })

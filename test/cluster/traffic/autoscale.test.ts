@@ -33,9 +33,9 @@ writeFileSync(server, `require('http').createServer((request, response) => reque
 const quickly = { update: { monitorMs: 200 }, placement: { constraints: [`node.id == ${a.id}`] } }
 const sleepy = { min: 0, max: 1, downAfterMs: 1_000 }
 
-async function skein(words: string): Promise<{ readonly code: number; readonly text: string }> {
+async function skein(commandLine: string): Promise<{ readonly code: number; readonly text: string }> {
   const deps = fakeDeps({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(deps, words), text: deps.out() + deps.err() }
+  return { code: await run(deps, commandLine), text: deps.out() + deps.err() }
 }
 
 const visit = (host: string, sent?: string) =>

@@ -42,9 +42,9 @@ require('http').createServer(({ url }, response) => {
 }).listen(PORT)`,
 )
 
-async function skein(words: string): Promise<{ readonly code: number; readonly text: string }> {
+async function skein(commandLine: string): Promise<{ readonly code: number; readonly text: string }> {
   const deps = fakeDeps({ cwd: dir, env: { SKEIN_DIR: join(dir, 'a') }, clock: systemClock, random: systemRandom, connect })
-  return { code: await run(deps, words), text: deps.out() + deps.err() }
+  return { code: await run(deps, commandLine), text: deps.out() + deps.err() }
 }
 
 function deploy(release: string, canary: string): ReturnType<typeof skein> {
@@ -88,13 +88,13 @@ t.test('tasks that are not ready get no request, keep running, and say why', slo
   writeFileSync(join(dir, 'outage'), '')
   await eventually('none is ready', async () => (await a.services.get('shop_web')).ready === 0)
   await answer('503')
-  for (const words of [
+  for (const commandLine of [
     'service ps shop_web --wide',
     'rollout status shop_web',
     `why http://web.test:${shared.httpPort}/ --address ${doors[0]} --wide`,
   ])
-    t.match((await skein(words)).text, 'not ready: GET /ready answered 503', words)
-  for (const words of ['service ls', 'status']) t.match((await skein(words)).text, '2 not ready', words)
+    t.match((await skein(commandLine)).text, 'not ready: GET /ready answered 503', commandLine)
+  for (const commandLine of ['service ls', 'status']) t.match((await skein(commandLine)).text, '2 not ready', commandLine)
   await eventually('an event says so', async () => /unready/.test((await skein('events')).text))
   const update = await skein('service update shop_web --env-add RELEASE=v2 --update-progress-deadline 2s')
   t.match(update, { code: 3, text: /was not ready within 2 s/ })

@@ -16,7 +16,7 @@ function open() {
     },
     stream: (verb: string) => void sent.push(verb),
   } as unknown as ControlCaller
-  const cluster = clusterOver(caller, new ManualClock(), { warn: (_, words) => void warnings.push(words) })
+  const cluster = clusterOver(caller, new ManualClock(), { warn: (_, message) => void warnings.push(message) })
   return { ...cluster, sent, warnings }
 }
 
@@ -40,8 +40,8 @@ t.test('a call proceeds with a number as its options, and warns once', async (t)
   for (const [name, option, call] of calls) {
     await call()
     await call()
-    const words = `${name}: expected its options as an object, got 5; did you mean { ${option}: 5 }? The number is ignored.`
-    t.same(warnings.splice(0), [words])
+    const message = `${name}: expected its options as an object, got 5; did you mean { ${option}: 5 }? The number is ignored.`
+    t.same(warnings.splice(0), [message])
   }
   t.same(sent.slice(0, 4), ['kv.put', 'kv.put', 'kv.delete', 'kv.delete'])
 })

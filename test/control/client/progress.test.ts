@@ -65,8 +65,8 @@ const cases: readonly {
 for (const { name, desired, tasks, is } of cases) {
   t.test(`${name}: ${is}`, (t) => {
     const { isReached, exhausted, progress } = progressOfService(serviceOf('web', { desired }), tasks)
-    const names = (words: string, rests: readonly { readonly name: string }[] = []): string =>
-      rests.length === 0 ? '' : `, ${words}: ${rests.map((rest) => rest.name).join()}`
+    const names = (label: string, rests: readonly { readonly name: string }[] = []): string =>
+      rests.length === 0 ? '' : `, ${label}: ${rests.map((rest) => rest.name).join()}`
     const parts = [names('ends', progress.ending), names('away', progress.away), names('gave up', exhausted && [exhausted])]
     t.equal(`${isReached ? 'reached' : 'open'}${parts.join('')}`, is)
     t.end()

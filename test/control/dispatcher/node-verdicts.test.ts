@@ -54,7 +54,7 @@ function judge(nowMs: number, given: readonly Given[], listenUntilMs = 0): Verdi
 }
 
 /** The recorded status of a node that the brake holds. */
-const heldWords = judge(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
+const heldMessage = judge(4_000, [{ heardMs: 0 }, { heardMs: 0 }, {}]).changes[0]?.message ?? ''
 
 /** The verdict on one node in a cluster whose other nodes are healthy. */
 function one(nowMs: number, given: Given, listenUntilMs = 0): string {
@@ -232,8 +232,8 @@ t.test('held nodes stay held while others return, until the hold expires', async
   const silent: Given[] = [{ heardMs: 0 }, { heardMs: 300 }, { heardMs: 600 }]
   const { changes, held } = judge(4_000, [...silent, ...well])
   t.equal(held.length, 0, 'none would be down yet')
-  t.same(new Set(changes.map(({ message }) => message)), new Set([heldWords]), 'the hold is already recorded')
-  const recorded = silent.map((its): Given => ({ ...its, state: 'degraded', message: heldWords }))
+  t.same(new Set(changes.map(({ message }) => message)), new Set([heldMessage]), 'the hold is already recorded')
+  const recorded = silent.map((its): Given => ({ ...its, state: 'degraded', message: heldMessage }))
   const oneIsBack = (nowMs: number): Verdicts =>
     judge(nowMs, [...recorded.slice(0, 2), { ...recorded[2], heardMs: nowMs }, ...well])
   for (const nowMs of [31_000, 63_299])
@@ -312,7 +312,7 @@ t.test(
     const given: fc.Arbitrary<Given> = fc.record(
       {
         state: fc.constantFrom<NodeState>('ready', 'degraded', 'unknown', 'down'),
-        message: fc.constantFrom('', heldWords),
+        message: fc.constantFrom('', heldMessage),
         session: fc.constantFrom('registered', 'expected' as const),
         heardMs: time,
         ended: fc.constantFrom<Evidence>('refused', 'reset', 'closed', 'silent', 'local'),
@@ -327,11 +327,11 @@ t.test(
         const nowMs = 100_000
         const first = judge(nowMs, all)
         const stateOf = new Map(first.changes.map(({ node, state }) => [node, state]))
-        const wordsOf = new Map(first.changes.map(({ node, message }) => [node, message]))
+        const messageByNode = new Map(first.changes.map(({ node, message }) => [node, message]))
         if (first.held.some((node) => stateOf.get(node) === 'down')) return false
         const after = all.map((its, at): Given => {
           const id = `n${String(at).padStart(4, '0')}`
-          return { ...its, state: stateOf.get(id) ?? its.state ?? 'ready', message: wordsOf.get(id) ?? its.message ?? '' }
+          return { ...its, state: stateOf.get(id) ?? its.state ?? 'ready', message: messageByNode.get(id) ?? its.message ?? '' }
         })
         // The caller discards the evidence about nodes that are down.
         const again = judge(

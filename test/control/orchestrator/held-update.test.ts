@@ -17,8 +17,8 @@ t.test('a task reports why its replacement fits nowhere, but only while the upda
   t.same(why(), [undefined, undefined])
   cluster.update(web, { replicas: 2, placement: { constraints: ['node.labels.zone == nrth'] } })
   cluster.settle()
-  const words = 'not replaced by the new version: no suitable node: constraint node.labels.zone == nrth not met by 2 nodes'
-  t.same(why(), [words, words])
+  const message = 'not replaced by the new version: no suitable node: constraint node.labels.zone == nrth not met by 2 nodes'
+  t.same(why(), [message, message])
   cluster.apply({ op: 'node.update', id: node, labels: { zone: 'nrth' } })
   t.same(why(), [undefined, undefined])
 })

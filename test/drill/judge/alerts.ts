@@ -24,7 +24,7 @@ export class AlertReader {
   }
 }
 
-async function ask<T>(desk: Host, ...words: readonly string[]): Promise<T | undefined> {
-  const { code, stdout } = await desk.run(['skein', ...words, '--format', 'json', '--timeout', '20s'])
+async function ask<T>(desk: Host, ...args: readonly string[]): Promise<T | undefined> {
+  const { code, stdout } = await desk.run(['skein', ...args, '--format', 'json', '--timeout', '20s'])
   return code === 0 ? (JSON.parse(stdout) as T) : undefined
 }

@@ -10,8 +10,8 @@ export function questionsOn(errand: Errand, door: Door): readonly (readonly stri
 }
 
 /** The lines of a command that report a problem. */
-export async function complaintsOf(desk: Host, words: readonly string[]): Promise<readonly string[]> {
-  const { stdout, stderr } = await desk.run(['skein', ...words, '--wide', '--timeout', '20s'])
+export async function complaintsOf(desk: Host, args: readonly string[]): Promise<readonly string[]> {
+  const { stdout, stderr } = await desk.run(['skein', ...args, '--wide', '--timeout', '20s'])
   const lines = [...stdout.split('\n').filter((line) => /[✖○]|^(warning|broken)/.test(line)), ...stderr.split('\n')]
   // The warning about an old Node names every host, and explains no gap.
   return lines.filter((line) => line.trim() !== '' && !line.includes('not checked') && !line.startsWith('○ runtime'))

@@ -148,6 +148,6 @@ export async function ask(
 }
 
 function expect(status: number, answer: Answer): void {
-  const words = answer.body.replace(/<[^>]*>|\s+/g, ' ').replace(/ +/g, ' ')
-  if (answer.status !== status) throw new Error(`${answer.status} ${words.trim().slice(0, 120)}`)
+  const text = answer.body.replace(/<[^>]*>|\s+/g, ' ').replace(/ +/g, ' ')
+  if (answer.status !== status) throw new Error(`${answer.status} ${text.trim().slice(0, 120)}`)
 }

@@ -6,7 +6,7 @@ import type { Journal } from './journal.js'
 const commandMs = 300_000
 
 export interface Typed extends Pick<FailedCommand, 'startMs' | 'given'> {
-  /** The words after `skein`. */
+  /** The arguments after `skein`. */
   readonly line: string
 }
 

@@ -121,10 +121,10 @@ export class Judge {
       for (const { errand, failure } of this.#clients)
         if (alerts.some((each) => explains(each, { needs: needsOf(errand) }, this.journal.disturbances)))
           explained.add(failure?.gapStartMs)
-      for (const words of listed === 'no list' ? questionsOn(client.errand, client.door) : []) {
+      for (const args of listed === 'no list' ? questionsOn(client.errand, client.door) : []) {
         if (!isOpen(client)) break
-        const complaints = await complaintsOf(desk, words)
-        this.#story.tell(`    ${desk.name}$ skein ${words.join(' ')}\n${complaints.join('\n')}`)
+        const complaints = await complaintsOf(desk, args)
+        this.#story.tell(`    ${desk.name}$ skein ${args.join(' ')}\n${complaints.join('\n')}`)
         for (const { errand, failure } of this.#clients)
           if (namesCause(complaints, errand, this.journal.disturbances)) explained.add(failure?.gapStartMs)
       }

@@ -13,9 +13,9 @@ timeout 150 docker --host unix:///run/skein.sock "$@"; code=$?
 kill $server; wait $server || code=1
 exit $code`
 
-async function docker({ desk, story }: Operator, ...words: readonly string[]): Promise<Output> {
-  story.tell(`  ${desk.name}$ docker ${words.join(' ')}`)
-  const output = await desk.run(['sh', '-c', script, 'sh', ...words])
+async function docker({ desk, story }: Operator, ...args: readonly string[]): Promise<Output> {
+  story.tell(`  ${desk.name}$ docker ${args.join(' ')}`)
+  const output = await desk.run(['sh', '-c', script, 'sh', ...args])
   story.tell(`    exit ${output.code}${output.code === 0 ? '' : `\n${output.stderr.trim()}`}`)
   return output
 }

@@ -90,19 +90,19 @@ export class Operator {
     const isBuilding = build !== undefined && !this.built.has(image)
     checkOut(shop, this.desk)
     if (isBuilding) await writeSources(shop.app.release, build, this.desk.pathOf(shopDir))
-    const words = ['stack', 'deploy', '-c', 'compose.yaml', ...(isBuilding ? [] : ['--no-build']), ...flags, 'shop']
-    const output = await this.skein(words, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir }, given)
+    const args = ['stack', 'deploy', '-c', 'compose.yaml', ...(isBuilding ? [] : ['--no-build']), ...flags, 'shop']
+    const output = await this.skein(args, { env: { SHOP_IMAGE: image, SHOP_HOST: shopHost }, cwd: shopDir }, given)
     if (output.code === 0) this.built.add(image)
     return output
   }
 
   /** Runs a command that must end, and may fail only with a code that an exception lists. */
-  async skein(words: readonly string[], options?: HostRunOptions, given?: Typed['given']): Promise<Output> {
+  async skein(args: readonly string[], options?: HostRunOptions, given?: Typed['given']): Promise<Output> {
     const { journal, openCommands } = this.judge
-    const typed = { line: words.join(' '), given, startMs: performance.now() }
+    const typed = { line: args.join(' '), given, startMs: performance.now() }
     openCommands.add(typed)
     const needsReason = withReasons.test(typed.line) || (this.needsRegistry && typed.line.startsWith('stack deploy'))
-    const output = await this.probe(needsReason ? [...words, '--format', 'json'] : words, options)
+    const output = await this.probe(needsReason ? [...args, '--format', 'json'] : args, options)
     openCommands.delete(typed)
     const code = output.code === 0 ? undefined : await this.#codeOf(output)
     if (code?.startsWith('ROLLED_BACK')) journal.record('deploy app', 'failed')
@@ -128,31 +128,31 @@ export class Operator {
     return failureCode(code, app?.rollout?.failedTask?.startsWith(app.id) === false ? migrationReason(stderr) : undefined)
   }
 
-  /** Runs a command whose exit code the caller judges, and tells its end. Of a failure it tells the last words too. */
-  async probe(words: readonly string[], options?: HostRunOptions): Promise<Output> {
+  /** Runs a command whose exit code the caller judges, and tells its end. Of a failure it tells the last output too. */
+  async probe(args: readonly string[], options?: HostRunOptions): Promise<Output> {
     const startMs = performance.now()
-    this.story.tell(`  ${this.desk.name}$ skein ${words.join(' ')}`)
-    const output = await this.desk.run(['skein', ...words], options)
+    this.story.tell(`  ${this.desk.name}$ skein ${args.join(' ')}`)
+    const output = await this.desk.run(['skein', ...args], options)
     const said = output.code === 0 ? '' : `\n${output.stderr.trim().split('\n').slice(-8).join('\n')}`
     this.story.tell(`    exit ${output.code} after ${secondsOf(performance.now() - startMs)}${said}`)
     return output
   }
 
   /** Repeats a command until it succeeds, as an operator does while a fault takes the quorum. */
-  async insist(words: readonly string[], options?: HostRunOptions): Promise<Output> {
+  async insist(args: readonly string[], options?: HostRunOptions): Promise<Output> {
     let output: Output | undefined
-    await this.waitUntil(`skein ${words.join(' ')} succeeds`, async () => {
-      output = await this.skein(words, options)
+    await this.waitUntil(`skein ${args.join(' ')} succeeds`, async () => {
+      output = await this.skein(args, options)
       return output.code === 0 ? undefined : output.stderr
     })
     return output as Output
   }
 
   /** The value that a command prints, or undefined if it fails. The story leaves such questions out. */
-  async read<T>(...words: readonly string[]): Promise<T | undefined> {
-    const timeout = words.includes('--timeout') ? [] : ['--timeout', '10s']
-    const { code, stdout, stderr } = await this.desk.run(['skein', ...words, '--format', 'json', ...timeout])
-    if (code !== 0) this.story.tell(`    skein ${words.join(' ')}: exit ${code}: ${(stderr || stdout).trim()}`)
+  async read<T>(...args: readonly string[]): Promise<T | undefined> {
+    const timeout = args.includes('--timeout') ? [] : ['--timeout', '10s']
+    const { code, stdout, stderr } = await this.desk.run(['skein', ...args, '--format', 'json', ...timeout])
+    if (code !== 0) this.story.tell(`    skein ${args.join(' ')}: exit ${code}: ${(stderr || stdout).trim()}`)
     return code === 0 ? (JSON.parse(stdout) as T) : undefined
   }
 
@@ -170,7 +170,7 @@ export class Operator {
 
   waitForPeer(): Promise<void> {
     return this.waitUntil(`the peer of ${this.desk.name} runs`, async () =>
-      (await this.read('status')) ? undefined : this.desk.peer.lastWords,
+      (await this.read('status')) ? undefined : this.desk.peer.lastOutput,
     )
   }
 

@@ -10,17 +10,17 @@ export async function rejoin(operator: Operator, host: Host): Promise<void> {
   host.peer.start()
   let joined: (() => void) | undefined
   await operator.waitUntil(`${host.name} has joined`, async () => {
-    const { lastWords } = host.peer
-    const [command] = commandsIn(lastWords, 'node rm')
+    const { lastOutput } = host.peer
+    const [command] = commandsIn(lastOutput, 'node rm')
     if (command !== undefined) {
-      operator.story.tell(`    ${host.name} says: ${lastWords}`)
+      operator.story.tell(`    ${host.name} says: ${lastOutput}`)
       await host.peer.stop()
       joined ??= operator.judge.journal.disturb('removal', host.name)
       await operator.skein(command)
       host.peer.start()
     }
     const { code, stderr } = await host.run(['skein', 'status', '--timeout', '5s'])
-    return code === 0 ? undefined : lastWords || stderr
+    return code === 0 ? undefined : lastOutput || stderr
   })
   joined?.()
 }
@@ -67,7 +67,7 @@ export async function waitForData(operator: Operator, errand: Stored): Promise<v
     const command =
       back ??
       commandsIn(advice, 'volume bind').find(
-        (words) => words.includes('--empty') === isLost && words.includes('shop_db-data') === (service === 'db'),
+        (args) => args.includes('--empty') === isLost && args.includes('shop_db-data') === (service === 'db'),
       )
     if (command === undefined) return advice
     operator.story.tell(`    skein says: ${advice.split('\n')[0]}`)
@@ -85,8 +85,10 @@ async function loadDump(operator: Operator): Promise<void> {
   operator.judge.data.ledgers.order.recover(orders)
 }
 
-/** The words after `skein` of each quoted command that begins with `verb`. Pure. */
+/** The arguments after `skein` of each quoted command that begins with `verb`. Pure. */
 export function commandsIn(text: string, verb: string): readonly string[][] {
-  const quoted = [...text.matchAll(/`skein ([^`]+)`/g)].map(([, words = '']) => words).filter((words) => words.startsWith(verb))
-  return quoted.map((words) => [...words.matchAll(/'([^']*)'|\S+/g)].map(([word, inner]) => inner ?? word))
+  const quoted = [...text.matchAll(/`skein ([^`]+)`/g)]
+    .map(([, commandLine = '']) => commandLine)
+    .filter((commandLine) => commandLine.startsWith(verb))
+  return quoted.map((commandLine) => [...commandLine.matchAll(/'([^']*)'|\S+/g)].map(([word, inner]) => inner ?? word))
 }

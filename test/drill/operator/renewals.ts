@@ -56,8 +56,8 @@ export async function restore(operator: Operator): Promise<void> {
   await Promise.all(site.hosts.map(stopOldCluster))
   writeFileSync(desk.pathOf(backupFile), backup.bytes, { mode: 0o644 })
   desk.makePeerDir()
-  const words = ['restore', backupFile, '--dir', peerDir, '--name', desk.name]
-  const { code } = await operator.probe(words, { ...withPassphrase, asPeer: true })
+  const args = ['restore', backupFile, '--dir', peerDir, '--name', desk.name]
+  const { code } = await operator.probe(args, { ...withPassphrase, asPeer: true })
   if (code !== 0) throw new BrokenPromise('truth', `the backup exited 0, but its restore exits ${code}`)
   operator.shop = backup.shop
   operator.built = new Set(backup.built)

@@ -67,8 +67,8 @@ function awaitTask(operator: Operator, key: string): Promise<void> {
 
 async function tryWall(operator: Operator, name: string, key: string): Promise<void> {
   const options = { env: { SKEIN_CONNECT: key } }
-  const refused = async (what: string, ...words: readonly string[]): Promise<void> => {
-    if ((await operator.probe(words, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)
+  const refused = async (what: string, ...args: readonly string[]): Promise<void> => {
+    if ((await operator.probe(args, options)).code === 0) throw new BrokenPromise('wall', `the team's key could ${what}`)
   }
   const redis = ['task', 'exec', 'shop_cache', '--', 'redis-cli']
   const { stdout: carts } = await operator.insist([...redis, '-h', 'cache', 'dbsize'], options)

@@ -170,11 +170,11 @@ export class Engine {
     container.exit.resolve(code)
   }
 
-  #enter(container: Container, state: Container['state'], words: string | undefined): void {
+  #enter(container: Container, state: Container['state'], message: string | undefined): void {
     container.state = state
     if (state === 'healthy') this.#sim.healed.push(container)
     const { name, version } = container.program
-    if (words !== undefined) this.#sim.tell(`${this.host}: ${name}.${container.slot} (${version}) ${words}`)
+    if (message !== undefined) this.#sim.tell(`${this.host}: ${name}.${container.slot} (${version}) ${message}`)
     this.#sim.judge.look()
   }
 }

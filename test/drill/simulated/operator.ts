@@ -141,9 +141,9 @@ export class Operator {
   async until(unrest: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const { time, judge } = this.sim
     for (const endMs = time.nowMs + patienceMs; ; await this.sleep(lookEveryMs)) {
-      const words = await unrest()
-      if (words === undefined) return
-      if (time.nowMs > endMs) judge.breaks('rest', `after ${patienceMs / 1_000} s, ${words}`)
+      const message = await unrest()
+      if (message === undefined) return
+      if (time.nowMs > endMs) judge.breaks('rest', `after ${patienceMs / 1_000} s, ${message}`)
     }
   }
 

@@ -76,15 +76,15 @@ export abstract class Site {
 
   /** A peer logs an error only for what it does not expect, and for a long time without a leader, which needs a recent fault. */
   loggerOf(host: string): Logger {
-    const words = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
+    const describe = (facts: object, message: string): string => `${host}: ${message} ${JSON.stringify(facts)}`
     return {
       debug: () => undefined,
       info: () => undefined,
-      warn: (facts, message) => this.tell(words(facts, message)),
+      warn: (facts, message) => this.tell(describe(facts, message)),
       error: (facts, message) =>
         message.startsWith('this manager has no leader') && this.#hadFaultWithin(reportLossEveryMs)
-          ? this.tell(words(facts, message))
-          : this.judge.escaped(words(facts, message)),
+          ? this.tell(describe(facts, message))
+          : this.judge.escaped(describe(facts, message)),
     }
   }
 
@@ -98,8 +98,8 @@ export abstract class Site {
     this.#wholeSinceMs = isWhole ? Math.min(this.#wholeSinceMs, this.time.nowMs) : Number.POSITIVE_INFINITY
   }
 
-  tell(words: string): void {
-    this.story.push(`${(this.time.nowMs / 1_000).toFixed(3).padStart(8)}  ${words}`)
+  tell(message: string): void {
+    this.story.push(`${(this.time.nowMs / 1_000).toFixed(3).padStart(8)}  ${message}`)
   }
 
   serial(): number {

@@ -71,7 +71,7 @@ export class Terminal {
     return this.#run(line, [], (program, act) => program.action(act((session) => deployStack(session, stack, flags))))
   }
 
-  async #run(line: string, words: readonly string[], add: AddCommands): Promise<Outcome> {
+  async #run(line: string, args: readonly string[], add: AddCommands): Promise<Outcome> {
     const [sim, program] = [this.#sim, new Command().exitOverride().enablePositionalOptions()]
     let isDone = false
     const finish = (code: number): void => {
@@ -80,7 +80,7 @@ export class Terminal {
     sim.tell(`$ skein ${line}`)
     try {
       add(program, actIn(this.#cli, finish), this.#cli)
-      await program.parseAsync(words, { from: 'user' })
+      await program.parseAsync(args, { from: 'user' })
       sim.tell(`  ${isDone ? 'done' : 'failed'}`)
       return { isDone }
     } catch (error) {

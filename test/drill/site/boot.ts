@@ -115,6 +115,6 @@ export class Boot {
   }
 }
 
-function ip(words: string): void {
-  execFileSync('ip', words.split(' '))
+function ip(commandLine: string): void {
+  execFileSync('ip', commandLine.split(' '))
 }

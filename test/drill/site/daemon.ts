@@ -26,7 +26,7 @@ export class Daemon {
   #child: ChildProcessWithoutNullStreams | undefined
   #ended: Promise<void> = Promise.resolve()
   /** What the program printed in the last run that failed. Empty once it is started by hand. */
-  lastWords = ''
+  lastOutput = ''
 
   constructor(options: DaemonOptions) {
     this.#options = options
@@ -35,7 +35,7 @@ export class Daemon {
   start(): void {
     this.#stopping = new AbortController()
     this.#isAbandoned = false
-    this.lastWords = ''
+    this.lastOutput = ''
     this.#ended = this.#supervise(this.#stopping.signal)
   }
 
@@ -73,17 +73,17 @@ export class Daemon {
     const child = this.#options.spawn()
     this.#child = child
     this.#log('-- started')
-    const words: string[] = []
+    const output: string[] = []
     child.stdin.end()
     for (const input of [child.stdout, child.stderr])
       createInterface({ input }).on('line', (line) => {
-        if (words.push(line) > 20) words.shift()
+        if (output.push(line) > 20) output.shift()
         this.#log(line)
       })
     const [code, signal] = await once(child, 'exit')
     this.#child = undefined
     this.#log(`-- ended with ${code ?? signal}`)
-    if (code !== 0 && !this.#stopping.signal.aborted) this.lastWords = words.join('\n')
+    if (code !== 0 && !this.#stopping.signal.aborted) this.lastOutput = output.join('\n')
     return (code as number | null) ?? -1
   }
 

@@ -89,7 +89,7 @@ export class Host {
     this.#dockerd.start()
     await eventually(
       `the engine of ${this.name} starts`,
-      async () => this.#dockerd.lastWords !== '' || (await this.engine.answers()),
+      async () => this.#dockerd.lastOutput !== '' || (await this.engine.answers()),
     )
   }
 
@@ -107,13 +107,13 @@ export class Host {
   }
 
   /** Runs a program as root, or with the peer's rights. */
-  run(words: readonly string[], { asPeer = false, ...options }: HostRunOptions = {}): Promise<Output> {
+  run(args: readonly string[], { asPeer = false, ...options }: HostRunOptions = {}): Promise<Output> {
     const env = { RELEASE: this.release, SKEIN_DIR: peerDir, ...options.env }
-    const command = asPeer ? [...this.#asPeer, ...words] : words
+    const command = asPeer ? [...this.#asPeer, ...args] : args
     return this.#boot?.run(command, { ...options, env }) ?? Promise.resolve({ code: -1, stdout: '', stderr: 'the host is off' })
   }
 
-  /** The words that give a program the peer's rights. */
+  /** The command prefix that gives a program the peer's rights. */
   get #asPeer(): readonly string[] {
     return this.#options.asRoot ? [] : ['setpriv', ...unit.rights]
   }

@@ -76,7 +76,7 @@ function versionsOf(tables: Tables): number[] {
   )
 }
 
-function wordOf({ labels, availability, isOwnAvailability }: Node): Pick<Node, 'labels' | 'availability'> {
+function operatorSettingsOf({ labels, availability, isOwnAvailability }: Node): Pick<Node, 'labels' | 'availability'> {
   return { labels, availability: isOwnAvailability === true ? 'active' : availability }
 }
 
@@ -109,10 +109,10 @@ t.test('a restore preserves the contents, with versions above all those of the o
         true,
       )
       for (const node of old.nodes()) {
-        const word = wordOf(node)
-        const hasWord = word.availability !== 'active' || Object.keys(word.labels).length > 0
+        const settings = operatorSettingsOf(node)
+        const hasSettings = settings.availability !== 'active' || Object.keys(settings.labels).length > 0
         const waiting = now.nodeByName(node.name)
-        deepStrictEqual(waiting && wordOf(waiting), hasWord ? word : undefined)
+        deepStrictEqual(waiting && operatorSettingsOf(waiting), hasSettings ? settings : undefined)
       }
       deepStrictEqual([...now.tasks()], [])
       // The restored tables must work as an ordinary snapshot.

@@ -15,7 +15,7 @@ const file = (path: string) => [headerOf({ ...plain, path, type: 'file', sizeByt
 const ownTop = headerOf({ ...plain, path: './', type: 'directory' })
 const stored = (parts: readonly Buffer[], directories = [top]) =>
   buffer(storedArchive(Readable.from(parts), directories, 0, { onWarning() {}, onMarker() {} }))
-const output = (stream: 'stdout' | 'stderr', words: string): TaskAnswer => ({ type: 'output', stream, data: Buffer.from(words) })
+const output = (stream: 'stdout' | 'stderr', text: string): TaskAnswer => ({ type: 'output', stream, data: Buffer.from(text) })
 const exit = (code: number): TaskAnswer => ({ type: 'exit', code })
 
 async function restored(bytes: Buffer): Promise<readonly string[]> {

@@ -191,7 +191,7 @@ export class SimProcess {
       caller,
       clock: this.clock,
       random: cluster.random,
-      logger: { warn: (o, words) => this.warnings.push('error' in o ? `${words}: ${String(o.error)}` : words) },
+      logger: { warn: (o, message) => this.warnings.push('error' in o ? `${message}: ${String(o.error)}` : message) },
       self: () => ({ node: id, epoch }),
       mayLead: () => true,
       isRefused: async () => this.network === 'rejected',

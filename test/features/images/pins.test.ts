@@ -77,7 +77,7 @@ t.test('a download that starts over is no progress', async (t) => {
   const progress = new PullProgress()
   const take = (current: number) => progress.take({ id: 'a', status: 'Downloading', progressDetail: { current, total: 5e6 } })
   t.same([2e6, 1e6, 3e6].map(take), [true, false, true])
-  t.match(progress.words, '3.0 of 5.0 MB')
+  t.match(progress.message, '3.0 of 5.0 MB')
 })
 
 t.test('a digest that may be that of a local build counts only if the registry has it', async (t) => {
@@ -123,5 +123,5 @@ t.test("seconds of unpacking in containerd's store are progress, but no bytes", 
   progress.take({ id: 'a', status: 'Downloading', progressDetail: { current: 1e6, total: 5e6 } })
   t.ok(progress.take({ id: 'a', status: 'Extracting', progressDetail: { current: 1, units: 's' } }))
   progress.take({ id: 'a', status: 'Pull complete' })
-  t.equal(progress.words, '5.0 of 5.0 MB downloaded, 5.0 MB unpacked')
+  t.equal(progress.message, '5.0 of 5.0 MB downloaded, 5.0 MB unpacked')
 })

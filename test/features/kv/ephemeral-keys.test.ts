@@ -5,7 +5,7 @@ import { EphemeralKeys } from '../../../lib/features/kv/ephemeral-keys.js'
 
 t.test('the loss of a lease is reported once to each listener and to the log, and a stop is not', async (t) => {
   const [warnings, calls]: [string[], string[]] = [[], []]
-  const keys = new EphemeralKeys({ warn: (_, words) => warnings.push(words) })
+  const keys = new EphemeralKeys({ warn: (_, message) => warnings.push(message) })
   keys.onLost(() => Promise.reject(new Error('no quorum')))
   keys.onLost(({ code }) => calls.push(code))
   keys.onLost(() => calls.push('disposed'))[Symbol.dispose]()

@@ -7,9 +7,9 @@ import type { Op } from '../../../lib/protocol/store/command.js'
 import { found, node, openHarness } from '../../protocol/store/harness.js'
 
 /** Each copy is its version and the first letter of its state, or `c` for closing. Nodes are named by their place. */
-function copiesOf(words: string): readonly Candidate[] {
+function copiesOf(text: string): readonly Candidate[] {
   const states = { w: 'working', c: 'working', r: 'restoring', b: 'waiting', s: 'stopped' } as const
-  return words.split(' ').map(([version, letter], at) => ({
+  return text.split(' ').map(([version, letter], at) => ({
     node: `n${at}`,
     version: Number(version),
     state: states[letter as keyof typeof states],

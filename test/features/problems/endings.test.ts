@@ -75,7 +75,7 @@ t.test('a full disk is unknown while its node is down, and a drain closes both',
 t.test('a quiet site is judged by its last requests', async (t) => {
   const sim = web('v1', site)
   // A word is what ends within one second: x fails, and o succeeds. h arrives and hangs, a is abandoned, and w opens a WebSocket.
-  for (const [words, agoMs, answer] of [
+  for (const [text, agoMs, answer] of [
     ['', 0, /^unknown: this manager has seen too few/],
     ['x x x', 30_000, /^bad/],
     ['ooooooooooooooo x x x', 30_000, /^bad/],
@@ -95,7 +95,7 @@ t.test('a quiet site is judged by its last requests', async (t) => {
   ] as const) {
     const counter = new TrafficCounter(0)
     let [last, seconds] = [undefined as LastRequests | undefined, 0]
-    for (const word of words.split(' ')) {
+    for (const word of text.split(' ')) {
       counter.report(++seconds * 1_000, [])
       if (word !== '') counter.arrived('s', word.length)
       for (const letter of word.replace(/[hw]/, ''))
@@ -106,7 +106,7 @@ t.test('a quiet site is judged by its last requests', async (t) => {
         if (traffic) last = withTraffic(last, traffic, 1, sim.nowMs - agoMs)
       }
     }
-    t.match(follow(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), answer, `${words}, ${agoMs} ms ago`)
+    t.match(follow(sim, `route/${sim.id}`)({ lastRequestsOf: () => last }), answer, `${text}, ${agoMs} ms ago`)
   }
 })
 

@@ -59,8 +59,8 @@ class Scene {
       },
       send: async (changes) => {
         this.attempts++
-        const words = changes.map((each) => (each.type === 'began' ? `+${each.problem.id}` : `-${each.notice.id}`))
-        if (this.isReceiverUp) this.received.push(words.join(' '))
+        const values = changes.map((each) => (each.type === 'began' ? `+${each.problem.id}` : `-${each.notice.id}`))
+        if (this.isReceiverUp) this.received.push(values.join(' '))
         return this.isReceiverUp
       },
     })

@@ -161,7 +161,7 @@ for (const level of [5, 6])
     })
     await cluster.settle(queue.addMany(jobsOf('abcde', { attemptsMax: 2, backoffMs: 0, timeoutMs: 100 })))
     await cluster.run(1_500)
-    const twice = (id: string, words: string) => [`${id}1 false ${words}`, `${id}2 true ${words}`]
+    const twice = (id: string, text: string) => [`${id}1 false ${text}`, `${id}2 true ${text}`]
     t.same(heard.sort(), [...twice('a', 'no street'), 'b1 true never', ...twice('c', 'the attem'), ...twice('d', 'the check')])
     t.match(a.warnings.join(), /onFailed threw: a broken hook.*the job is dead/)
     t.same(

@@ -373,8 +373,8 @@ t.test('any value is refused, or comes back unchanged', async (t) => {
   const property = fc.property(fc.anything(options), (value) => {
     const packed = packData(value, 'data', 2_000)
     deepStrictEqual(
-      packed instanceof Uint8Array ? shown(unpackData(packed)) : packed.words.slice(0, 4),
-      'words' in packed ? 'data' : shown(value),
+      packed instanceof Uint8Array ? shown(unpackData(packed)) : packed.message.slice(0, 4),
+      'message' in packed ? 'data' : shown(value),
     )
   })
   t.doesNotThrow(() => fc.assert(property, { numRuns: 5 * numRuns }))

@@ -4,8 +4,8 @@ import type { ServiceSpec } from '../../../lib/model/spec/service.js'
 
 /** `IMAGE WORD…` */
 function specOf(line: string, target: string, more: Partial<ServiceSpec>): ServiceSpec {
-  const [image = '', ...words] = line.split(' ')
-  const command = words[0] === 'sh' ? ['sh', '-c', words.slice(1).join(' ')] : words
+  const [image = '', ...args] = line.split(' ')
+  const command = args[0] === 'sh' ? ['sh', '-c', args.slice(1).join(' ')] : args
   const mounts = [{ type: 'volume', source: 'data', target } as const]
   return { name: 'any', task: { image, mounts, ...(command.length > 0 && { command }) }, ...more }
 }

@@ -191,14 +191,14 @@ t.test('a retired proxy counts until it ends, and a frozen proxy leaves its node
 })
 
 t.test("a duty's failures count until it has worked", async (t) => {
-  const runsOf = (words: string) => words.split(' ').map((outcome) => ({ outcome, startedMs: 0 })) as never
-  for (const [kind, words, wallMs, expected] of [
+  const runsOf = (message: string) => message.split(' ').map((outcome) => ({ outcome, startedMs: 0 })) as never
+  for (const [kind, message, wallMs, expected] of [
     ['schedule', 'failed failed ok failed', 0, 2],
     ['schedule', 'running failed', 3_600_000, 1],
     ['singleton', 'running failed lost failed', 1_000, 2],
     ['singleton', 'running failed failed', 60_000, 0],
   ] as const)
-    t.equal(failedRuns({ kind, runs: runsOf(words) }, wallMs), expected, `${kind}: ${words}`)
+    t.equal(failedRuns({ kind, runs: runsOf(message) }, wallMs), expected, `${kind}: ${message}`)
 })
 
 t.test('a removed service stays in the past of its own namespace, also for a manager that starts later', async (t) => {

@@ -105,10 +105,10 @@ t.test('a deploy changes nothing if a config has another owner, or is external a
     [[config('shared', 'x'), config('shop_app', 'listen 80;')], /config shop_app is there, and not of this stack/],
     [[config('shop_app', 'listen 80;', own)], /shop_web: the cluster has no config shared; create it with `skein config create/],
   ] as const
-  for (const [configs, words] of cases) {
+  for (const [configs, message] of cases) {
     const deps = shop(t, ...configs)
     t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1)
-    t.match(deps.err(), words)
+    t.match(deps.err(), message)
     t.strictSame(writes(deps), [])
   }
 })

@@ -63,7 +63,7 @@ const withLoad = (node: Node, load: Partial<NodeLoad>): Node => ({ ...node, load
 const down = { state: 'down', load: undefined } as const
 
 t.test('findings are classified as fine, watch or stop', async (t) => {
-  type Row = readonly [what: string, facts: Facts, check: Check, state: Finding['state'], words: RegExp]
+  type Row = readonly [what: string, facts: Facts, check: Check, state: Finding['state'], message: RegExp]
   const rows: readonly Row[] = [
     ['three managers', factsWith(all), 'quorum', 'fine', /^3 of 3 managers respond, and 2 are needed$/],
     ['one server, as it is', factsWith([m1], { isHealthCheck: true }, 1, 1), 'quorum', 'fine', /^1 of 1/],
@@ -178,10 +178,10 @@ t.test('findings are classified as fine, watch or stop', async (t) => {
     ['the same, and it is to stop', factsWith([m1, withLoad(w1, { diskFreeBytes: 0 })], { next: w1.id }), 'disks', 'stop', /w1/],
     ['nobody says', factsWith([{ ...m1, load: busyOnly }]), 'disks', 'watch', /not known of any node/],
   ]
-  for (const [what, facts, check, state, words] of rows) {
+  for (const [what, facts, check, state, message] of rows) {
     const found = findSafety(facts).find((finding) => finding.check === check) as Finding
     t.equal(found.state, state, `${what}: ${found.text}`)
-    t.match([found.text, found.remedy].filter(Boolean).join(': '), words, what)
+    t.match([found.text, found.remedy].filter(Boolean).join(': '), message, what)
   }
 })
 
@@ -292,10 +292,10 @@ t.test('doctor judges by who can dial whom, and gives no tick to what it has not
     [{ nodes: silent }, 'log', 'fine', /3 ms/],
     [{ isStale: true }, 'nodes', 'watch unknown', /without a leader/],
   ]
-  for (const [more, check, state, words] of rows) {
+  for (const [more, check, state, message] of rows) {
     const found = findSafety(factsWith(all, more)).find((finding) => finding.check === check) as Finding
     t.equal(`${found.state}${found.unknown ? ' unknown' : ''}`, state, found.text)
-    t.match(`${found.text}: ${found.remedy}`, words)
+    t.match(`${found.text}: ${found.remedy}`, message)
   }
 })
 

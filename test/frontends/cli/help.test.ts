@@ -26,10 +26,10 @@ t.test('every command has an example, and its parser accepts that', async (t) =>
   for (const command of below(program)) t.ok(examplesOf(command).length, `${command.parent?.name()} ${command.name()}`)
   for (const line of new Set(below(program).flatMap(examplesOf))) {
     const split = splitWords(line.replace(/ [<>] .*/, ''))
-    const words = split.ok ? split.words.slice(1) : []
-    const parser = await buildProgram(fakeDeps(), () => undefined, words[0])
+    const args = split.ok ? split.words.slice(1) : []
+    const parser = await buildProgram(fakeDeps(), () => undefined, args[0])
     parser.hook('preAction', () => Promise.reject(new Error('accepted')))
-    await t.rejects(parser.parseAsync(words, { from: 'user' }), { message: /^accepted$/ }, line)
+    await t.rejects(parser.parseAsync(args, { from: 'user' }), { message: /^accepted$/ }, line)
   }
   for (const [asked, shown] of [
     ['node drain --help', 'Example:\n  skein node drain h2\n'],

@@ -20,13 +20,13 @@ t.test('the flag wins over the variable, before or after the noun', async (t) =>
 })
 
 t.test('a bad or empty name is refused before anything connects', async (t) => {
-  for (const [words, more] of [
+  for (const [args, more] of [
     [['--namespace', 'Shop'], {}],
     [['--namespace', ''], {}],
     [[], { SKEIN_NAMESPACE: '' }],
   ] as const) {
     const deps = fakeDeps(env(more))
-    t.equal(await run(deps, 'service rm web', ...words), 2)
+    t.equal(await run(deps, 'service rm web', ...args), 2)
     t.match(deps.err(), /1 to 40 small letters/)
     t.strictSame(deps.urls, [])
   }

@@ -27,8 +27,8 @@ t.test('create, ls, inspect and rm', async (t) => {
     ['default'],
   )
   const used = withOne()
-  const words = 'network front is used by web; update or remove those services first'
-  used.state.failures.set('networks.remove', new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is used' }))
+  const message = 'network front is used by web; update or remove those services first'
+  used.state.failures.set('networks.remove', new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is used' }))
   t.equal(await run(used, 'network rm front'), 1)
   t.match(used.err(), /is used by web/)
 })
@@ -83,8 +83,8 @@ t.test(
 t.test('stack rm leaves a network that others use, and says so', async (t) => {
   const deps = fakeDeps({ cwd: t.testdir({ 'stack.yaml': file.replace(', shared', '') }) })
   t.equal(await run(deps, 'stack deploy -c stack.yaml --detach shop'), 0, deps.err())
-  const words = 'network shop_front is used by other; update or remove those services first'
-  deps.state.failures.set('networks.remove', new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is used' }))
+  const message = 'network shop_front is used by other; update or remove those services first'
+  deps.state.failures.set('networks.remove', new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is used' }))
   t.equal(await run(deps, 'stack rm shop'), 0, deps.err())
   t.match(deps.err(), /network shop_front stays: .*is used by other/)
 })

@@ -15,7 +15,7 @@ t.test('no command prints a control character or a line of the user', async (t) 
   const deps = fakeDeps({ cwd })
   deps.state.nodes.push(fakeNode('m1'))
   deps.state.kv.set(text, entryOf(text))
-  for (const [line, ...words] of [
+  for (const [line, ...args] of [
     ['service create -d --name old --', 'sh', text],
     ['service inspect old'],
     ['service update old -d -- true'],
@@ -31,7 +31,7 @@ t.test('no command prints a control character or a line of the user', async (t) 
     ['', text],
   ] as const) {
     const [out, err] = [deps.out().length, deps.err().length]
-    await run(deps, line, ...words)
+    await run(deps, line, ...args)
     const printed = deps.out().slice(out) + deps.err().slice(err)
     if (line !== 'service create -d --name old --') t.match(printed, 'FORGED', `${line} shows the text`)
     t.notMatch(printed, raw, line)

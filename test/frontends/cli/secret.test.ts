@@ -48,8 +48,8 @@ t.test('ls, inspect and rm', async (t) => {
     ['two'],
   )
   const used = withTwo()
-  const words = 'secret two is used by web; update or remove those services first'
-  used.state.failures.set('secrets.remove', new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'secret is used' }))
+  const message = 'secret two is used by web; update or remove those services first'
+  used.state.failures.set('secrets.remove', new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'secret is used' }))
   t.equal(await run(used, 'secret rm two'), 1)
   t.match(used.err(), /is used by web/)
 })

@@ -131,7 +131,7 @@ t.test('update --name says what it drops, and how to change single settings', as
 })
 
 t.test('the two forms of update do not mix', async (t) => {
-  const cases: readonly (readonly [line: string, words: RegExp])[] = [
+  const cases: readonly (readonly [line: string, message: RegExp])[] = [
     ['web -e B=2', /--env describes a whole service; to change this one use --env-add or --env-rm/],
     ['web --constraint node.role==worker', /use --constraint-add or --constraint-rm/],
     ['--name web --env-add B=2 -- x', /--env-add changes single settings.*skein service update SERVICE --env-add/],
@@ -145,11 +145,11 @@ t.test('the two forms of update do not mix', async (t) => {
     ['web --label-add tier', /Expected KEY=VALUE/],
     ["web --args '", /Expected a command line: a single quote/],
   ]
-  for (const [line, words] of cases) {
+  for (const [line, message] of cases) {
     const deps = fakeDeps()
     deps.state.services = [fakeService('web')]
     t.equal(await run(deps, `service update ${line}`), 2, line)
-    t.match(deps.err(), words, line)
+    t.match(deps.err(), message, line)
     t.strictSame(deps.urls, [], 'no cluster is asked')
   }
 })
@@ -485,5 +485,5 @@ t.test('--secret and --config are understood in Docker’s long form', async (t)
     ['--config source=a,target=', /expected a value in target=/],
     ['--config source=a,', /expected a value in/],
   ] as const
-  for (const [flag, words] of refusals) t.match(await uses(flag), new RegExp(`^2 [^]*${words.source}`), flag)
+  for (const [flag, message] of refusals) t.match(await uses(flag), new RegExp(`^2 [^]*${message.source}`), flag)
 })

@@ -89,7 +89,7 @@ t.test('--prune removes what the file no longer names; --detach does not wait fo
 })
 
 t.test('a bad file creates nothing, and asks no cluster', async (t) => {
-  const cases: readonly (readonly [text: string, words: RegExp])[] = [
+  const cases: readonly (readonly [text: string, message: RegExp])[] = [
     ['services: {web: {comand: x}}', /services\.web\.comand: unknown key; did you mean `command`\?/],
     [
       'services: {ok: {command: x}, web: {command: x, deploy: {replicas: no}}}',
@@ -98,11 +98,11 @@ t.test('a bad file creates nothing, and asks no cluster', async (t) => {
     ['services: {web: {image: nginx, volumes: [data:/data]}}', /no volume data at the top level/],
     ['services: {web: {command: x}', /YAML: /],
   ]
-  for (const [text, words] of cases) {
+  for (const [text, message] of cases) {
     const deps = depsIn(t.testdir({ 'stack.yaml': text }))
     t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 1, text)
     t.match(deps.err(), /✖ ERR_SKEIN_INVALID_STACK: .*stack\.yaml: \d problems?, nothing was created\n {2}stack\.yaml:1 /)
-    t.match(deps.err(), words)
+    t.match(deps.err(), message)
     t.strictSame(deps.urls, [])
   }
   const missing = depsIn(t.testdir({ 'stack.yaml': file }))

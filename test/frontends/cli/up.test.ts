@@ -133,18 +133,18 @@ t.test('join strings are not written to a log without --invite', async (t) => {
 
 t.test('a peer with a passphrase and no memory file system suggests only commands that can reach it', async (t) => {
   const env = { SKEIN_PASSPHRASE: 'open sesame' }
-  const cases: readonly (readonly [tty: boolean, role: 'manager' | 'worker', words: RegExp])[] = [
+  const cases: readonly (readonly [tty: boolean, role: 'manager' | 'worker', message: RegExp])[] = [
     [true, 'manager', /skein status --connect skein:\/\/manager@/],
     [false, 'manager', /join string: +start it again with --invite\n.*skein status --connect JOIN-STRING/],
     [false, 'worker', /skein status --connect JOIN-STRING/],
   ]
-  for (const [tty, role, words] of cases) {
+  for (const [tty, role, message] of cases) {
     const { deps, ready } = fakePeer({ role }, { env, tty, hasMemory: async () => false })
     const code = run(deps, 'up')
     await ready
     deps.signal('SIGTERM')
     t.equal(await code, 0)
-    t.match(deps.out(), words)
+    t.match(deps.out(), message)
     t.notMatch(deps.out(), '--dir /')
   }
 })
@@ -299,10 +299,10 @@ t.test('up --kubernetes needs its offer, and no other node takes one', async (t)
     '--memory 1G': '--memory needs --kubernetes',
     '--kubernetes --cpus 2 --memory 1G --docker /engine.sock': '--docker cannot be used with --kubernetes',
   }
-  for (const [flags, words] of Object.entries(cases)) {
+  for (const [flags, message] of Object.entries(cases)) {
     const { deps } = fakePeer({})
     t.equal(await run(deps, `up ${flags}`), 2, flags)
-    t.match(deps.err(), words)
+    t.match(deps.err(), message)
   }
 })
 

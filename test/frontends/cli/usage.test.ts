@@ -6,7 +6,7 @@ import { ManualClock } from '../../../lib/lab/testing/manual-clock.js'
 import { fakeDeps, run } from './fake-deps.js'
 
 t.test('wrong usage exits 2, says what was expected on stderr, and asks no cluster', async (t) => {
-  const cases: readonly (readonly [line: string, words: RegExp])[] = [
+  const cases: readonly (readonly [line: string, message: RegExp])[] = [
     ['', /Usage: skein/],
     ['serv', /unknown command 'serv'[\s\S]*Did you mean server\?/],
     ['node', /Usage: skein node/],
@@ -45,10 +45,10 @@ t.test('wrong usage exits 2, says what was expected on stderr, and asks no clust
     ['up --label zone', /Expected KEY=VALUE/],
     ['up --availability off', /active, pause, drain/],
   ]
-  for (const [line, words] of cases) {
+  for (const [line, message] of cases) {
     const deps = fakeDeps()
     t.equal(await run(deps, line), 2, `exit code of: ${line}`)
-    t.match(deps.err(), words, `words of: ${line}`)
+    t.match(deps.err(), message, `words of: ${line}`)
     t.equal(deps.out(), '', `stdout of: ${line}`)
     t.strictSame(
       deps.state.calls.filter(({ verb }) => verb !== 'services.get'),
@@ -59,16 +59,16 @@ t.test('wrong usage exits 2, says what was expected on stderr, and asks no clust
 })
 
 t.test('Docker commands and flags either work or get a hint at their equivalent', async (t) => {
-  const cases: readonly (readonly [line: string, words: RegExp])[] = [
+  const cases: readonly (readonly [line: string, message: RegExp])[] = [
     ['stop web', /unknown command 'stop'[\s\S]*Did you mean `skein service stop SERVICE`/],
     ['kv delete a', /Did you mean `skein kv rm`/],
     ['service create --restart always -- x', /unknown option '--restart'[\s\S]*Did you mean --restart-condition/],
     ['service update web --env-remove=A', /Did you mean --env-rm/],
   ]
-  for (const [line, words] of cases) {
+  for (const [line, message] of cases) {
     const deps = fakeDeps()
     t.equal(await run(deps, line), 2, line)
-    t.match(deps.err(), words, line)
+    t.match(deps.err(), message, line)
   }
   t.equal(await run(fakeDeps(), 'node list'), 0)
   t.equal(await run(fakeDeps(), 'kv remove a'), 1, 'there is no such key')

@@ -219,7 +219,7 @@ t.test('a field that skein cannot honour is a warning, or a refusal if it guards
     [{ 'TaskTemplate.Placement.Constraints': ['engine.labels.a==b'] }, /read as node.labels.a==b/],
     [{ [`${container}.Env`]: ['A={{.Task.Other}}'] }, /A has a template/],
   ]
-  for (const [more, words] of warned) t.match(toSkein(readDockerSpec(specWith(more))).warnings, [words])
+  for (const [more, message] of warned) t.match(toSkein(readDockerSpec(specWith(more))).warnings, [message])
   const perSlot = { ...mount({ Source: 'data-{{.Task.Slot}}' }), Mode: { Replicated: { Replicas: 2 } } }
   t.strictSame(toSkein(readDockerSpec(specWith(perSlot))).warnings, [])
   const refused: [Record<string, unknown>, RegExp][] = [
@@ -235,7 +235,7 @@ t.test('a field that skein cannot honour is a warning, or a refusal if it guards
     [{ 'UpdateConfig.Order': 'sideways' }, /UpdateConfig.Order: expected one of/],
     [{ Labels: [] }, /cannot unmarshal array/],
   ]
-  for (const [more, words] of refused) t.throws(() => store(specWith(more)), words)
+  for (const [more, message] of refused) t.throws(() => store(specWith(more)), message)
 })
 
 t.test('any value in any field is stored or refused, and any note is shown', async (t) => {

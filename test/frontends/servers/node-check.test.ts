@@ -10,10 +10,10 @@ t.test('a Node that lacks libatomic is not called damaged', async (t) => {
     ['echo "error while loading shared libraries: libatomic.so.1" >&2; exit 127', /apt-get install libatomic1/],
     ['exit 126', /is damaged/],
   ] as const
-  for (const [program, words] of cases) {
+  for (const [program, message] of cases) {
     const cwd = t.testdir({ bin: { node: `#!/bin/sh\n${program}` } })
     chmodSync(join(cwd, 'bin/node'), 0o755)
     const script = `fail() { echo "$1"; exit 1; }; ${readNodeVersion}; echo "$version"`
-    t.match(spawnSync('sh', ['-ec', script], { cwd, encoding: 'utf8' }).stdout, words)
+    t.match(spawnSync('sh', ['-ec', script], { cwd, encoding: 'utf8' }).stdout, message)
   }
 })

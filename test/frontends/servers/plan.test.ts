@@ -240,7 +240,7 @@ t.test('a removal refuses while data is bound, and replaces a manager', async (t
     [{ cluster: undefined, purge: true, leavers: [leaver, { ...leaver, facts: bare(2) }] }, /^$/],
     [{ cluster: 'c2' }, /use that cluster's context/],
   ]
-  for (const [more, words] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), words)
+  for (const [more, message] of cases) t.match(obstaclesOf({ ...base, ...more }).join(), message)
   const shown = removalPlan({ ...base, copies: [{ nodeName: 'h1', volumes: ['db'] }] })
   t.match(shown, {
     servers: [{ target: 'h4', steps: ['become a manager'] }, { target: 'admin@h1' }],

@@ -86,10 +86,10 @@ t.test("a unit's last command counts, and stays in force until a setting changes
 })
 
 t.test('any flag and any variable is read as it was written, and no text makes a reader throw', async (t) => {
-  const flagsReturn = fc.property(fc.array(awkward), (words) => {
-    const setup = { name: 's.service', dir: paths.dir, adopted: undefined, folder: '0.6.0-a', flags: words.map(literal) }
+  const flagsReturn = fc.property(fc.array(awkward), (args) => {
+    const setup = { name: 's.service', dir: paths.dir, adopted: undefined, folder: '0.6.0-a', flags: args.map(literal) }
     const read = readUnit(unitFiles(setup)[paths.unit('s.service')] ?? '')
-    return JSON.stringify(expand(read?.flags ?? [], 'h', {})) === JSON.stringify(words)
+    return JSON.stringify(expand(read?.flags ?? [], 'h', {})) === JSON.stringify(args)
   })
   const variablesReturn = fc.property(awkward, (value) => {
     const text = changeEnv('# mine\nexport A=1\nB = old\nC=3\n', { B: value, C: null })

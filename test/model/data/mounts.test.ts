@@ -19,7 +19,7 @@ t.test('a bad mount is refused with its path', async (t) => {
     ],
     [Array(129).fill({ type: 'tmpfs', target: '/a' }), /at most 128/],
   ]
-  for (const [mounts, words] of cases) t.throws(() => resolveServiceSpec({ name: 'a', task: { image: 'a', mounts } }), words)
+  for (const [mounts, message] of cases) t.throws(() => resolveServiceSpec({ name: 'a', task: { image: 'a', mounts } }), message)
 })
 
 t.test('the leader fills in labels, and gives a global task its node as the slot', async (t) => {

@@ -1,7 +1,7 @@
 /** The strings and predicates in this file are those of release 0.6.0. Do not update them. */
 import fc from 'fast-check'
 import t from 'tap'
-import { refusalWords } from '../../../lib/model/data/image.js'
+import { registryErrorMessage } from '../../../lib/model/data/image.js'
 import { legacyNodeText, parseNodeText } from '../../../lib/model/legacy-text/nodes.js'
 import { driverPhrases, legacyTaskText, namesData, parseTaskText } from '../../../lib/model/legacy-text/tasks.js'
 import { readTaskReason } from '../../../lib/model/reasons/read-task.js'
@@ -72,7 +72,7 @@ t.test('any text leads to the decisions of 0.6.0', async (t) => {
 })
 
 t.test('lasting rejections by the built-in drivers are recognised', async (t) => {
-  const pull = (type: string) => driverPhrases.image('web', refusalWords('example.com', { type, why: 'x' }, undefined))
+  const pull = (type: string) => driverPhrases.image('web', registryErrorMessage('example.com', { type, why: 'x' }, undefined))
   const bind = (code: string) => describeBindError({ port: 80, protocol: 'tcp' }, 'w1', { code })
   t.same(
     [pull('missing'), pull('denied'), pull('unreachable'), bind('EADDRINUSE'), bind('EACCES')].map(

@@ -69,13 +69,13 @@ const bad: readonly (readonly [string, RegExp])[] = [
   ['node.labels. == eu', /unknown key 'node.labels.'/],
   ['engine.labels.x == eu', /unknown key/],
 ]
-for (const [text, words] of bad) {
+for (const [text, message] of bad) {
   t.test(`'${text}' is refused by name, and met by no node`, async (t) => {
     t.equal(
       codeOf(() => parseConstraints(['node.role == worker', text])),
       'ERR_SKEIN_INVALID_SPEC',
     )
-    t.throws(() => parseConstraints([text]), { message: words })
+    t.throws(() => parseConstraints([text]), { message })
     t.throws(() => parseConstraints(['node.role == worker', text]), { message: /placement\.constraints\[1\]/ })
     t.notOk(node && meetsConstraints(node, [text]))
   })

@@ -70,9 +70,9 @@ t.test('another order or notation of the same lists is the same spec', async (t)
 })
 
 t.test('lists whose order matters keep the new order', async () => {
-  const words = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1 })
+  const values = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1 })
   fc.assert(
-    fc.property(words, words, (before, after) => {
+    fc.property(values, values, (before, after) => {
       const spec = (list: string[]): ServiceSpec => ({
         name: 'web',
         task: { command: list },

@@ -81,7 +81,7 @@ t.test('keys that are undefined are as if absent', async (t) => {
 
 t.test('every malformed spec is refused naming the key path, what was got and the remedy', async (t) => {
   const task = (more: object) => ({ ...minimal, task: { ...minimal.task, ...more } })
-  const cases: readonly (readonly [value: unknown, path: string, words: RegExp])[] = [
+  const cases: readonly (readonly [value: unknown, path: string, message: RegExp])[] = [
     [null, '', /expected an object with the keys name, labels/],
     ['web', '', /got "web"/],
     [[], '', /got an empty list/],
@@ -141,10 +141,10 @@ t.test('every malformed spec is refused naming the key path, what was got and th
     [{ ...minimal, restart: { when: 'always' } }, 'restart.when', /one of any, on-failure, none, got "always"/],
     [{ ...minimal, restart: { attemptsMax: Number.POSITIVE_INFINITY } }, 'restart.attemptsMax', /finite/],
   ]
-  for (const [value, path, words] of cases) {
+  for (const [value, path, message] of cases) {
     const got = refusal(value)
     t.equal(got.path, path, got.message)
-    t.match(got.message, words)
+    t.match(got.message, message)
   }
 })
 

@@ -41,7 +41,7 @@ t.test('a deploy warns about the rules that it removes or changes, except for ro
     [{ rateLimit: { requests: 1 } }, { rateLimit: { requests: 2 } }, /^$/],
     [{}, login, /^$/],
   ]
-  for (const [was, now, words] of cases) t.match(droppedGuardWarnings(specOf(was), specOf(now)).join(), words)
+  for (const [was, now, message] of cases) t.match(droppedGuardWarnings(specOf(was), specOf(now)).join(), message)
 })
 
 t.test('only a private address that the rules do not name counts as a mistaken proxy', async (t) => {

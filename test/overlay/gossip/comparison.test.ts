@@ -125,10 +125,10 @@ t.test('an author opens with a digest of itself and answers only digests', async
 })
 
 t.test('fingerprints are equal exactly where the same is held, in whatever order it came', async (t) => {
-  const word = fc.record({ owner: fc.nat(4), rows: fc.integer({ min: 0, max: 2 }), epoch: fc.integer({ min: 1, max: 2 }) })
-  const hold = (words: readonly { owner: number; rows: number; epoch: number }[]): Side => {
+  const entry = fc.record({ owner: fc.nat(4), rows: fc.integer({ min: 0, max: 2 }), epoch: fc.integer({ min: 1, max: 2 }) })
+  const hold = (values: readonly { owner: number; rows: number; epoch: number }[]): Side => {
     const holder = side('x')
-    for (const { owner, rows, epoch } of words) {
+    for (const { owner, rows, epoch } of values) {
       hear(holder, `o${owner}`, rows, epoch)
       holder.holdings.fingerprint() // fills the hash cache, which the next update must invalidate
     }
@@ -141,7 +141,7 @@ t.test('fingerprints are equal exactly where the same is held, in whatever order
       .join(' ')
   let equal = 0
   fc.assert(
-    fc.property(fc.array(word, { maxLength: 8 }), fc.array(word, { maxLength: 8 }), (first, second) => {
+    fc.property(fc.array(entry, { maxLength: 8 }), fc.array(entry, { maxLength: 8 }), (first, second) => {
       for (const [one, other] of [
         [hold(first), hold(second)],
         [hold(first), hold([...first].sort((a, b) => a.owner - b.owner))],

@@ -139,7 +139,7 @@ for (const datagrams of ['udp', 'none'] as const) {
 
 t.test('members whose datagrams are filtered say so once, and stay together', async (t) => {
   const warnings: string[] = []
-  const logger = { ...silentLogger, warn: (_: object, words: string) => warnings.push(words) }
+  const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) }
   const members = new Members(t, 'filtered')
   for (let number = 0; number < 4; number++) await members.add({ logger, swim: { probeIntervalMs: 200, pingTimeoutMaxMs: 100 } })
   const streamOnly = (): Running[] => members.all.filter(({ runner }) => runner.counters.isStreamOnly === 1)

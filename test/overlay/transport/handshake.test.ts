@@ -97,7 +97,7 @@ const refuse = (): never => {
 }
 const removed = new SkeinError('ERR_SKEIN_REMOVED', 'node was removed', { node: a })
 const wrong: readonly (readonly [
-  words: string,
+  title: string,
   dialler: Partial<Self>,
   acceptor: Partial<Self>,
   dialler: object,
@@ -148,8 +148,8 @@ const wrong: readonly (readonly [
     { code: 'ERR_SKEIN_ALREADY_EXISTS' },
   ],
 ]
-for (const [words, dialler, acceptor, atDialler, atAcceptor] of wrong) {
-  t.test(`refused with the same code at both ends: ${words}`, async (t) => {
+for (const [title, dialler, acceptor, atDialler, atAcceptor] of wrong) {
+  t.test(`refused with the same code at both ends: ${title}`, async (t) => {
     const ends = shake(self(dialler), acceptorSelf(acceptor))
     t.match(ends, { dialler: { type: 'failed', error: atDialler }, acceptor: { type: 'failed', error: atAcceptor } })
   })

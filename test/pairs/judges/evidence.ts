@@ -16,9 +16,9 @@ export class EvidenceJudge {
     this.#sim = sim
   }
 
-  succeeded(words: string, doubt: Doubt | undefined): void {
+  succeeded(label: string, doubt: Doubt | undefined): void {
     if (doubt !== undefined)
-      this.#sim.judge.finds({ ...doubt, promise: 'evidence', text: `${words} reports success, but ${doubt.text}` })
+      this.#sim.judge.finds({ ...doubt, promise: 'evidence', text: `${label} reports success, but ${doubt.text}` })
   }
 
   /** What speaks against a finished rollout of this spec. @param earlier The containers that a restart must replace. */
@@ -36,9 +36,9 @@ export class EvidenceJudge {
   }
 
   /** A rollback or an abort is acknowledged. Every version of a case has its own image. */
-  wentBack(words: string, before: Service, after: Service): void {
+  wentBack(label: string, before: Service, after: Service): void {
     const [from, to] = [versionOf(before), versionOf(after)]
-    if (from === to || !isGood(to)) this.#finds(`${words} goes from ${from} to ${to}`)
+    if (from === to || !isGood(to)) this.#finds(`${label} goes from ${from} to ${to}`)
   }
 
   read({ spec, rollout }: Service): void {

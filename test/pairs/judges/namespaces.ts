@@ -18,13 +18,13 @@ export async function judgeTeamWork(
   work: () => Promise<unknown>,
 ): Promise<boolean> {
   const [{ judge, operator, time }, about] = [sim, `${team}/`]
-  const attempt = { words: `a ${version ? 'deploy in' : 'purge of'} another namespace`, sinceMs: time.nowMs, about }
-  const finds = (words: string): void => judge.finds({ promise: 'namespaces', text: `${attempt.words} ${words}` })
+  const attempt = { label: `a ${version ? 'deploy in' : 'purge of'} another namespace`, sinceMs: time.nowMs, about }
+  const finds = (text: string): void => judge.finds({ promise: 'namespaces', text: `${attempt.label} ${text}` })
   let isOver = false
   void judge.expectWithin(stepMs, () => isOver, {
     promise: 'namespaces',
     about,
-    text: `${attempt.words} takes over ${stepMs / 1_000} s`,
+    text: `${attempt.label} takes over ${stepMs / 1_000} s`,
   })
   try {
     await work()

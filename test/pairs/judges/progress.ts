@@ -8,7 +8,7 @@ import type { PairSimulation } from '../simulation/simulation.js'
 
 /** A command that begins or continues a rollout of the service. */
 export interface Rollout {
-  readonly words: string
+  readonly label: string
   readonly sinceMs: number
   /** Of a command that names no version, such as a rollback, it is known from the acknowledgement. */
   version: string | undefined
@@ -38,10 +38,10 @@ export class ProgressJudge {
 
   /** Returns whether the error is the right response. */
   failed(attempt: Attempt, error: SkeinError): boolean {
-    const [sim, { words, sinceMs, about, version }, reason] = [this.#sim, attempt, reasonOf(error)]
+    const [sim, { label, sinceMs, about, version }, reason] = [this.#sim, attempt, reasonOf(error)]
     sim.judge.record()
     const refusal = findRefusal(reason, attempt, sim)
-    const text = `${words} fails with ${reason}: ${error.message}`
+    const text = `${label} fails with ${reason}: ${error.message}`
     if (refusal !== undefined) this.refusals.push(refusal)
     else
       sim.judge.finds({
@@ -61,7 +61,7 @@ export class ProgressJudge {
   rests(service: Service): void {
     const [sim, { newest }, version] = [this.#sim, this, versionOf(service)]
     if (newest === undefined || this.#mayRun(newest, version)) return
-    const text = `${version} runs after ${newest.words}: ${service.rollout?.reason}`
+    const text = `${version} runs after ${newest.label}: ${service.rollout?.reason}`
     if (newest.outcome === 'open' && service.rollout?.rollback?.isAutomatic) this.#failsUnwatched(newest, 'ROLLED_BACK', text)
     else sim.judge.finds({ promise: 'progress', text })
   }
@@ -70,7 +70,7 @@ export class ProgressJudge {
   paused({ rollout }: Service): void {
     const { newest } = this
     if (newest !== undefined && newest.outcome !== 'failed')
-      this.#failsUnwatched(newest, 'UPDATE_PAUSED', `the rollout stays paused after ${newest.words}: ${rollout?.reason}`)
+      this.#failsUnwatched(newest, 'UPDATE_PAUSED', `the rollout stays paused after ${newest.label}: ${rollout?.reason}`)
   }
 
   /** No command was waiting, so only the service's record reports the failure. */

@@ -40,10 +40,10 @@ export class SettingsJudge {
     }
   }
 
-  refused(words: string, before: Service, after: Service): void {
+  refused(label: string, before: Service, after: Service): void {
     const hasRolledBack = after.specVersion !== before.specVersion && after.rollout?.rollback?.isAutomatic
     if (!hasRolledBack && !isDeepStrictEqual([before.spec, before.specVersion], [after.spec, after.specVersion]))
-      this.#finds(`${words} is refused, but has changed the service`)
+      this.#finds(`${label} is refused, but has changed the service`)
   }
 
   #finds(text: string): void {

@@ -38,7 +38,7 @@ export const apps = {
       const { operator, judge, terminal, time } = sim
       const { kv } = clusterOver(new CallQueue(new PutGatherer(terminal.caller, time.clock), time.clock), time.clock)
       const [prefix, acknowledged] = [`burst${sim.serial()}/`, new Set<string>()]
-      const attempt = { words: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
+      const attempt = { label: 'a put of a burst', sinceMs: time.nowMs, about: prefix }
       const put = (key: string) =>
         kv.put(key, key).then(
           () => acknowledged.add(key),

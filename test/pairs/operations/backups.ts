@@ -36,7 +36,7 @@ function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
         signal: new AbortController().signal,
       }
       const { ended } = await operator.give({
-        words: 'back up',
+        label: 'back up',
         async write() {
           const run = writeRun({ ...over, emit: ({ type }) => type === 'saved' && saved.resolve() })
           await Promise.race([saved.promise, run])

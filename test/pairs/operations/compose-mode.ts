@@ -36,8 +36,8 @@ async function play(sim: PairSimulation, meanwhile: Meanwhile): Promise<void> {
   await operator.insist(() => cluster.stacks.deploy(first, { mode: 'compose', wait: false }), stack)
   const home = (await labels())?.[modeLabels.node] ?? ''
   sim.ledger.homes.set(stack, home)
-  const give = async (words: string, command: () => Promise<unknown>): Promise<void> => {
-    sim.tell(`$ stack ${words} ${stack}, in Compose mode on ${home}`)
+  const give = async (label: string, command: () => Promise<unknown>): Promise<void> => {
+    sim.tell(`$ stack ${label} ${stack}, in Compose mode on ${home}`)
     await operator.insist(command, stack)
     const places = sim.hosts.flatMap(({ name, engine }) =>
       [...engine.data.keys()].filter((path) => path.includes(`/${stack}/`)).map((path) => `${name}:${path}`),
@@ -115,11 +115,11 @@ async function playReuse(sim: PairSimulation, meanwhile: Meanwhile): Promise<voi
   const { id } = await operator.insist(() => cluster.services.get(`${stack}_db`))
   const layers = () => sim.host(home).engine.retained.flatMap(({ service, name }) => (service === id ? name : []))
   const first = layers().join()
-  const give = async (words: string, command: () => Promise<unknown>, isKept: boolean): Promise<void> => {
-    sim.tell(`$ compose ${words}, of ${stack}`)
+  const give = async (label: string, command: () => Promise<unknown>, isKept: boolean): Promise<void> => {
+    sim.tell(`$ compose ${label}, of ${stack}`)
     await operator.insist(command, stack)
     if (layers().length !== 1 || (layers().join() === first) !== isKept)
-      judge.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${words}` })
+      judge.finds({ promise: 'data', text: `${stack} had the container "${first}", and has "${layers()}" after ${label}` })
   }
   await Promise.all([give('restart', () => cluster.stacks.restart(stack), true), meanwhile()])
   await give('stop', () => cluster.stacks.stop(stack), true)

@@ -87,7 +87,7 @@ function scaleTo(replicas: number): Operation {
     async play(sim, meanwhile) {
       const { operator, ledger, cluster } = sim
       const given = await operator.give({
-        words: `scale ${replicas}`,
+        label: `scale ${replicas}`,
         sets: { mode: { replicas } },
         async write(before) {
           if (before.spec.autoscale === undefined) operator.limitsSlots(before, replicas)

@@ -131,13 +131,13 @@ class Books {
   }
 
   /** Repeats the call until it succeeds, or gets the error that it should. */
-  async #run(words: string, call: Parameters<ReleasesJudge['judged']>[0]): Promise<void> {
+  async #run(label: string, call: Parameters<ReleasesJudge['judged']>[0]): Promise<void> {
     const { operator, time } = this.#sim
-    const attempt = { words, sinceMs: time.nowMs, about: this.name }
+    const attempt = { label, sinceMs: time.nowMs, about: this.name }
     const once = () =>
       this.judge.judged(call).catch((error: unknown) => {
         if (isSkeinError(error, 'ERR_SKEIN_ABORTED')) return
-        if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || words === 'deploy a migration') throw error
+        if (!isSkeinError(error, 'ERR_SKEIN_TASKS_EXHAUSTED') || label === 'deploy a migration') throw error
         operator.failed(attempt, error)
       })
     await operator.insist(once, this.name)

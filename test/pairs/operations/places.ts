@@ -22,7 +22,7 @@ export const places = {
         firstHost: { name, engine },
       } = sim
       const end = outages.begin(name, 'drain')
-      const given = await operator.give({ words: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
+      const given = await operator.give({ label: `drain ${name}`, replacesTasks: true, write: () => cluster.nodes.drain(name) })
       await follow(sim, given, meanwhile)
       await sim.within(10_000, () => engine.containers.size === 0)
       // An overlapping drain of the same host activates it.
@@ -49,7 +49,7 @@ export const places = {
       const wait = () => sim.within(drainMsMax, async () => !(await isMoving()))
       await follow(
         sim,
-        await operator.give({ words: `move the volumes of ${firstHost.name}`, replacesTasks: true, write, wait }),
+        await operator.give({ label: `move the volumes of ${firstHost.name}`, replacesTasks: true, write, wait }),
         meanwhile,
       )
     },
@@ -87,7 +87,7 @@ export const places = {
     needs: ['crowd'],
     async play(sim, meanwhile) {
       const write = () => sim.cluster.services.rebalance(names.service)
-      await follow(sim, await sim.operator.give({ words: 'rebalance', write }), meanwhile)
+      await follow(sim, await sim.operator.give({ label: 'rebalance', write }), meanwhile)
     },
   },
   move: {
@@ -99,7 +99,7 @@ export const places = {
       const command = transfer(sim, (call) => sim.cluster.volumes.move(names.volume, to, call))
       await follow(
         sim,
-        await sim.operator.give({ words: `move to ${to}`, target: to, replacesTasks: true, ...command }),
+        await sim.operator.give({ label: `move to ${to}`, target: to, replacesTasks: true, ...command }),
         meanwhile,
       )
     },
@@ -109,7 +109,7 @@ export const places = {
     shape: 'named-volume',
     async play(sim, meanwhile) {
       const { ended } = await sim.operator.give({
-        words: 'copy',
+        label: 'copy',
         ...transfer(sim, (call) => sim.cluster.volumes.copy(names.volume, call)),
       })
       await meanwhile()

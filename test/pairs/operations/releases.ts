@@ -55,7 +55,7 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   }
   const onProgress = ({ type }: StackEvent) => void (type === 'submitted' && submitted.resolve(true))
   sim.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)
-  const attempt = { words: `rename (${disturbance})`, sinceMs: time.nowMs, about: team }
+  const attempt = { label: `rename (${disturbance})`, sinceMs: time.nowMs, about: team }
   void clusterOver({ ...inner, call }, time.clock)
     .stacks.deploy(filesOf(team, 2), { prune: true, signal: stop.signal, onProgress })
     .catch((error: unknown) => operator.failed(attempt, error))

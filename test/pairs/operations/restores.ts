@@ -13,7 +13,7 @@ export const restores = {
     verbs: ['volumes.restore'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
-      await sim.operator.run({ words: 'copy', ...transfer(sim, (call) => sim.cluster.volumes.copy(names.volume, call)) })
+      await sim.operator.run({ label: 'copy', ...transfer(sim, (call) => sim.cluster.volumes.copy(names.volume, call)) })
       await follow(sim, await restoreNewest(sim, 'copy'), meanwhile)
     },
   },
@@ -47,7 +47,7 @@ export const restores = {
       if (isAccepted) await sim.within(patienceMs, async () => (await imports()).some(({ leg }) => leg === 'write'))
       const isOpen = isAccepted && (await imports()).length > 0
       if (isOpen) sim.ledger.cancelledAtMs = sim.time.nowMs
-      const cancelled = isOpen && operator.run({ words: 'cancel', write: () => volumes.cancel(names.volume) })
+      const cancelled = isOpen && operator.run({ label: 'cancel', write: () => volumes.cancel(names.volume) })
       await meanwhile()
       await Promise.all([cancelled, ended])
     },
@@ -82,7 +82,7 @@ async function restoreNewest(sim: PairSimulation, kind: SpareCopy['kind']): Prom
 
 function replace(
   sim: PairSimulation,
-  words: string,
+  label: string,
   content: number,
   run: (call: TransferCall) => Promise<VolumeTransfer>,
 ): Promise<Given> {
@@ -91,7 +91,7 @@ function replace(
   sim.ledger.replacedDataAtMs = sim.time.nowMs
   const doubt = () =>
     restored.has(content) && !contentsOf(sim, names.volume).includes(content) ? { text: 'the volume has other data' } : undefined
-  return sim.operator.give({ words, replacesTasks: true, ...transfer(sim, run), doubt })
+  return sim.operator.give({ label, replacesTasks: true, ...transfer(sim, run), doubt })
 }
 
 function contentsOf({ hosts }: PairSimulation, volume: string): readonly number[] {

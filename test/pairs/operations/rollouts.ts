@@ -65,7 +65,7 @@ export const rollouts = {
       if (!isRolling(await operator.read())) await underWay(sim, await deploy(sim, operator.newVersion('good')))
       ledger.pausedUntilMs = Number.POSITIVE_INFINITY
       const askedAtMs = sim.time.nowMs
-      const refusal = await operator.run({ words: 'pause', write: () => services.pauseRollout(names.service) })
+      const refusal = await operator.run({ label: 'pause', write: () => services.pauseRollout(names.service) })
       await (refusal === undefined ? judgePause(sim, askedAtMs, meanwhile) : meanwhile())
       // A stopped service takes no resume, and its pause outlasts the start.
       if (refusal === undefined) await sim.within(120_000, () => !sim.records.service()?.stopped)
@@ -142,26 +142,26 @@ export function deploy(sim: PairSimulation, version: string, canary?: CanaryPoli
 /** Gives a command that begins or continues a rollout. */
 export function roll(
   sim: PairSimulation,
-  words: string,
+  label: string,
   write: (before: Service) => Promise<Service>,
   version?: string,
 ): Promise<Given> {
   const { operator, cluster, judge } = sim
-  const earlier = words === 'restart' ? sim.running() : []
+  const earlier = label === 'restart' ? sim.running() : []
   return operator.give<Service>({
-    words,
+    label,
     async write(before) {
       const service = await write(before)
       // The autoscaler may have shrunk the service just before the write.
       sim.ledger.replacesLoneTask ||= version !== undefined && service.desired <= 1
-      if (words === 'rollback' || words === 'abort') judge.evidence.wentBack(words, before, service)
+      if (label === 'rollback' || label === 'abort') judge.evidence.wentBack(label, before, service)
       return service
     },
     version,
     rollsOut: versionOf,
-    wait: (service) => cluster.services.wait([service], { after: words === 'restart' ? 'restart' : 'deploy' }),
+    wait: (service) => cluster.services.wait([service], { after: label === 'restart' ? 'restart' : 'deploy' }),
     doubt: (service) => judge.evidence.doubtOf(service, earlier),
     // The other commands continue a rollout, during which the autoscaler may have shrunk the service.
-    ...(!['resume', 'promote', 'abort'].includes(words) && { replacesTasks: true }),
+    ...(!['resume', 'promote', 'abort'].includes(label) && { replacesTasks: true }),
   })
 }

@@ -106,8 +106,8 @@ class Site {
     return { ...sideSpec(`${this.name}-${part}`, version), routes: routes.map((route) => ({ host: this.host, ...route })) }
   }
 
-  async #run(words: string, write: (call: { readonly requestId: string }) => Promise<unknown>): Promise<void> {
+  async #run(label: string, write: (call: { readonly requestId: string }) => Promise<unknown>): Promise<void> {
     const { operator } = this.#sim
-    await operator.run({ words, write: () => operator.insist(() => write({ requestId: words }), this.name) })
+    await operator.run({ label, write: () => operator.insist(() => write({ requestId: label }), this.name) })
   }
 }

@@ -19,16 +19,16 @@ export const settings = {
       const [name, { operator, cluster, hosts }] = [`office${sim.serial()}`, sim]
       const site = { ...route, host: `${name}.test` }
       const guarded = { ...sideSpec(name, 'v0-good'), routes: [site, { ...site, path: '/admin', allow: ['10.0.0.0/8'] }] }
-      await operator.run({ words: `create ${name}`, write: () => cluster.services.create(guarded, { wait: true }) })
+      await operator.run({ label: `create ${name}`, write: () => cluster.services.create(guarded, { wait: true }) })
       // This version never serves, so the guarded one answers throughout.
       await operator.run({
-        words: `deploy ${name} without /admin`,
+        label: `deploy ${name} without /admin`,
         write: () => cluster.services.update(name, () => ({ ...sideSpec(name, 'v1-deaf'), routes: [site] })),
       })
       const isOpen = () => hosts.some((host) => proxyAt(host)?.named(name)?.routes?.length === 1)
       const [wasOpen] = await Promise.all([sim.within(3_000, isOpen), meanwhile()])
       if (wasOpen) sim.judge.finds({ promise: 'settings', text: 'the old version serves /admin without its guard' })
-      await operator.run({ words: `remove ${name}`, write: () => cluster.services.remove(name) })
+      await operator.run({ label: `remove ${name}`, write: () => cluster.services.remove(name) })
     },
   },
   publish: {

@@ -47,11 +47,11 @@ export const stacks = {
         return answer
       }
       sim.tell(`$ stack deploy ${older}, which is slow`)
-      const attempt = { words: `stack deploy ${older}`, sinceMs: sim.time.nowMs }
+      const attempt = { label: `stack deploy ${older}`, sinceMs: sim.time.nowMs }
       const slow = clusterOver({ ...caller, call }, sim.time.clock)
         .stacks.deploy(filesOf(await operator.read(), older))
         .then(
-          () => judge.evidence.succeeded(attempt.words, { text: 'a later deploy has overtaken it' }),
+          () => judge.evidence.succeeded(attempt.label, { text: 'a later deploy has overtaken it' }),
           (error: unknown) => isSkeinError(error, 'ERR_SKEIN_ABORTED') || operator.failed(attempt, error),
         )
       await Promise.race([begun.promise, slow])
@@ -111,12 +111,12 @@ function stackWithSecret(name: string, secret: string, value: string | undefined
 /** A stack's command is acknowledged when it begins to wait. */
 function release(
   { operator, judge }: PairSimulation,
-  words: string,
+  label: string,
   run: (before: Service, call: LongCall<StackEvent>) => Promise<DeployResult>,
   version?: string,
 ): Promise<Given> {
   return operator.give({
-    words,
+    label,
     version,
     replacesTasks: true,
     async write(before) {

@@ -34,7 +34,7 @@ async function whileStopped(sim: PairSimulation, work: () => Promise<void>): Pro
 function stop(sim: PairSimulation): Promise<Given> {
   const { services } = sim.cluster
   return sim.operator.give({
-    words: 'stop',
+    label: 'stop',
     write: () => services.stop(names.service),
     wait: (service) => services.wait([service], { after: 'stop' }),
     doubt() {
@@ -47,7 +47,7 @@ function stop(sim: PairSimulation): Promise<Given> {
 /** A start that a fault has lost would leave the service stopped, so it is repeated. */
 function start({ cluster: { services }, operator }: PairSimulation): Promise<Given> {
   return operator.give({
-    words: 'start',
+    label: 'start',
     write: () => operator.insist(() => services.start(names.service)),
     wait: (service) => services.wait([service], { after: 'scale' }),
   })

@@ -56,7 +56,7 @@ export const surroundings = {
     async play(sim, meanwhile) {
       const { workers, operator } = sim
       const jobs = Array.from({ length: Math.max(1, sim.serving().length) }, () => `job${sim.serial()}`)
-      await operator.run({ words: 'add a job for each worker', write: () => workers.add(jobs) })
+      await operator.run({ label: 'add a job for each worker', write: () => workers.add(jobs) })
       await sim.within(2_000, () => workers.busy.size >= jobs.length)
       // Only the highest slot stays busy, because a shrink by slot numbers would stop it first.
       const kept = sim
@@ -76,14 +76,14 @@ export const surroundings = {
       ledger.hasManualCanary = true
       const spec = sideSpec(names.dependency, operator.newVersion('good'), { promote: 'manual' })
       await operator.run({
-        words: 'deploy a canary of the dependency',
+        label: 'deploy a canary of the dependency',
         about: spec.name,
         write: () => services.update(spec.name, () => spec),
         wait: (service) => services.wait([service]),
       })
       await meanwhile()
       await operator.run({
-        words: 'promote the dependency',
+        label: 'promote the dependency',
         about: spec.name,
         write: () => services.promoteRollout(spec.name),
         wait: (service) => services.wait([service]),
@@ -126,11 +126,11 @@ export const surroundings = {
       await meanwhile()
       await judgeWriter(sim, team, 'stopped')
       await sim.operator.run({
-        words: 'lift the quota',
+        label: 'lift the quota',
         write: () => namespaces.update(team, { quota: { volumeBytes: null } }),
       })
       await judgeWriter(sim, team, 'running')
-      await sim.operator.run({ words: "remove the team's service", write: () => services.remove(names.service) })
+      await sim.operator.run({ label: "remove the team's service", write: () => services.remove(names.service) })
     },
   },
 } satisfies Record<string, Operation>

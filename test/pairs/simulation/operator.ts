@@ -9,7 +9,7 @@ import { names, type Quality, replicasMax, versionOf } from './shapes.js'
 import type { PairSimulation } from './simulation.js'
 
 export interface Command<Written> {
-  readonly words: string
+  readonly label: string
   /** Resolves with the acknowledgement. */
   write(before: Service): Promise<Written>
   /** Follows the command to its end, as the command line does. */
@@ -69,7 +69,7 @@ export class Operator {
       try {
         return await call()
       } catch (error) {
-        if (!(this.#isAway && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND'))) this.failed({ words: 'a call', sinceMs, about }, error)
+        if (!(this.#isAway && isSkeinError(error, 'ERR_SKEIN_NOT_FOUND'))) this.failed({ label: 'a call', sinceMs, about }, error)
       }
     }
   }
@@ -77,11 +77,11 @@ export class Operator {
   /** Resolves once the command is acknowledged or refused. */
   async give<Written>(command: Command<Written>): Promise<Given> {
     const { ledger, judge, time } = this.#sim
-    const { words, sets = {}, about, target, version, rollsOut, replacesTasks } = command
+    const { label, sets = {}, about, target, version, rollsOut, replacesTasks } = command
     const [before, number, settings] = [await this.read(), ++this.commands, ledger.settings]
     const repeat = version === undefined ? undefined : () => this.give(command)
-    const attempt: Attempt & Rollout = { words, sinceMs: time.nowMs, before, about, target, version, outcome: 'open', repeat }
-    this.#sim.tell(`$ ${words}`)
+    const attempt: Attempt & Rollout = { label, sinceMs: time.nowMs, before, about, target, version, outcome: 'open', repeat }
+    this.#sim.tell(`$ ${label}`)
     if (rollsOut !== undefined) judge.progress.rollouts.push(attempt)
     if (replacesTasks || sets.mode || sets.autoscale) ledger.changedTasksAtMs = time.nowMs
     // Until the answer, the old and the new value are both right.
@@ -97,7 +97,7 @@ export class Operator {
       if (attempt.outcome === 'refused') {
         ledger.settings = { ...settings, ...ledger.settings }
         const after = await this.read()
-        if (number === this.commands) judge.settings.refused(words, before, after)
+        if (number === this.commands) judge.settings.refused(label, before, after)
       }
       return { isAccepted: false, ended: Promise.resolve(error as SkeinError) }
     }
@@ -106,7 +106,7 @@ export class Operator {
   /** Shows an error to the judge of progress. Returns whether it is the right response. */
   failed(attempt: Attempt, error: unknown): boolean {
     if (!(error instanceof SkeinError)) throw error
-    this.#sim.tell(`  ${attempt.words}: ${error.code}: ${error.message}`)
+    this.#sim.tell(`  ${attempt.label}: ${error.code}: ${error.message}`)
     return this.#sim.judge.progress.failed(attempt, error)
   }
 
@@ -115,9 +115,9 @@ export class Operator {
     return await (await this.give(command)).ended
   }
 
-  set(words: string, sets: Settings): Promise<Given> {
+  set(label: string, sets: Settings): Promise<Given> {
     return this.give({
-      words,
+      label,
       sets,
       write: () => this.#sim.cluster.services.update(names.service, (spec) => ({ ...spec, ...sets })),
     })
@@ -141,9 +141,9 @@ export class Operator {
       return error as SkeinError
     }
     attempt.outcome = 'succeeded'
-    this.#sim.tell(`  ${attempt.words}: done`)
+    this.#sim.tell(`  ${attempt.label}: done`)
     const found = doubt?.(written)
-    this.#sim.judge.evidence.succeeded(attempt.words, found && { sinceMs: attempt.sinceMs, ...found })
+    this.#sim.judge.evidence.succeeded(attempt.label, found && { sinceMs: attempt.sinceMs, ...found })
     return undefined
   }
 }

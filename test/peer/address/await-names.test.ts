@@ -16,7 +16,7 @@ async function start(resolvesAfterMs: number, more: Partial<AwaitNamesDeps> = {}
   const lookup = async () => (clock.now() - startMs < resolvesAfterMs ? Promise.reject(new Error('ENOTFOUND')) : ['10.192.0.65'])
   const seeds = new Seeds(['tasks.app:7470'], lookup, clock)
   const warnings: string[] = []
-  const logger = { ...silentLogger, warn: (_: unknown, words: string) => void warnings.push(words) }
+  const logger = { ...silentLogger, warn: (_: unknown, message: string) => void warnings.push(message) }
   const [bound, { signal }] = ['0.0.0.0:7470', new AbortController()]
   const waiting = awaitNames({ seeds, bound, advertise: undefined, expect: 3, interfaces, clock, logger, signal, ...more })
   while (await Promise.race([waiting, setImmediate(true)])) clock.advance(250)

@@ -15,7 +15,7 @@ function setUp(more: Partial<AddressDeps> = {}) {
     advertise: undefined,
     told: '10.0.0.1:7946',
     clock,
-    logger: { ...silentLogger, warn: (_fields, words) => void warned.push(words) },
+    logger: { ...silentLogger, warn: (_fields, message) => void warned.push(message) },
     signal: stopping.signal,
     interfaces: () => {
       const outside = machine.address === undefined ? [] : [{ address: machine.address, family: 'IPv4', internal: false }]

@@ -8,9 +8,9 @@ import { fakeClock } from '../../frontends/cli/fake-deps.js'
 
 function standing() {
   const clock = fakeClock()
-  const words: string[] = []
+  const messages: string[] = []
   const stop = new AbortController()
-  const logger = { ...silentLogger, warn: (_: object, msg: string) => void words.push(msg) }
+  const logger = { ...silentLogger, warn: (_: object, msg: string) => void messages.push(msg) }
   const managers = ['m1', 'm2', 'm3'].map((node) => ({ node, address: `${node}:1` }))
   const state = { runningSinceMs: undefined as number | undefined, isManager: false }
   const [runningSinceMs, isManager] = [() => state.runningSinceMs, () => state.isManager]
@@ -27,21 +27,21 @@ function standing() {
   const missed = (error: SkeinError, node = 'm2'): void =>
     tell({ type: 'missed', node, address: 'a:1', evidence: 'closed', error } as LinkEvent)
   const linked = (node: string): void => tell({ type: 'up', node } as LinkEvent)
-  return { subject, clock, words, stop, missed, linked, state }
+  return { subject, clock, messages, stop, missed, linked, state }
 }
 
 const removed = (node: string) => new SkeinError('ERR_SKEIN_REMOVED', `node ${node} was removed`, { node })
 
 t.test('a wait periodically logs its goal and its obstacle until it ends', async (t) => {
-  const { subject, clock, words, missed } = standing()
+  const { subject, clock, messages, missed } = standing()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)
   clock.advance(4_000)
-  t.same(words, [], 'nothing is logged during a normal election')
+  t.same(messages, [], 'nothing is logged during a normal election')
   clock.advance(1_000)
   missed(new SkeinError('ERR_SKEIN_UNREACHABLE', 'a:1: connection refused', { address: 'a:1' }))
   clock.advance(30_000)
-  t.same(words, ['still waiting until a leader is known', 'still waiting until a leader is known; a:1: connection refused'])
+  t.same(messages, ['still waiting until a leader is known', 'still waiting until a leader is known; a:1: connection refused'])
   done.resolve()
   await waited
   t.equal(clock.waiting(), 0)
@@ -128,7 +128,7 @@ t.test('a stopped wait rejects with the peer’s failure, if there was one', asy
 })
 
 t.test('the remedy for an unknown key is logged only if the key stays unknown', async (t) => {
-  const { subject, clock, words, missed } = standing()
+  const { subject, clock, messages, missed } = standing()
   const done = deferred()
   const waited = subject.waitFor('a leader is known', done.promise)
   const refused = new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', 'join again with an empty directory', { reason: 'retired-root' })
@@ -136,7 +136,7 @@ t.test('the remedy for an unknown key is logged only if the key stays unknown', 
     missed(refused)
     clock.advance(1_000)
   }
-  t.same(words, [
+  t.same(messages, [
     'still waiting until a leader is known; the managers have not heard of this node’s key yet',
     'still waiting until a leader is known; join again with an empty directory',
   ])

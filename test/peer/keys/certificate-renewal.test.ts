@@ -67,11 +67,11 @@ t.test('a certificate from a leader whose clock is ahead is refused, with both t
   // Midnight may have passed in these hours.
   const day = (atMs: number): string =>
     [atMs, atMs + 3 * hourMs].map((each) => new Date(each).toISOString().slice(0, 10)).join('|')
-  for (const words of warnings) {
-    t.match(words, 'not-yet-valid')
-    t.match(words, new RegExp(`a manager whose clock says (${day(startMs + 30 * dayMs)})`))
-    t.match(words, new RegExp(`this machine’s clock says (${day(startMs)})`))
-    t.match(words, 'set right')
+  for (const message of warnings) {
+    t.match(message, 'not-yet-valid')
+    t.match(message, new RegExp(`a manager whose clock says (${day(startMs + 30 * dayMs)})`))
+    t.match(message, new RegExp(`this machine’s clock says (${day(startMs)})`))
+    t.match(message, 'set right')
   }
 
   t.test('renewal succeeds once the leader’s clock is corrected', async (t) => {

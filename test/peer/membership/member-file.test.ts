@@ -33,7 +33,7 @@ function setUp(number = 3) {
   /** Each write's epoch, and a handle to finish the write. */
   const writes: { readonly epoch: number | undefined; readonly end: Deferred<void> }[] = []
   const warnings: string[] = []
-  const logger = { ...silentLogger, warn: (_about: object, words: string) => warnings.push(words) }
+  const logger = { ...silentLogger, warn: (_about: object, message: string) => warnings.push(message) }
   const file = new MemberFile('members', {
     clock,
     logger,

@@ -120,7 +120,7 @@ t.test('where UDP is blocked peers stay members over links, warn once and report
   await town.pass(60_000)
   for (const one of town.residents) {
     t.equal(one.warnings.length, 1, 'exactly one warning')
-    t.ok(one.warnings.every((words) => words.startsWith('UDP traffic between this node and others is blocked')))
+    t.ok(one.warnings.every((message) => message.startsWith('UDP traffic between this node and others is blocked')))
   }
   t.ok(town.isOne(), 'and nobody was lost')
   town.filtered.clear()

@@ -56,7 +56,7 @@ t.test('each host and port belongs to one namespace', async (t) => {
     ['default/a', { ports: ['8001:80'] }, /8001 is given to a namespace/],
     ['default/a', { routes: [{ host: 'x.shop.test', path: '/x' }] }, /x.shop.test is given to a namespace/],
   ] as const
-  for (const [path, more, words] of refusals) t.throws(() => cluster.write(path, more), words)
+  for (const [path, more, message] of refusals) t.throws(() => cluster.write(path, more), message)
   const published = (id: string) => cluster.resolved(id).ports?.map((port) => port.published)
   t.strictSame(published(cluster.write('default/old', { ports: ['80'], routes: [{}, { host: 'old.test' }] })), [30_001])
   const web = { ports: ['80', '81', '82'], routes: [{ host: 'www.shop.test' }] }

@@ -13,16 +13,21 @@ async function setUp() {
     await store.submit([{ op: 'node.update', id, availability }], { by })
     return store.view().node(id)?.availability
   }
-  return { store, own: (word: Availability) => say(id, word), operator: (word: Availability) => say('client', word) }
+  return {
+    store,
+    own: (availability: Availability) => say(id, availability),
+    operator: (availability: Availability) => say('client', availability),
+  }
 }
 
 const refused = { code: 'ERR_SKEIN_FORBIDDEN', message: /operator’s word.*manager/, detail: { role: 'worker' } }
 
 t.test('a node can undo its own drain or pause, but not an operator’s', async (t) => {
   const { own, operator } = await setUp()
-  for (const word of ['drain', 'pause', 'drain', 'active', 'active'] as const) t.equal(await own(word), word)
+  for (const availability of ['drain', 'pause', 'drain', 'active', 'active'] as const)
+    t.equal(await own(availability), availability)
   await operator('drain')
-  for (const word of ['active', 'pause'] as const) await t.rejects(own(word), refused, word)
+  for (const availability of ['active', 'pause'] as const) await t.rejects(own(availability), refused, availability)
   t.equal(await own('drain'), 'drain', 'repeating the operator’s setting does not make it the node’s own')
   await t.rejects(own('active'), refused)
   t.equal(await operator('active'), 'active')

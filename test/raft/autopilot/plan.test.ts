@@ -92,7 +92,7 @@ t.test('each situation leads to the expected step', async (t) => {
       { wanted: 3, voters: { 2: ready }, learners: { 4: ready, 5: { ...ready, caughtUpSinceMs: 5 } } },
     ],
   ]
-  for (const [words, expected, situation] of table) t.equal(step(situation), expected, words)
+  for (const [title, expected, situation] of table) t.equal(step(situation), expected, title)
 })
 
 t.test('inside a joint configuration nothing is planned', async (t) => {

@@ -59,11 +59,11 @@ t.test('a simple change moves at most one voter, and any number of learners', (t
     [conf([1, 2]), 'v0 r0', '1 2'],
     [enterJoint(conf([1]), changes('v2'), { autoLeave: false }), 'v3', "can't apply simple config change in joint config"],
   ]
-  for (const [from, words, expected] of rows) {
+  for (const [from, text, expected] of rows) {
     t.equal(
-      outcome(() => changeSimply(from, changes(words))),
+      outcome(() => changeSimply(from, changes(text))),
       expected,
-      `${show(from)}: ${words}`,
+      `${show(from)}: ${text}`,
     )
   }
   t.end()
@@ -82,17 +82,17 @@ t.test('a joint change keeps the old voters until it is left', (t) => {
     [conf([1, 2]), 'r1 r2', 'removed all voters', ''],
     [conf([]), 'v1', "can't make a zero-voter config joint", ''],
   ]
-  for (const [from, words, joint, left] of rows) {
+  for (const [from, text, joint, left] of rows) {
     t.equal(
-      outcome(() => enterJoint(from, changes(words), { autoLeave: false })),
+      outcome(() => enterJoint(from, changes(text), { autoLeave: false })),
       joint,
-      `${show(from)}: ${words}`,
+      `${show(from)}: ${text}`,
     )
     if (left === '') continue
     t.equal(
-      outcome(() => leaveJoint(enterJoint(from, changes(words), { autoLeave: false }))),
+      outcome(() => leaveJoint(enterJoint(from, changes(text), { autoLeave: false }))),
       left,
-      `${show(from)}: ${words}, left`,
+      `${show(from)}: ${text}, left`,
     )
   }
   t.equal(show(enterJoint(conf([1]), changes('v2'), { autoLeave: true })), '1 2 & 1 auto')

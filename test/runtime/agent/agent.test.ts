@@ -287,7 +287,7 @@ t.test('an agent that lost task rows reruns no task that may have started, and r
   manager.reports.length = 0
   const driver = new FakeDriver()
   const warnings: string[] = []
-  await again(driver, { logger: { ...silentLogger, warn: (_, words) => warnings.push(words) } }).start()
+  await again(driver, { logger: { ...silentLogger, warn: (_, message) => warnings.push(message) } }).start()
   await manager.until(() => manager.stateOf('web.1.1') === 'failed' && manager.stateOf('web.2.1') === 'failed')
   t.equal(manager.reportOf('web.1.1')?.message, 'the peer restarted')
   manager.push(incremental(1, { set: [aTask('web.1.2')] }))
@@ -735,7 +735,7 @@ t.test('a task starts only after the stopping task whose data it takes over has 
     const mounts = [{ type: 'volume', source: 'data', target: '/data', ...more } as const]
     return { ...task, service, slot: Number(slot), spec: { ...task.spec, mounts } }
   }
-  for (const [words, desired, next, waits] of [
+  for (const [title, desired, next, waits] of [
     ['the same slot', 'shutdown', mounting('db.1.2', 'running'), true],
     ['a renamed service', 'remove', mounting('pg.1.1', 'running'), true],
     ['another replica', 'shutdown', mounting('db.2.1', 'running'), false],
@@ -752,7 +752,7 @@ t.test('a task starts only after the stopping task whose data it takes over has 
     manager.push(incremental(1, { set: [next, mounting('db.1.1', desired)] }))
     await manager.until(() => ['starting', 'running'].includes(manager.stateOf(next.id) ?? ''))
     await settle()
-    t.equal(driver.calls.includes(`start ${next.id}`), !waits, words)
+    t.equal(driver.calls.includes(`start ${next.id}`), !waits, title)
     stopped.resolve()
     await manager.until(() => manager.stateOf(next.id) === 'running')
   }

@@ -253,8 +253,8 @@ t.test('after a crash, pending and running self-fencing tasks are stopped before
   await again.start()
   await settle()
   const states = new Map(again.tasks().map(({ id, state, message }) => [id, `${state}: ${message}`]))
-  const words = 'shutdown: fenced: no manager since the peer started'
-  t.same([states.get('web.1.1'), states.get('web.3.1'), states.get('web.2.1')], [words, words, 'running: started'])
+  const message = 'shutdown: fenced: no manager since the peer started'
+  t.same([states.get('web.1.1'), states.get('web.3.1'), states.get('web.2.1')], [message, message, 'running: started'])
 })
 
 t.test('a stopping peer leaves first, so that it gets no replacement tasks, and then reports the ended tasks', async (t) => {

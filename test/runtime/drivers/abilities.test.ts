@@ -6,10 +6,10 @@ import { parseStack, readStack } from '../../../lib/features/stacks/compose/stac
 import { type SuiteTest, testDriver } from '../../../lib/lab/testing/index.js'
 import {
   abilitiesOf,
+  abilityNamesOf,
   type Declarations,
   kubernetesAbilities,
   unmetNeed,
-  wordsOf,
 } from '../../../lib/model/nodes/driver-abilities.js'
 import { hostsIn } from '../../../lib/model/spec/remote-needs.js'
 import { resolveServiceSpec } from '../../../lib/model/spec/resolve-service.js'
@@ -36,7 +36,7 @@ t.test('a driver keeps its abilities under another name, and the first store of 
 })
 
 t.test('words of a later release are ignored, and a driver may be named like a property of every object', async (t) => {
-  t.strictSame(wordsOf(abilitiesOf('mine', { mine: ['gpus', 'exec'] })), ['exec'])
+  t.strictSame(abilityNamesOf(abilitiesOf('mine', { mine: ['gpus', 'exec'] })), ['exec'])
   t.ok(abilitiesOf('constructor', {}).isAssumed)
 })
 
@@ -58,10 +58,10 @@ t.test('a task needs of its driver what its spec uses', async (t) => {
     [{ image: 'web', selfFenceAfterMs: 9_000 }, kubernetesAbilities, 'cannot promise to stop a task in time'],
     [{ image: 'web', mounts, networks: ['back'], health: { command: ['true'] } }, undefined, undefined],
   ]
-  for (const [task, words, lack] of cases) {
+  for (const [task, message, lack] of cases) {
     const { resolved } = resolveServiceSpec({ name: 'web', task: { driver: 'mine', ...task } })
-    const found = unmetNeed(resolved.task, abilitiesOf('mine', words && { mine: words }))
-    t.equal(found, lack && `the mine driver ${lack}`, JSON.stringify([task, words]))
+    const found = unmetNeed(resolved.task, abilitiesOf('mine', message && { mine: message }))
+    t.equal(found, lack && `the mine driver ${lack}`, JSON.stringify([task, message]))
   }
 })
 

@@ -103,7 +103,7 @@ async function threeTicks(queue: ComparedQueue, ran: readonly unknown[]): Promis
   return ran.filter((value) => value !== 'tick')
 }
 
-/** By their words in the guide. */
+/** By their wording in the guide. */
 const differences: Record<string, Difference> = {
   'an old handle after id reuse': {
     bullMq: 'resolves',
@@ -224,9 +224,9 @@ t.test('skein compared with BullMQ', { timeout: 600_000, skip: !hasRedis() && 'n
     ]).finally(() => Promise.all(opened.map((queue) => queue.close())))
   }
 
-  for (const [words, difference] of Object.entries(differences)) {
-    t.strictSame(await onBoth((open) => playDifference(open, difference)), [difference.bullMq, difference.skein], words)
-    t.ok(page('guides/from-redis').includes(words), 'the guide lists it')
+  for (const [title, difference] of Object.entries(differences)) {
+    t.strictSame(await onBoth((open) => playDifference(open, difference)), [difference.bullMq, difference.skein], title)
+    t.ok(page('guides/from-redis').includes(title), 'the guide lists it')
   }
   for (let seed = 1; seed <= Number(process.env.SKEIN_SIM_SEEDS ?? 20); seed++) {
     const [bullMq, skein] = await onBoth((open) => playSeed(open, seed))

@@ -186,7 +186,7 @@ t.test('cp follows the rules of docker cp', { timeout }, async (t) => {
 })
 
 t.test('logs merges the services, with the output of a pre-deploy command', { timeout }, async (t) => {
-  const talks = (words: string) => ({ ...idle, command: ['sh', '-c', `echo old; echo ${words} >&2; exec sleep 9999`] })
+  const talks = (text: string) => ({ ...idle, command: ['sh', '-c', `echo old; echo ${text} >&2; exec sleep 9999`] })
   const web = { ...talks('serving'), 'x-skein-pre-deploy': { command: ['echo', 'migrated'] } }
   const { out, start } = project('talk', { web, db: talks('ready') })
   await out('skein deploy --yes')

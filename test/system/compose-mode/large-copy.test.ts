@@ -25,8 +25,8 @@ function megabytesOf(pid: number | undefined, field: 'VmRSS' | 'VmHWM'): number 
   return (Number(kilobytes) * 1024) / 1e6
 }
 
-function startCopy(...words: string[]) {
-  const child = spawn(process.execPath, [cliMain, '--dir', peerDir, 'task', 'cp', ...words], { cwd: dir })
+function startCopy(...args: string[]) {
+  const child = spawn(process.execPath, [cliMain, '--dir', peerDir, 'task', 'cp', ...args], { cwd: dir })
   let peak = 0
   const timer = setInterval(() => (peak = Math.max(peak, megabytesOf(child.pid, 'VmHWM'))), 10)
   const exited = once(child, 'exit').finally(() => clearInterval(timer))
@@ -37,14 +37,14 @@ t.test('1 GB is copied in and out in bounded memory, and a cut copy fails', { ti
   await run(dir, 'skein service create --name box --constraint node.name==h2 --volume data:/data --image busybox -- sleep 9999')
   await run(dir, 'echo small >small; head -c 1000000 /dev/urandom >part; for n in $(seq 1000); do cat part; done >large')
   const small = await startCopy('small', 'box:/data')
-  for (const words of [
+  for (const args of [
     ['large', 'box:/data'],
     ['box:/data/large', 'back'],
   ]) {
     // Writing 5 resets a process's peak.
     for (const { pid } of [manager, worker]) writeFileSync(`/proc/${pid}/clear_refs`, '5')
     const before = { manager: megabytesOf(manager.pid, 'VmRSS'), worker: megabytesOf(worker.pid, 'VmRSS') }
-    const { peak, ...outcome } = await startCopy(...words)
+    const { peak, ...outcome } = await startCopy(...args)
     t.strictSame(outcome, { code: 0, stderr: '' })
     const added = {
       'the command line': peak - small.peak,
@@ -52,7 +52,7 @@ t.test('1 GB is copied in and out in bounded memory, and a cut copy fails', { ti
       'the worker': megabytesOf(worker.pid, 'VmHWM') - before.worker,
     }
     for (const [who, megabytes] of Object.entries(added))
-      t.ok(megabytes <= 100, `cp ${words.join(' ')} adds ${Math.round(megabytes)} MB to ${who}`)
+      t.ok(megabytes <= 100, `cp ${args.join(' ')} adds ${Math.round(megabytes)} MB to ${who}`)
   }
   await run(dir, 'cmp large back; rm large back; mkdir cut; echo old >cut/large')
 

@@ -19,9 +19,9 @@ const peer = await createPeer({
 t.teardown(() => peer.stop())
 const url = await peer.invite('manager')
 
-async function skein(cwd: string, line: string, ...words: readonly string[]): Promise<string> {
+async function skein(cwd: string, line: string, ...args: readonly string[]): Promise<string> {
   const deps = fakeDeps({ cwd, env: { SKEIN_CONNECT: url }, connect })
-  if ((await run(deps, line, ...words)) !== 0) throw new Error(deps.err())
+  if ((await run(deps, line, ...args)) !== 0) throw new Error(deps.err())
   return deps.err() + deps.out()
 }
 

@@ -32,9 +32,9 @@ const wait = { wait: true }
 process.env.DOCKER_HOST = `unix://${engine.socket}`
 
 const envOf = (more: object) => ({ ...process.env, ...rclone.env, SKEIN_DIR: dir, SKEIN_PASSPHRASE: passphrase, ...more })
-const skein = (words: readonly string[], env = {}) =>
+const skein = (args: readonly string[], env = {}) =>
   new Promise<{ code: unknown; text: string }>((resolve) =>
-    execFile(process.execPath, [cliMain, ...words], { env: envOf(env) }, (error, out, err) =>
+    execFile(process.execPath, [cliMain, ...args], { env: envOf(env) }, (error, out, err) =>
       resolve({ code: error?.code ?? 0, text: err + out }),
     ),
   )

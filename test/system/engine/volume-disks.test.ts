@@ -40,8 +40,8 @@ async function containerOf(name: string): Promise<string | undefined> {
   return (await engine.docker.listContainers({ filters: { label: [`skein.service.name=${name}`] } }))[0]?.Id
 }
 
-const listed = (words: string) =>
-  eventually(words, async () => (await peer.problems()).items.some(({ title }) => title.includes(words)))
+const listed = (text: string) =>
+  eventually(text, async () => (await peer.problems()).items.some(({ title }) => title.includes(text)))
 const team = peer.namespace('team')
 const waits = (task: string, why: RegExp) =>
   eventually(`${task} waits`, async () => why.test((await team.tasks.why(task).catch(() => undefined))?.text ?? ''))

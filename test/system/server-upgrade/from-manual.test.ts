@@ -115,7 +115,8 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutRelease }, a
   })
 
   await t.test('a run goes on after a kill at each step, and releases the hold of the first', async (t) => {
-    for (const words of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/]) await killUpgradeAt(servers, words)
+    for (const pattern of [/plan:/, /the backup is in/, /every server has/, /level 5 is held/])
+      await killUpgradeAt(servers, pattern)
     await killUpgradeAt(servers, /switching/, switching)
     await killUpgradeAt(servers, /runs skein/)
     await killUpgradeAt(servers, /switching/)

@@ -11,20 +11,20 @@ export function useBuild({ home }: Servers, code: string): void {
   writeFileSync(join(home, 'skein/dist/npm/cli.js'), text)
 }
 
-/** Starts an upgrade, and kills it with its ssh once it has said these words and `meanwhile` has run. Returns its output. */
+/** Starts an upgrade, and kills it with its ssh once its output matches and `meanwhile` has run. Returns its output. */
 export async function killUpgradeAt(
   servers: Servers,
-  words: RegExp,
+  pattern: RegExp,
   meanwhile?: (said: string) => Promise<unknown>,
 ): Promise<string> {
   const child = servers.start(['skein', 'server', 'upgrade', '--yes'])
   const ended = once(child, 'close')
   let said = ''
   child.stderr.on('data', (text) => (said += text))
-  const isSaid = new Promise<void>((resolve) => child.stderr.on('data', () => words.test(said) && resolve()))
+  const isSaid = new Promise<void>((resolve) => child.stderr.on('data', () => pattern.test(said) && resolve()))
   child.stdout.resume()
   await Promise.race([isSaid, ended])
-  if (!words.test(said)) throw new Error(`the upgrade has ended without saying ${words}:\n${said}`)
+  if (!pattern.test(said)) throw new Error(`the upgrade has ended without saying ${pattern}:\n${said}`)
   try {
     await meanwhile?.(said)
   } finally {

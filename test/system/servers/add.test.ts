@@ -14,12 +14,12 @@ t.test('two servers', { skip, timeout }, async (t) => {
   const servers = await bootServers(2)
   t.teardown(servers.stop)
   const { on, home, sshConfig } = servers
-  const server = (words: string, ...more: string[]) =>
-    servers.skein(['server', ...words.split(' '), '--ssh-config', sshConfig, ...more])
+  const server = (commandLine: string, ...more: string[]) =>
+    servers.skein(['server', ...commandLine.split(' '), '--ssh-config', sshConfig, ...more])
 
   await t.test('each obstacle is named before anything changes', async (t) => {
-    const refuses = async (words: string, text: RegExp, code = 1) =>
-      t.match(await server(`add ${words}`), { code, stderr: text }, words)
+    const refuses = async (commandLine: string, text: RegExp, code = 1) =>
+      t.match(await server(`add ${commandLine}`), { code, stderr: text }, commandLine)
     await refuses('admin@h1 admin@h2:23 -y', /admin@h2:23 cannot be reached: .*refused\n.*nothing was changed/, 5)
     await refuses('admin@h1', /no terminal to ask on; add --yes/, 2)
     await on(

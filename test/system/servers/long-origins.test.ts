@@ -78,8 +78,8 @@ t.test('an installation by the manual of 0.5.0 is adopted', { skip: skip || with
     `${byTheManual('skein-containers')}; echo CONTACT=ann@example.com >/etc/skein.env; systemctl enable --now skein-containers`,
     dropIn,
   )
-  const local = (n: number, words: string) =>
-    eventually(words, () => on(n, `skein ${words} --dir /var/lib/skein`).catch(() => undefined))
+  const local = (n: number, commandLine: string) =>
+    eventually(commandLine, () => on(n, `skein ${commandLine} --dir /var/lib/skein`).catch(() => undefined))
   const [join] = (await local(1, 'invite worker')).split('\n')
   await on(2, `${byTheManual('skein')}; echo SKEIN_JOIN=${join} >/etc/skein.env; systemctl enable --now skein`)
   await local(2, 'status')

@@ -37,6 +37,7 @@ t.test('an upgrade rejects a bad Node, and replaces Node and an outdated unit', 
   writeFileSync(join(home, 'patched'), Buffer.concat([program, Buffer.from('patched')]))
   t.match(await server('upgrade -y --node patched'), { code: 0, stderr: /replace Node/ })
   t.equal(await on(1, 'tail -c 7 /proc/$(systemctl show -P MainPID skein)/exe'), 'patched')
-  for (const words of ['upgrade', 'upgrade --node patched']) t.match(await server(words), { code: 0, stderr: /^nothing changes/ })
+  for (const commandLine of ['upgrade', 'upgrade --node patched'])
+    t.match(await server(commandLine), { code: 0, stderr: /^nothing changes/ })
   t.match((await server('ls')).stdout, ` ${process.versions.node} `)
 })

@@ -5,7 +5,7 @@ import { bootServers, type Servers } from '../../support/servers.js'
 export async function open(t: Test, count: number, mode?: 'qemu') {
   const servers = await bootServers(count, mode)
   t.teardown(servers.stop)
-  const server = (words: string) => servers.skein(['server', ...words.split(' '), '--ssh-config', servers.sshConfig])
+  const server = (commandLine: string) => servers.skein(['server', ...commandLine.split(' '), '--ssh-config', servers.sshConfig])
   return { ...servers, server }
 }
 

@@ -126,14 +126,14 @@ function combinedError({ addresses, what }: AskOptions, missed: ReadonlyMap<stri
   const error = errors.find((each) => !isSkeinError(each, 'ERR_SKEIN_UNREACHABLE')) ?? errors[0]
   if (errors.length === 1 && unknown.length === 0) return error
   const all = [...reasons].map(([reason, of]) => `${reason} (${of.join(', ')})`)
-  const words = `${what}: none of the addresses would accept the request: ${all.join('; ')}`
-  if (error instanceof SkeinError) return new SkeinError(error.code, words, error.detail, { cause: error })
-  return error ?? new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
+  const message = `${what}: none of the addresses would accept the request: ${all.join('; ')}`
+  if (error instanceof SkeinError) return new SkeinError(error.code, message, error.detail, { cause: error })
+  return error ?? new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: 'none' })
 }
 
 /** Removes the address from a message, so that equal reasons can be grouped. */
-function without(address: string, words: string): string {
-  return words
+function without(address: string, message: string): string {
+  return message
     .split(' ')
     .filter((word) => word !== address && word !== `${address}:`)
     .join(' ')

@@ -256,8 +256,8 @@ export class LinkCaller implements ControlCaller {
 /** Release 0.1.0 would ignore the namespace, and act in `default`. */
 function refuseOldPeer({ version }: Link, { namespace }: StreamHead): void {
   if (namespace === undefined || version >= namespacesLevel || isFoundInEveryRelease(namespace)) return
-  const words = `namespace ${namespace}: this needs feature level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  const message = `namespace ${namespace}: this needs feature level ${namespacesLevel}, and the peer that was reached has level ${version}; upgrade it`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 /** This peer's calls are forbidden until it has renewed its certificate, which it is about to do. */

@@ -17,8 +17,8 @@ export function promotionError(service: Service): SkeinError | undefined {
   const canaryOf = awaitsPromotion(service) ? name : spec.mode?.schedule ? undefined : gate?.canaryOf
   if (canaryOf === undefined) return undefined
   const reason = canaryOf === name ? `version ${rollout?.specVersion} runs as a canary` : `waits for the canary of ${canaryOf}`
-  const words = `${name}: ${reason}; run skein rollout promote ${canaryOf}, or skein rollout abort ${canaryOf}`
-  return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', words, { task: undefined, reason, lines: [], canaryOf })
+  const message = `${name}: ${reason}; run skein rollout promote ${canaryOf}, or skein rollout abort ${canaryOf}`
+  return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', message, { task: undefined, reason, lines: [], canaryOf })
 }
 
 export function isPromotionError(error: unknown): boolean {

@@ -335,9 +335,9 @@ class GoalTracker {
       monitorMs: periodMs,
       failure,
       describe: async (afterMs) => {
-        const words = notConvergedText(explained, items, progress, this.#timeoutMs ?? afterMs, stale)
+        const message = notConvergedText(explained, items, progress, this.#timeoutMs ?? afterMs, stale)
         return notConverged(
-          `${words}${await lastOutput(this.#caller, lastFailure(service, items) ?? items.find(isUnproven))}`,
+          `${message}${await lastOutput(this.#caller, lastFailure(service, items) ?? items.find(isUnproven))}`,
           service.name,
           progress,
         )
@@ -389,8 +389,8 @@ class GoalTracker {
       name: qualifiedName(task, task.name),
       away: task.away || node.state === 'down',
     }))
-    const words = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
-    const failure = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not drained', reason: 'superseded' })
+    const message = `node ${node.name} is ${node.availability}, no longer drained: its tasks stay`
+    const failure = new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is not drained', reason: 'superseded' })
     return { ...this.#ends(node.name, tasks, stale), failure: node.availability === 'drain' ? undefined : failure }
   }
 
@@ -413,8 +413,8 @@ function isUnproven(task: Task): boolean {
   return task.current && (task.observed === 'starting' || isFailing(task))
 }
 
-function notConverged(words: string, service: string, { running, desired }: Progress): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {
-  return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service, running, desired })
+function notConverged(message: string, service: string, { running, desired }: Progress): SkeinError<'ERR_SKEIN_NOT_CONVERGED'> {
+  return new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service, running, desired })
 }
 
 /** Consumes a watch and wakes the polling loop. If the watch fails, only periodic polling remains. */

@@ -118,8 +118,8 @@ export function whyUnobserved(
 
 export function exhaustedError(service: Service, failed: Task, tail = ''): SkeinError<'ERR_SKEIN_TASKS_EXHAUSTED'> {
   const attempts = service.spec.restart?.when === 'none' ? ', which is never restarted' : ' after its restart attempts'
-  const words = `${service.name}: gave up on ${failed.name}${attempts}; last: ${failed.why}${tail}`
-  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', words, { task: failed })
+  const message = `${service.name}: gave up on ${failed.name}${attempts}; last: ${failed.why}${tail}`
+  return new SkeinError('ERR_SKEIN_TASKS_EXHAUSTED', message, { task: failed })
 }
 
 /** Explains why a service did not converge in time. */

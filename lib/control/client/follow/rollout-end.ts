@@ -73,8 +73,8 @@ export function progressInRollout(
 }
 
 export function supersededError({ id, name, version, specVersion }: Service, awaited: number): SkeinError {
-  const words = `${name}: version ${awaited} was superseded by another deploy, version ${specVersion}; see skein rollout status ${name}`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: awaited, current: { id, version }, isApplied: true })
+  const message = `${name}: version ${awaited} was superseded by another deploy, version ${specVersion}; see skein rollout status ${name}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected: awaited, current: { id, version }, isApplied: true })
 }
 
 /** The error for a rollout that is paused or was rolled back, with the last lines of the failed task. */
@@ -97,8 +97,8 @@ async function failedRolloutError(
       `${name} was rolled back to version ${rollout.rollback?.to}: ${reason}${tail}`,
       detail,
     )
-  const words = `${name}: the ${rollout?.rollback ? 'rollback' : 'rollout'} is paused: ${reason}; deploy a fix, or run skein rollout resume ${name}`
-  return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', `${words}${tail}`, detail)
+  const message = `${name}: the ${rollout?.rollback ? 'rollback' : 'rollout'} is paused: ${reason}; deploy a fix, or run skein rollout resume ${name}`
+  return new SkeinError('ERR_SKEIN_UPDATE_PAUSED', `${message}${tail}`, detail)
 }
 
 /** The error for a run of a job that has failed or has reached its deadline. */

@@ -15,13 +15,13 @@ export function judgeStop(
   const isTold = tasks.every(({ desired, observed }) => rank(desired) > rank('running') || isTerminal(observed))
   const checked = { ...ends, isReached: ends.isReached && isTold }
   if (stopped === undefined) {
-    const words = `service ${name} was started again meanwhile`
-    return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stop', reason: 'superseded' }) }
+    const message = `service ${name} was started again meanwhile`
+    return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stop', reason: 'superseded' }) }
   }
   const away = (checked.isReached && checked.progress.away?.map((task) => `${task.name} on ${task.node}`)) || []
   if (away.length === 0) return { checked, failure: undefined }
-  const words = `the stop of ${name} is stored, but not confirmed for ${away.join(', ')}: the node is offline, so the task may still run and write to its files; it stops when the node returns`
-  return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stop', reason: 'node-unavailable' }) }
+  const message = `the stop of ${name} is stored, but not confirmed for ${away.join(', ')}: the node is offline, so the task may still run and write to its files; it stops when the node returns`
+  return { checked, failure: new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stop', reason: 'node-unavailable' }) }
 }
 
 export function isUnconfirmedStop(error: unknown): boolean {
@@ -31,6 +31,6 @@ export function isUnconfirmedStop(error: unknown): boolean {
 /** A stopped service has no tasks, which must not pass for a version that works. */
 export function stoppedError({ name, stopped }: Service): SkeinError | undefined {
   if (stopped === undefined) return undefined
-  const words = `service ${name} was stopped${stopped.by && ` by ${stopped.by}`}; start it with skein service start ${name}`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+  const message = `service ${name} was stopped${stopped.by && ` by ${stopped.by}`}; start it with skein service start ${name}`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })
 }

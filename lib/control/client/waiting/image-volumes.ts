@@ -17,5 +17,5 @@ export async function warnOfImageVolumes(
     const service = containers.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
     if (service !== undefined) lines.add(`${service.spec.name}: ${detail}`)
   }
-  for (const words of lines) flow.warn('image', words)
+  for (const warning of lines) flow.warn('image', warning)
 }

@@ -17,5 +17,5 @@ export async function warnOfKeptFiles(
     const service = changed.find(({ spec, updatedAt }) => name.replace(/\.\d+$/, '') === spec.name && at >= updatedAt)
     if (service !== undefined) lines.add(`${service.spec.name}: ${detail}`)
   }
-  for (const words of lines) flow.warn('files', words)
+  for (const warning of lines) flow.warn('files', warning)
 }

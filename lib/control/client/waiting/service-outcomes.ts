@@ -119,8 +119,8 @@ export class ServiceOutcomes {
     const flow = this.#flow
     const { rollout } = this.#services.get(name) ?? {}
     const more = unplaced.length - unplacedShownMax
-    for (const words of unplaced.slice(0, unplacedShownMax))
-      flow.warn('placement', `${words}; it starts when a node has capacity`)
+    for (const message of unplaced.slice(0, unplacedShownMax))
+      flow.warn('placement', `${message}; it starts when a node has capacity`)
     if (more > 0) flow.warn('placement', `${more} more slots of ${name} have no node`)
     if (rollout?.phase === 'paused') flow.note('rollout', `${name}: its rollout stays paused (skein rollout status ${name})`)
     if (rollout?.phase === 'updating' && rollout.canary?.state === 'waiting')

@@ -94,8 +94,8 @@ function findKey(keys: readonly KeyRecord[], ref: string): KeyRecord {
   if (key === undefined) throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no access key ${ref}; skein access ls lists them`, detail)
   if (another === undefined) return key
   const some = found.slice(0, 5)
-  const words = `access key ${ref}: ${found.length} namespaces have one, such as ${some.map(namespaceOf).join(', ')}; name the namespace`
-  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { ...detail, candidates: some.map(({ id }) => id) })
+  const message = `access key ${ref}: ${found.length} namespaces have one, such as ${some.map(namespaceOf).join(', ')}; name the namespace`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { ...detail, candidates: some.map(({ id }) => id) })
 }
 
 function present({
@@ -126,6 +126,6 @@ function present({
 }
 
 function madeBefore(name: string): SkeinError {
-  const words = `access key ${name}: an earlier call with this requestId has created a key, which cannot be shown again; revoke it, and use a new requestId`
-  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'access key', name })
+  const message = `access key ${name}: an earlier call with this requestId has created a key, which cannot be shown again; revoke it, and use a new requestId`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'access key', name })
 }

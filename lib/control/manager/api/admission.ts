@@ -74,6 +74,6 @@ export class Admission {
 }
 
 function overloaded(): SkeinError {
-  const words = 'the manager is overloaded, and has not started this call; retry later, or give the manager more CPU'
-  return new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'event loop' })
+  const message = 'the manager is overloaded, and has not started this call; retry later, or give the manager more CPU'
+  return new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'event loop' })
 }

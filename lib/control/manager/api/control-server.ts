@@ -124,8 +124,8 @@ export class ControlServer implements ControlCaller {
   #stopped(verb: Verb, lastError: unknown): SkeinError {
     if (!isOpen(verb, lastError)) return new SkeinError('ERR_SKEIN_STOPPED', `${verb}: this peer has stopped`, { what: 'peer' })
     const { node } = this.#deps.status()
-    const words = `${verb}: this peer stopped being a manager before the response arrived; it may have happened`
-    return new SkeinError('ERR_SKEIN_LINK_LOST', words, { node }, { cause: lastError })
+    const message = `${verb}: this peer stopped being a manager before the response arrived; it may have happened`
+    return new SkeinError('ERR_SKEIN_LINK_LOST', message, { node }, { cause: lastError })
   }
 
   /**
@@ -143,8 +143,8 @@ export class ControlServer implements ControlCaller {
       return await forward(leader, verb, params, { ...head, signal: deposed.signal })
     } catch (error) {
       if (!deposed.signal.aborted || head.signal?.aborted) throw error
-      const words = `node ${leader} is no longer the leader, and has not responded`
-      throw new SkeinError('ERR_SKEIN_LINK_LOST', words, { node: leader }, { cause: error })
+      const message = `node ${leader} is no longer the leader, and has not responded`
+      throw new SkeinError('ERR_SKEIN_LINK_LOST', message, { node: leader }, { cause: error })
     } finally {
       cancel()
       deposed.release()

@@ -34,8 +34,8 @@ export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handl
       // Check first what `force` cannot override.
       deps.checkRemovable(record)
       if (record.state !== 'down' && !force) {
-        const words = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is not down', reason: 'node-active' })
+        const message = `node ${record.name} is ${record.state}: stop it first, or remove it by force; its tasks then move elsewhere`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is not down', reason: 'node-active' })
       }
       await checkOthersLinked(deps, view(), record)
       const endMs = clock.now() + context.deadlineMs

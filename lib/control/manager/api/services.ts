@@ -182,8 +182,8 @@ function releases(view: View, holders: readonly string[], taker: ServiceRecord, 
 function refuseRollout(view: View, { id, rollout }: ServiceRecord, spec: ServiceSpec): void {
   const [write] = decide(view, [{ op: 'service.update', id, spec }])
   if (!(write?.op === 'service.write' && write.isNewSpec) && (rollout === undefined || hasEnded(rollout))) return
-  const words = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'takeFrom', reason: 'in-progress' })
+  const message = `takeFrom: ${spec.name} would lose the routes and ports in a rollback; first roll out its tasks without them, and wait for the end`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'takeFrom', reason: 'in-progress' })
 }
 
 /** Marking this many slots for removal in one command blocks a manager for about 10 ms. */
@@ -238,12 +238,12 @@ function isOnlyScaled({ note: _was, ...was }: ServiceSpec, { note: _now, ...spec
 /** Its caller, or its service, would wait for it forever. */
 function refuseOneOff(spec: ServiceSpec): void {
   if (!isOneOff(spec)) return
-  const words = `${spec.name} is a one-off job, which cannot be stopped; end it with skein service rm ${spec.name}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'one-off job', reason: 'not-applicable' })
+  const message = `${spec.name} is a one-off job, which cannot be stopped; end it with skein service rm ${spec.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'one-off job', reason: 'not-applicable' })
 }
 
 function checkName(record: ServiceRecord, spec: ServiceSpec): void {
   if (spec.name === record.spec.name) return
-  const words = `name: a service keeps its name (${record.spec.name}); create another and remove this one`
-  throw new SkeinError('ERR_SKEIN_INVALID_SPEC', words, { path: 'name', got: spec.name })
+  const message = `name: a service keeps its name (${record.spec.name}); create another and remove this one`
+  throw new SkeinError('ERR_SKEIN_INVALID_SPEC', message, { path: 'name', got: spec.name })
 }

@@ -19,8 +19,8 @@ export async function* accessTask(
   const view = store.view()
   const isNewer = !['exec', 'input', 'stats'].includes(request.type)
   if (isNewer && levelOf(view.cluster) < 8) {
-    const words = 'copying files needs feature level 8; see skein level show'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = 'copying files needs feature level 8; see skein level show'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   const task = runningTask(view, visibility, ref)
   const node = task.node === undefined ? undefined : view.node(task.node)

@@ -29,8 +29,8 @@ export async function taskContainers(
   )
   const containersOn = async (node: Node): Promise<readonly TaskContainer[]> => {
     if (nodeLevelOf(node) < 9) {
-      const words = `the release on node ${node.name} cannot list its containers; upgrade that node`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+      const message = `the release on node ${node.name} cannot list its containers; upgrade that node`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
     }
     return (await engines.ask(node.id, 'listContainers', { service }, 2 * lookUpMs, context.signal)).map((container) => {
       const task = tasks.find((each) => each.node === node.id && each.slot === container.slot)

@@ -20,19 +20,19 @@ export function visibilityOf(principal: Principal, asked: string | undefined, ve
     return { namespace: asked }
   }
   if (traitsOf(verb).effect === 'write') {
-    const words = `${verb}: "${allNamespaces}" serves only for reading; name the namespace to change`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'namespace', got: asked })
+    const message = `${verb}: "${allNamespaces}" serves only for reading; name the namespace to change`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'namespace', got: asked })
   }
   if (home === undefined) return { namespace, seesAll: true }
   return { namespace, node: principal.role === 'worker' ? principal.node : undefined }
 }
 
-/** The words do not depend on whether the namespace exists. @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
+/** The message does not depend on whether the namespace exists. @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
 export function refuseForeign(principal: Principal, namespace: string, verb: AnyVerb): void {
   const home = homeOf(principal)
   if (home === undefined || home === namespace) return
-  const words = `this key reaches namespace ${home} only, and not ${namespace}; the cluster's admin can create an access key for that`
-  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: principal.role, verb: methodOf(verb) })
+  const message = `this key reaches namespace ${home} only, and not ${namespace}; the cluster's admin can create an access key for that`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: methodOf(verb) })
 }
 
 /** Callers choose their request ids. Under the same id, no namespace gets the outcome of another's request, or of a namesake's. */

@@ -21,6 +21,6 @@ export async function* whileLed<Item>(
   }
   if (signal?.aborted) return
   // Callers of every release switch to another manager on this code.
-  const words = 'this manager has lost the leader, and its data may be stale; use another manager'
-  throw new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: 'none' })
+  const message = 'this manager has lost the leader, and its data may be stale; use another manager'
+  throw new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: 'none' })
 }

@@ -52,9 +52,9 @@ export function describeCall(view: View, verb: AnyVerb, params: unknown, princip
   const given = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
   const seen = within(view, { namespace })
   const named = seen.secret(given) ?? seen.config(given) ?? seen.network(given) ?? view.node(given)
-  const facts = Object.entries(details).flatMap(([word, path]) => {
+  const facts = Object.entries(details).flatMap(([label, path]) => {
     const value = textAt(params, path)
-    return value === undefined || value === 'false' ? [] : `${word} ${value}`
+    return value === undefined || value === 'false' ? [] : `${label} ${value}`
   })
   return {
     by: principal.name || principal.node || principal.role,

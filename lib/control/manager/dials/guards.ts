@@ -19,8 +19,8 @@ export async function checkDiallable(deps: GuardDeps, node: Node): Promise<void>
   await survey.turn(node.id)
   const fault = survey.book.dialOf(node.id)?.fault
   if (fault === undefined) return
-  const words = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${remedyFor(deps, [node])}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node cannot be dialled', reason: 'node-unavailable' })
+  const message = `node ${node.name} is unreachable (${fault}), and a manager must accept connections: ${remedyFor(deps, [node])}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node cannot be dialled', reason: 'node-unavailable' })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -33,8 +33,8 @@ export async function checkOthersLinked(deps: GuardDeps, view: View, { id, name 
     deps,
     [...new Set(cut.flat())].flatMap((each) => view.node(each) ?? []),
   )
-  const words = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
+  const message = `without manager ${name} the quorum would be lost: ${describeCut(cut, (each) => view.node(each)?.name ?? each)}; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
 function remedyFor(deps: GuardDeps, nodes: readonly Node[]): string {

@@ -30,12 +30,12 @@ export interface Answered<M extends EngineMethod> {
 }
 
 const digest = v.pipe(v.string(), v.regex(digestForm))
-const words = v.string()
+const textSchema = v.string()
 const saved = v.object({ digest, blobs: v.array(v.object({ digest, sizeBytes: count })) })
 const size = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
 const top = v.object({ holds: v.picklist(['nothing', 'files', 'one-file']), mode: size, uid: size, gid: size })
 const sentence = v.pipe(
-  words,
+  textSchema,
   v.transform((text) => text.slice(0, 1_000)),
 )
 const room = v.object({ sizeBytes: v.number(), freeBytes: v.number() })
@@ -46,92 +46,94 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
     id: v.exactOptional(digest),
     digest: v.exactOptional(digest),
     isUnproven: v.exactOptional(v.boolean()),
-    volumes: v.exactOptional(v.array(words)),
+    volumes: v.exactOptional(v.array(textSchema)),
     createdAtMs: v.exactOptional(v.number()),
   }),
-  checkHost: v.array(v.object({ check: v.picklist(['rights', 'firewall', 'names']), text: words, remedy: words })),
-  checkLogin: v.nullable(v.object({ type: v.picklist(['denied', 'unreachable']), why: words })),
+  checkHost: v.array(v.object({ check: v.picklist(['rights', 'firewall', 'names']), text: textSchema, remedy: textSchema })),
+  checkLogin: v.nullable(v.object({ type: v.picklist(['denied', 'unreachable']), why: textSchema })),
   askRegistry: v.union([
     v.object({ type: v.literal('found'), digest }),
-    v.object({ type: v.picklist(['missing', 'denied', 'unreachable']), why: words }),
+    v.object({ type: v.picklist(['missing', 'denied', 'unreachable']), why: textSchema }),
   ]),
   isInsecure: v.boolean(),
   pruneImages: v.object({ isDone: v.boolean() }),
   startBuild: v.null(),
   feedBuild: v.boolean(),
   readBuild: v.object({
-    lines: v.array(words),
+    lines: v.array(textSchema),
     next: v.number(),
     end: v.exactOptional(
-      v.object({ digest: v.exactOptional(digest), failure: v.exactOptional(words), saved: v.exactOptional(saved) }),
+      v.object({ digest: v.exactOptional(digest), failure: v.exactOptional(textSchema), saved: v.exactOptional(saved) }),
     ),
   }),
   readBuilt: bytes,
   endBuild: v.null(),
   listContainers: v.array(
     v.object({
-      id: v.pipe(words, v.hexadecimal()),
+      id: v.pipe(textSchema, v.hexadecimal()),
       name: sentence,
       slot: size,
       isRunning: v.boolean(),
-      imageId: v.pipe(words, v.regex(/^[\w:]+$/)),
+      imageId: v.pipe(textSchema, v.regex(/^[\w:]+$/)),
       imageBytes: size,
-      ports: v.array(v.object({ target: size, protocol: sentence, address: v.pipe(words, v.ip()), published: size })),
+      ports: v.array(v.object({ target: size, protocol: sentence, address: v.pipe(textSchema, v.ip()), published: size })),
     }),
   ),
-  surveyHost: v.object({ machines: v.array(words), networks: v.array(words) }),
+  surveyHost: v.object({ machines: v.array(textSchema), networks: v.array(textSchema) }),
   surveyNetworks: v.object({
     ranges: v.array(
       v.object({
         subnet: v.pipe(
-          words,
+          textSchema,
           v.check((text) => parseSubnet(text) !== undefined),
         ),
         user: sentence,
       }),
     ),
-    addresses: v.array(words),
+    addresses: v.array(textSchema),
   }),
   listVolumes: v.array(
     v.object({
-      name: words,
-      driver: words,
-      mountpoint: words,
-      labels: v.record(words, words),
+      name: textSchema,
+      driver: textSchema,
+      mountpoint: textSchema,
+      labels: v.record(textSchema, textSchema),
       isOnNodeDisk: v.boolean(),
-      identity: v.exactOptional(words),
+      identity: v.exactOptional(textSchema),
       isOurs: v.boolean(),
     }),
   ),
   inspectData: v.array(
     v.object({
       state: v.picklist(['present', 'missing', 'unknown']),
-      mark: v.pipe(words, v.maxLength(256)),
+      mark: v.pipe(textSchema, v.maxLength(256)),
       isEmpty: v.boolean(),
       isOurs: v.boolean(),
-      writers: v.array(v.pipe(words, v.maxLength(256))),
-      writingServices: v.exactOptional(v.array(words)),
+      writers: v.array(v.pipe(textSchema, v.maxLength(256))),
+      writingServices: v.exactOptional(v.array(textSchema)),
     }),
   ),
-  listSlotVolumes: v.array(v.object({ name: words, service: words, slot: v.number(), path: v.exactOptional(words) })),
+  listSlotVolumes: v.array(
+    v.object({ name: textSchema, service: textSchema, slot: v.number(), path: v.exactOptional(textSchema) }),
+  ),
   findSlotVolumes: v.nullable(
     v.array(
       v.object({
-        name: v.pipe(words, v.regex(volumeNameForm)),
-        service: v.pipe(words, v.regex(/^\w{1,64}$/)),
+        name: v.pipe(textSchema, v.regex(volumeNameForm)),
+        service: v.pipe(textSchema, v.regex(/^\w{1,64}$/)),
         slot: size,
-        path: words,
+        path: textSchema,
         isAnonymous: v.boolean(),
         isOurs: v.boolean(),
         createdAtMs: v.number(),
-        users: v.array(words),
+        users: v.array(textSchema),
       }),
     ),
   ),
   lookAtVolumes: v.array(
     v.object({
       state: v.picklist(['missing', 'empty', 'data']),
-      database: v.exactOptional(words),
+      database: v.exactOptional(textSchema),
       sizeBytes: v.exactOptional(size),
       diskBytes: v.exactOptional(size),
     }),
@@ -142,17 +144,17 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
   lookAtData: v.array(
     v.object({
       state: v.picklist(['missing', 'empty', 'data']),
-      identity: words,
+      identity: textSchema,
       top: v.exactOptional(top),
       diskBytes: v.exactOptional(v.pipe(v.number(), v.minValue(0))),
     }),
   ),
-  fetchImage: v.nullable(v.array(words)),
+  fetchImage: v.nullable(v.array(textSchema)),
   surveyData: v.object({
     places: v.array(v.nullable(v.object({ usedBytes: size, disk: room }))),
     engineDisk: room,
     startBytes: v.exactOptional(v.number()),
-    stranger: v.exactOptional(v.pipe(words, v.maxLength(256))),
+    stranger: v.exactOptional(v.pipe(textSchema, v.maxLength(256))),
   }),
   checkCopy: v.nullable(sentence),
   offerPass: offerSchema,
@@ -172,15 +174,15 @@ const answers: { readonly [M in EngineMethod]: v.GenericSchema<unknown, EngineCa
     data: v.pipe(
       v.array(
         v.object({
-          source: v.pipe(words, v.maxLength(4_096)),
+          source: v.pipe(textSchema, v.maxLength(4_096)),
           sizeBytes: v.exactOptional(size),
-          writers: v.array(words),
-          idleTasks: v.exactOptional(v.array(words)),
+          writers: v.array(textSchema),
+          idleTasks: v.exactOptional(v.array(textSchema)),
         }),
       ),
       v.maxLength(10_000),
     ),
-    fillers: v.array(words),
+    fillers: v.array(textSchema),
   }),
   noteCopy: v.null(),
 }

@@ -13,18 +13,18 @@ export function admit(view: View, { node, role, key }: Identity, version: number
     if (tooOld !== undefined) return tooOld
   }
   if (view.cluster !== undefined && isRefused(view.cluster, node)) {
-    const words = `node ${node} was removed from this cluster; join again with an empty directory`
-    return new SkeinError('ERR_SKEIN_REMOVED', words, { node })
+    const message = `node ${node} was removed from this cluster; join again with an empty directory`
+    return new SkeinError('ERR_SKEIN_REMOVED', message, { node })
   }
   if (role === 'worker' && view.node(node)?.role === 'manager' && !isOnRecord(view, node, key)) {
-    const words = `certificate (wrong-role): node ${node} is a manager, and this key is from before; start it again to show its own`
-    return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'wrong-role' })
+    const message = `certificate (wrong-role): node ${node} is a manager, and this key is from before; start it again to show its own`
+    return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', message, { reason: 'wrong-role' })
   }
   // A retired root's key may be compromised. Accept its certificates only for keys in the node's record.
   if (role !== 'returning' || isOnRecord(view, node, key)) return undefined
   if (node === '') return outdatedClient()
-  const words = `certificate (retired-root): its root is retired; its key is not on record; ${supersededAdvice(view.node(node))}`
-  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', words, { reason: 'retired-root' })
+  const message = `certificate (retired-root): its root is retired; its key is not on record; ${supersededAdvice(view.node(node))}`
+  return new SkeinError('ERR_SKEIN_BAD_CERTIFICATE', message, { reason: 'retired-root' })
 }
 
 export function isOnRecord(view: View, node: string, key: string): boolean {

@@ -86,8 +86,8 @@ export class JoinServer implements JoinApi {
     this.#refuseRemoved(id)
     if (request.isReturning) return await this.#takeBack(request)
     if (role === 'manager' && request.address === '') {
-      const words = 'listen: a manager must accept connections; give it an address to listen on, or join as a worker'
-      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'listen', got: 'none' })
+      const message = 'listen: a manager must accept connections; give it an address to listen on, or join as a worker'
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'listen', got: 'none' })
     }
     const known = this.#deps.store.view().node(id)
     if (known !== undefined) this.#refuseOtherKey(known, request.publicKey)
@@ -116,8 +116,8 @@ export class JoinServer implements JoinApi {
     const view = this.#deps.store.view()
     const known = view.node(id)
     if (known === undefined || known.isEphemeral) {
-      const words = `node ${id}: this cluster has no record of it; start it with an empty directory and a join string`
-      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'node', ref: id })
+      const message = `node ${id}: this cluster has no record of it; start it with an empty directory and a join string`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'node', ref: id })
     }
     if (!isOnRecord(view, id, fingerprint(publicKey))) checkSupersededKey(cluster, known, request, this.#deps.wallMs())
     return this.#admitted(id, await this.#certify(known, { publicKey, keyBefore: undefined }, known.address))
@@ -387,8 +387,8 @@ export class JoinServer implements JoinApi {
   /** A join token does not prove a node's identity. Only the node's key does. */
   #refuseOtherKey({ id, certificate }: Node, publicKey: Uint8Array): void {
     if (certificate?.key === fingerprint(publicKey)) return
-    const words = `node id ${id} belongs to another key; join with an empty directory`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: id })
+    const message = `node id ${id} belongs to another key; join with an empty directory`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: id })
   }
 
   #newRaftId(): number {
@@ -410,16 +410,16 @@ function renamed({ id, name, labels: were }: Node, { name: requested, labels }: 
 function refuseManyLabels(were: Node['labels'], brought: Node['labels']): void {
   const size = labelsBytes({ ...were, ...brought })
   if (size <= broughtLabelsBytesMax || size <= labelsBytes(were)) return
-  const words = `labels: ${size} bytes together, at most ${broughtLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'labels', size, limit: broughtLabelsBytesMax })
+  const message = `labels: ${size} bytes together, at most ${broughtLabelsBytesMax} of a node that joins; join with fewer, and let an operator set the others`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'labels', size, limit: broughtLabelsBytesMax })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
 function refuseOldKey(node: Node, key: string): void {
   const { id, name, certificate } = node
   if (certificate === undefined || certificate.key === key || certificate.before === key) return
-  const words = `join.renew: node ${name} (${id}) has another key since; ${supersededAdvice(node)}`
-  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'returning', verb: 'join.renew' })
+  const message = `join.renew: node ${name} (${id}) has another key since; ${supersededAdvice(node)}`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'returning', verb: 'join.renew' })
 }
 
 /** The certificate fields that are stored in a node's record. */
@@ -435,14 +435,14 @@ function checkProof(
   binding: Uint8Array,
 ): void {
   if (checkPossession({ purpose, id, publicKey, binding }, proof)) return
-  const words = `join.${purpose}: the proof that this key is the caller’s does not hold for this link`
-  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'newcomer', verb: `join.${purpose}` })
+  const message = `join.${purpose}: the proof that this key is the caller’s does not hold for this link`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'newcomer', verb: `join.${purpose}` })
 }
 
 /** A host that was installed anew finds its name taken by its own earlier node. */
 function withWayToName(error: unknown, holder: Node | undefined, id: string): unknown {
   if (holder === undefined || holder.id === id || !isSkeinError(error, 'ERR_SKEIN_ALREADY_EXISTS')) return error
   const command = `skein node rm ${holder.state === 'down' ? '' : '--force '}${holder.name}`
-  const words = `${error.message}. If this host was installed anew, run \`${command}\` on a manager, and start this peer again`
-  return new SkeinError(error.code, words, error.detail)
+  const message = `${error.message}. If this host was installed anew, run \`${command}\` on a manager, and start this peer again`
+  return new SkeinError(error.code, message, error.detail)
 }

@@ -16,8 +16,8 @@ const freshForMs = 3_600_000
 /** The caller has checked the token's secret, and the proof of the key. @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */
 export function checkSupersededKey(cluster: Cluster, node: Node, request: JoinRequest, nowMs: number): void {
   if (isFresh(cluster, node, request.role, nowMs) && wasCertified(cluster, request)) return
-  const words = `node id ${node.id} belongs to another key; ${supersededAdvice(node)}`
-  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name: node.id })
+  const message = `node id ${node.id} belongs to another key; ${supersededAdvice(node)}`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name: node.id })
 }
 
 export function supersededAdvice(node: Node | undefined): string {

@@ -29,8 +29,8 @@ export function checkRemovable({ id, name, role, raftId }: Node, { leader, conf,
     )
   }
   if (!conf.voters.includes(raftId) || mayRemoveVoter(conf, reachable, raftId)) return
-  const words = `removing manager ${name} would lose the quorum: bring another manager back first`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
+  const message = `removing manager ${name} would lose the quorum: bring another manager back first`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
 /** With `managers: 1`, a promoted node only becomes a spare, so the usual advice would not help. */
@@ -49,23 +49,23 @@ export function checkDemotable({ name, raftId }: Node, { conf, reachable, voters
           `of the ${left.length} voters that stay only ${answering} respond, and ${Math.floor(left.length / 2) + 1} are needed`,
           'bring a manager back, or promote another node first',
         ]
-  const words = `demoting manager ${name} would lose the quorum: ${counts}; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'quorum', reason: 'quorum-at-risk' })
+  const message = `demoting manager ${name} would lose the quorum: ${counts}; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'quorum', reason: 'quorum-at-risk' })
 }
 
 /** @param level The cluster's level. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function checkPromotable(node: Node, level: number): void {
   const { name, state, address } = node
   if (state === 'down') {
-    const words = `node ${name} is down, and could not become a manager: bring it back first`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+    const message = `node ${name} is down, and could not become a manager: bring it back first`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
   }
   const software = softwareOf(node)
   if (software !== undefined && software.level < level) {
-    const words = `node ${name} runs release ${software.version}, which cannot manage a cluster at feature level ${level}: upgrade it first`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = `node ${name} runs release ${software.version}, which cannot manage a cluster at feature level ${level}: upgrade it first`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   if (address !== '') return
-  const words = `node ${name} has no listen address, and a manager must accept connections: start it with an address to listen on first`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node listens nowhere', reason: 'node-unavailable' })
+  const message = `node ${name} has no listen address, and a manager must accept connections: start it with an address to listen on first`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node listens nowhere', reason: 'node-unavailable' })
 }

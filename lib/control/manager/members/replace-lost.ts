@@ -40,8 +40,8 @@ export async function replaceLost(deps: ReplaceDeps, request: JoinRequest): Prom
   for (const lost of lostBefore(request, store.view().nodes(), isLinked)) {
     const { id, name, state, address } = lost
     if (address !== request.address && state !== 'down') {
-      const words = `a manager named ${name} (${id}, ${state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, {
+      const message = `a manager named ${name} (${id}, ${state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, {
         what: state === 'ready' ? heldName.alive : heldName.silent,
         reason: 'name-held',
       })

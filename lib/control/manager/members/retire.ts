@@ -26,8 +26,8 @@ export async function retire(
   const over = signal === undefined ? term() : anySignal([term(), signal])
   const onOver = (): void =>
     done.reject(new SkeinError('ERR_SKEIN_NOT_LEADER', 'this manager is no longer the leader', { leader: undefined }))
-  const words = `node ${name} is still a manager after ${deadlineMs} ms: raft lets it go once a majority of the managers has agreed. Try again`
-  const late = new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'still votes', reason: 'in-progress' })
+  const message = `node ${name} is still a manager after ${deadlineMs} ms: raft lets it go once a majority of the managers has agreed. Try again`
+  const late = new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'still votes', reason: 'in-progress' })
   const cancel = clock.after(deadlineMs, () => done.reject(late))
   const stopListening = store.onChange(() => {
     if (!isManager()) done.resolve()

@@ -56,18 +56,18 @@ export function recommend(situation: Situation, load: Load): readonly Recommenda
     found.push(byJobs(replicas, situation.backlog, autoscale.queue))
   if (cpu !== undefined) {
     const sum = inPercent(load.cpus, reserve.cpuNanos / 1e9)
-    found.push(byTasks(situation, sum, { target: 'cpu', words: 'CPU', value: cpu, unit: '%' }))
+    found.push(byTasks(situation, sum, { target: 'cpu', label: 'CPU', value: cpu, unit: '%' }))
   }
   if (memory !== undefined) {
     const sum = inPercent(load.memoryBytes, reserve.memoryBytes)
     // The surge of a rollout shares the other loads, but brings memory of its own.
     const own = sum && sum.tasks > replicas ? { total: (sum.total * replicas) / sum.tasks, tasks: sum.tasks } : sum
-    found.push(byTasks(situation, own, { target: 'memory', words: 'memory', value: memory, unit: '%' }))
+    found.push(byTasks(situation, own, { target: 'memory', label: 'memory', value: memory, unit: '%' }))
   }
   if (metric !== undefined) {
     const goal = {
       target: 'metric',
-      words: `the metric ${metric.name}`,
+      label: `the metric ${metric.name}`,
       value: metric.target,
       unit: '',
       fault: load.metricFault,
@@ -95,7 +95,7 @@ function byJobs(replicas: number, { jobs, concurrencyMax = jobs }: Backlog, queu
 }
 
 interface Goal extends Pick<Recommendation, 'target'> {
-  readonly words: string
+  readonly label: string
   readonly value: number
   readonly unit: string
   readonly fault?: string | undefined
@@ -105,20 +105,20 @@ interface Goal extends Pick<Recommendation, 'target'> {
 function byTasks(
   { replicas, running }: Situation,
   sum: Sum | undefined,
-  { target, words, value, unit, fault }: Goal,
+  { target, label, value, unit, fault }: Goal,
 ): Recommendation {
   const { total = 0, tasks = 0 } = sum ?? {}
   // These figures depend on the count, so the new replicas must run before the service doubles again.
   const most = Math.max(replicas, 2 * running, running + 4)
   const wanted = Math.min(beyondTolerance(total / value, replicas), most)
   const mean = shown(total / Math.max(1, target === 'memory' ? Math.min(tasks, replicas) : tasks))
-  const reason = `${words} at ${mean}${unit} in ${tasks === 1 ? '1 task' : `${tasks} tasks`}, target ${shown(value)}${unit}`
+  const reason = `${label} at ${mean}${unit} in ${tasks === 1 ? '1 task' : `${tasks} tasks`}, target ${shown(value)}${unit}`
   if (tasks > 0 && tasks >= running) return { target, replicas: wanted, reason }
   const held = { target, replicas: Math.max(wanted, replicas), reason }
   if (running === 0) return held
   return {
     ...held,
-    missing: `${words} is reported by ${tasks === 0 ? 'no task' : 'only some tasks'}${fault ? `: ${fault}` : ''}`,
+    missing: `${label} is reported by ${tasks === 0 ? 'no task' : 'only some tasks'}${fault ? `: ${fault}` : ''}`,
   }
 }
 

@@ -112,6 +112,6 @@ export function refuseBusyRebalance(view: View, service: Service): void {
   const obstacle = obstacleOf(view, service, view.spec(service.id, service.specVersion) as ResolvedServiceSpec)
   if (obstacle === undefined || obstacle.kind === 'pinned' || service.rebalance?.state === 'moving') return
   const remedy = obstacle.kind === 'budget' ? 'lower it, or add replicas' : 'try again afterwards'
-  const words = `service ${service.spec.name} cannot be rebalanced: ${obstacle.why}; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rebalance', reason: 'not-applicable' })
+  const message = `service ${service.spec.name} cannot be rebalanced: ${obstacle.why}; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rebalance', reason: 'not-applicable' })
 }

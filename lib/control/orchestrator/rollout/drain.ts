@@ -72,8 +72,8 @@ export function refuseDrainOverBudget(view: View, node: Node): void {
     if (availability === undefined || !view.runningOfService(service.id).has(node.id)) continue
     const least = leastRunningInDrain(view, service, node)
     if (least >= availability.minRunning) continue
-    const words = `node ${node.name} cannot be drained: service ${name} has availability.minRunning ${availability.minRunning}, but only ${least} would keep running; lower it to at most ${least}, add replicas, or add capacity on other nodes`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'availability.minRunning', reason: 'availability-at-risk' })
+    const message = `node ${node.name} cannot be drained: service ${name} has availability.minRunning ${availability.minRunning}, but only ${least} would keep running; lower it to at most ${least}, add replicas, or add capacity on other nodes`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'availability.minRunning', reason: 'availability-at-risk' })
   }
 }
 
@@ -109,6 +109,6 @@ export function refuseUpdateOverBudget(view: View, was: Service, spec: ServiceSp
   const replicas = spec.autoscale?.max ?? resolved.mode.replicas
   if (minRunning !== replicas) return
   if (policyOfSpec({ spec }, resolved).order === 'start-first') return
-  const words = `lets none of the ${replicas} tasks stop, so a stop-first update cannot begin; expected at most ${replicas - 1}, or update.order start-first`
-  throw invalid('availability.minRunning', words, minRunning)
+  const message = `lets none of the ${replicas} tasks stop, so a stop-first update cannot begin; expected at most ${replicas - 1}, or update.order start-first`
+  throw invalid('availability.minRunning', message, minRunning)
 }

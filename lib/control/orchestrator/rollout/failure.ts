@@ -31,8 +31,8 @@ export const silentPreparingMs = 10 * 60_000
 export function crashIn(context: RolloutContext, rollout: Rollout, slot: Slot): Failure | undefined {
   for (const task of slot.tasks) {
     if (task.specVersion < rollout.specVersion || !isMeantToRun(task)) continue
-    const words = faultOf(context, rollout, slot, task)
-    if (words !== undefined) return { task, reason: `${nameOf(context, task)} ${words}` }
+    const detail = faultOf(context, rollout, slot, task)
+    if (detail !== undefined) return { task, reason: `${nameOf(context, task)} ${detail}` }
   }
   return undefined
 }
@@ -109,11 +109,11 @@ export function missedDeadline(context: RolloutContext, task: Task): Failure {
   const own = taskReason(task)
   if (own.code === 'not-ready') return { task, reason: `${nameOf(context, task)} was not ready ${limit}: ${own.detail}` }
   if (own.code === 'start-delayed') return { task, reason: `${nameOf(context, task)} did not start ${limit}: ${own.detail}` }
-  const words =
+  const detail =
     task.observed === 'starting'
       ? `did not get healthy ${limit}`
       : `has made no progress since it was ${task.observed}: ${taskText(task)}`
-  return { task, reason: `${nameOf(context, task)} ${words}` }
+  return { task, reason: `${nameOf(context, task)} ${detail}` }
 }
 
 /** The time before which a slot gets no further successor of this version, because the last successor has just failed. */

@@ -22,12 +22,12 @@ export function requestedRollback(view: View, service: Service, to: number | und
       kept.length === 0
         ? 'only an update of its tasks makes one'
         : `to restore a failed, unproven or equal version, name it with --to, or set to: ${numbers.join(' or ')}`
-    const words = `rollback: service ${spec.name} has no earlier version to return to; ${remedy}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version', reason: 'no-rollback' })
+    const message = `rollback: service ${spec.name} has no earlier version to return to; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier version', reason: 'no-rollback' })
   }
   if (numbers.includes(target)) return rollbackOp(view, service, { to: target })
-  const words = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'to', got: target })
+  const message = `to: expected an earlier version of ${spec.name} that is kept (${numbers.join(', ')}), got ${target}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'to', got: target })
 }
 
 /** Fails an unfinished update on request. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -40,13 +40,13 @@ export function requestedAbort(view: View, service: Service): Op {
         : hasEnded(rollout)
           ? 'its last rollout has ended'
           : 'it is being rolled back already'
-    const words = `service ${spec.name} has no update to abort: ${why}; see skein rollout status ${spec.name}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout', reason: 'no-rollout' })
+    const message = `service ${spec.name} has no update to abort: ${why}; see skein rollout status ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no rollout', reason: 'no-rollout' })
   }
   const good = lastGood(kept)
   if (good !== undefined) return rollbackOp(view, service, { to: good.specVersion, failure: 'aborted on request' })
-  const words = `service ${spec.name} has no good version to return to; deploy a fix, or see skein rollout history ${spec.name}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no earlier version', reason: 'no-rollback' })
+  const message = `service ${spec.name} has no good version to return to; deploy a fix, or see skein rollout history ${spec.name}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no earlier version', reason: 'no-rollback' })
 }
 
 /** Ends a canary on request, also a paused one. Empty if it is promoted already. @throws {SkeinError} ERR_SKEIN_PRECONDITION */
@@ -55,8 +55,8 @@ export function promotionOps(service: Service): readonly Op[] {
   if (rollout?.canary?.stage === 'promoted') return []
   if (rollout === undefined || openCanaryOf(service) === undefined) {
     const why = rollout?.rollback?.failure === undefined ? '' : `: its update was rolled back (${rollout.rollback.failure})`
-    const words = `service ${spec.name} has no canary to promote${why}; see skein rollout status ${spec.name}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no canary', reason: 'no-rollout' })
+    const message = `service ${spec.name} has no canary to promote${why}; see skein rollout status ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no canary', reason: 'no-rollout' })
   }
   return [
     { op: 'rollout.canary', id, specVersion: rollout.specVersion, stage: 'promoted', reason: 'promoted on request' },
@@ -68,8 +68,8 @@ export function promotionOps(service: Service): readonly Op[] {
 function defaultTarget(view: View, service: Service): number | undefined {
   const { spec, rollout, kept = [] } = service
   if (rollout?.rollback?.failure !== undefined && !rollout.isDismissed) {
-    const words = `rollback: service ${spec.name} was rolled back to version ${rollout.rollback.to} already, when its update failed; nothing was changed; to go further back, name a version with --to (the option to); see skein rollout history ${spec.name}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rolled back already', reason: 'no-rollback' })
+    const message = `rollback: service ${spec.name} was rolled back to version ${rollout.rollback.to} already, when its update failed; nothing was changed; to go further back, name a version with --to (the option to); see skein rollout history ${spec.name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rolled back already', reason: 'no-rollback' })
   }
   // A service that never had replicas has no good version to prefer.
   const wanted = lastGood(kept) === undefined ? 'unproven' : 'good'
@@ -82,6 +82,6 @@ function defaultTarget(view: View, service: Service): number | undefined {
 export function rollbackOp(view: View, service: Service, rollback: RollbackCause): Op {
   const { spec, refusal } = restoredSpec(view, service, rollback)
   if (refusal === undefined) return { op: 'service.update', id: service.id, spec, ifVersion: service.version, rollback }
-  const words = `version ${rollback.to} of ${spec.name} cannot be restored: ${refusal.message}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rollback', reason: 'no-rollback' }, { cause: refusal })
+  const message = `version ${rollback.to} of ${spec.name} cannot be restored: ${refusal.message}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rollback', reason: 'no-rollback' }, { cause: refusal })
 }

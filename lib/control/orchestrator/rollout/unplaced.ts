@@ -1,6 +1,6 @@
 /** Explains the slots that a planned change leaves without a new task, and searches for one change that makes room. Pure. */
 
-import { dataWords } from '../../../model/data/volume.js'
+import { describeData } from '../../../model/data/volume.js'
 import { lacksDocker, noDockerAdvice } from '../../../model/nodes/no-docker.js'
 import type { ResolvedServiceSpec } from '../../../model/spec/service.js'
 import { stackMoveCommand } from '../../../model/stacks/stack-node.js'
@@ -34,7 +34,7 @@ export function unplacedOf(view: View, id: string, last: PlacementReport | undef
 }
 
 interface Candidate {
-  readonly words: string
+  readonly hint: string
   readonly spec?: ResolvedServiceSpec
   /** The name of a node that would take tasks again. */
   readonly opened?: string
@@ -54,15 +54,15 @@ function remedyFor(
   if (isAway && stacksMayMove(view)) return `move the stack with its data (${stackMoveCommand(stack)})`
   const volume = reasons.find((reason) => reason.kind === 'volume')
   if (volume !== undefined)
-    return `let the task run on ${volume.home.nodeName}, which has the ${dataWords(volume.home.volume)}, or move the data (skein volume move)`
-  let best = { room: 0, words: '' }
+    return `let the task run on ${volume.home.nodeName}, which has the ${describeData(volume.home.volume)}, or move the data (skein volume move)`
+  let best = { room: 0, hint: '' }
   for (const candidate of reasons.flatMap((reason) => candidatesFor(spec, reason, count))) {
     const room = roomFor(view, id, candidate.spec ?? spec, count, { opened: view.nodeByName(candidate.opened ?? '')?.id })
-    if (room >= count) return candidate.words
-    if (room > best.room) best = { room, words: candidate.words }
+    if (room >= count) return candidate.hint
+    if (room > best.room) best = { room, hint: candidate.hint }
   }
-  if (best.room > 0) return `${best.words} (enough for ${best.room} of ${count})`
-  return reasons.map(hintFor).find((words) => words !== undefined)
+  if (best.room > 0) return `${best.hint} (enough for ${best.room} of ${count})`
+  return reasons.map(hintFor).find((hint) => hint !== undefined)
 }
 
 function candidatesFor(spec: ResolvedServiceSpec, reason: PlacementReason, count: number): readonly Candidate[] {
@@ -75,37 +75,35 @@ function candidatesFor(spec: ResolvedServiceSpec, reason: PlacementReason, count
   switch (reason.kind) {
     case 'constraint': {
       const constraints = placement.constraints.filter((each) => each !== reason.constraint)
-      const words = `remove the constraint ${reason.constraint}, or make a node meet it`
-      return [{ words, spec: { ...spec, placement: { ...placement, constraints } } }]
+      const hint = `remove the constraint ${reason.constraint}, or make a node meet it`
+      return [{ hint, spec: { ...spec, placement: { ...placement, constraints } } }]
     }
     case 'maxPerNode': {
       const maxPerNode = reason.limit + perNode
-      return [
-        { words: `raise placement.maxPerNode to ${maxPerNode}`, spec: { ...spec, placement: { ...placement, maxPerNode } } },
-      ]
+      return [{ hint: `raise placement.maxPerNode to ${maxPerNode}`, spec: { ...spec, placement: { ...placement, maxPerNode } } }]
     }
     case 'cpu':
       return lowered(reason, spec.mode.replicas, count, 1e6).map(({ amount, alone }) => ({
-        words: `lower task.resources.reserve.cpus to ${amount / 1e9}`,
+        hint: `lower task.resources.reserve.cpus to ${amount / 1e9}`,
         spec: reserving({ cpuNanos: alone }),
       }))
     case 'memory':
       return lowered(reason, spec.mode.replicas, count, 2 ** 20).map(({ amount, alone }) => ({
-        words: `lower task.resources.reserve.memoryBytes to ${amount} (${amount / 2 ** 20} MiB)`,
+        hint: `lower task.resources.reserve.memoryBytes to ${amount} (${amount / 2 ** 20} MiB)`,
         spec: reserving({ memoryBytes: alone }),
       }))
     case 'with':
     case 'apartFrom': {
       const { kind, service, isOwn, isAbsent } = reason
-      const words = `${isAbsent ? `start ${service}, or ` : ''}remove ${service} from placement.${kind}`
+      const hint = `${isAbsent ? `start ${service}, or ` : ''}remove ${service} from placement.${kind}`
       const others = placement[kind]?.filter((each) => each !== service) ?? []
-      return isOwn ? [{ words, spec: { ...spec, placement: { ...placement, [kind]: others } } }] : []
+      return isOwn ? [{ hint, spec: { ...spec, placement: { ...placement, [kind]: others } } }] : []
     }
     case 'drained':
     case 'paused':
-      return reason.names.map((opened) => ({ words: `activate node ${opened}`, opened }))
+      return reason.names.map((opened) => ({ hint: `activate node ${opened}`, opened }))
     case 'down':
-      return reason.names.map((opened) => ({ words: `bring node ${opened} back`, opened }))
+      return reason.names.map((opened) => ({ hint: `bring node ${opened} back`, opened }))
     default:
       return []
   }

@@ -1,7 +1,7 @@
 /** Decides whether a rollout goes on, completes, pauses or rolls back, and keeps its record up to date. Pure. */
 
 import { SkeinError } from '../../../base/errors.js'
-import { dataWords } from '../../../model/data/volume.js'
+import { describeData } from '../../../model/data/volume.js'
 import { legacyServiceText } from '../../../model/legacy-text/service.js'
 import { isUnready } from '../../../model/spec/health.js'
 import { type KeptVersion, lastGood, type Rollout, type RolloutStep, restoresGood } from '../../../model/tasks/rollout.js'
@@ -231,7 +231,7 @@ function absentHomeOf(view: RolloutContext['view'], service: string): string[] {
   for (const task of pendingTasks(view, service)) {
     const [home] = homesOfTask(view, task)
     if (home !== undefined)
-      return [`slot ${task.slot} has its ${dataWords(home.volume)} on ${home.nodeName}, which cannot take the task`]
+      return [`slot ${task.slot} has its ${describeData(home.volume)} on ${home.nodeName}, which cannot take the task`]
   }
   return []
 }

@@ -6,7 +6,7 @@
 import { canRevert, legIdOf, warnedMs } from '../../../model/data/restore.js'
 import { slotVolumeOf } from '../../../model/data/slot-volume.js'
 import { isActive, isHolding, type Transfer } from '../../../model/data/transfer.js'
-import { dataWords, shellName } from '../../../model/data/volume.js'
+import { describeData, shellName } from '../../../model/data/volume.js'
 import { legacyTransferText, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { isPlannedWait, type TransferReason } from '../../../model/reasons/transfer.js'
 import { instantReports, type Reports } from '../../../model/tasks/reports.js'
@@ -72,7 +72,7 @@ function failureOf(view: View, transfer: Transfer): string | undefined {
   // Stopped tasks do not wait for the copy's node if their earlier data can be put back.
   if (canRevert(transfer) && view.node(to.node)?.state !== 'down') return absentEndOf(view, transfer)
   const left = kind === 'move' ? (leftBehindBy(view, transfer) ?? leftBehindWithStack(view, transfer)) : undefined
-  if (left !== undefined) return `the tasks have come to use the ${dataWords(left)} too; repeat the command`
+  if (left !== undefined) return `the tasks have come to use the ${describeData(left)} too; repeat the command`
   const target = view.node(to.node)
   // A rollout may take room for a moment, so the room counts only when the tasks are about to leave.
   const isDue = kind === 'move' && (phase === 'stopping' || isCaughtUp || target?.availability !== 'active')
@@ -143,7 +143,10 @@ function planAfter(view: View, transfer: Transfer, nowMs: number, reports: Repor
   })
   const unused = names.find((name) => isSuperseded(view, name))
   if (unused !== undefined)
-    return end('failed', `its replica has started without the ${dataWords(unused)}, which is retired on ${transfer.to.nodeName}`)
+    return end(
+      'failed',
+      `its replica has started without the ${describeData(unused)}, which is retired on ${transfer.to.nodeName}`,
+    )
   const trial = trialOf(view, names, phaseAtMs, nowMs, reports)
   // The operator's next command brings the other data, so this command has to return.
   if (trial.state === 'open' && trial.lacksOtherData && transfer.kind === 'restore') return end('done', trial.why)

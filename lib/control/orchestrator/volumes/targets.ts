@@ -1,7 +1,7 @@
 /** Decides which nodes can take data, and the tasks that follow it. Pure. */
 
 import { isActive, type TransferPlan } from '../../../model/data/transfer.js'
-import { dataWords, marksLevel } from '../../../model/data/volume.js'
+import { describeData, marksLevel } from '../../../model/data/volume.js'
 import { nodeLevelOf } from '../../../model/level.js'
 import { driverObstacle, engineDriverOf } from '../../../model/nodes/driver-status.js'
 import type { Node } from '../../../model/nodes/node.js'
@@ -53,7 +53,7 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
   if (node.availability !== 'active') return `${node.name} is set to ${node.availability}; activate it`
   const anonymous = names.find((name) => view.volume(name)?.automatic?.kind === 'compose-anonymous')
   if (anonymous !== undefined && !recordsSlotVolumes(view, node))
-    return `${node.name} would not mount the ${dataWords(anonymous)}; upgrade its peer, and give it a directory`
+    return `${node.name} would not mount the ${describeData(anonymous)}; upgrade its peer, and give it a directory`
   const ready: Node = { ...node, state: 'ready' }
   const there = tasksWithData(view, names).filter((task) => task.node === node.id)
   let need = noResources
@@ -62,7 +62,7 @@ export function unsuitabilityOf(view: View, names: readonly string[], node: Node
     if (service === undefined) continue
     const unmet = spec.placement.constraints.find((each) => !meetsConstraints(node, [each]))
     const stack = unmet === stackConstraintOf(spec) ? followedStackOf(view, spec) : undefined
-    if (stack !== undefined) return staysWords(view, stack, node)
+    if (stack !== undefined) return staysMessage(view, stack, node)
     if (unmet !== undefined) return `${node.name} does not meet the constraint ${unmet} of ${spec.name}; change it first`
     if (spec.task.localImage?.ids[node.name] === '')
       return `${node.name} lacks the image ${spec.task.image} of ${spec.name}; push it, and deploy again`
@@ -108,7 +108,7 @@ export function slotsOfStack(view: View, stack: StackRef): readonly SlotRef[] {
   })
 }
 
-function staysWords(view: View, stack: StackNode, to: Node): string {
+function staysMessage(view: View, stack: StackNode, to: Node): string {
   const stays = `stack ${stack.stack} runs in Compose mode on ${stack.node}`
   if (!stacksMayMove(view)) return `${stays}, and changing that needs feature level ${stackNodesLevel}`
   return view.nodeByName(stack.node)?.state === 'down'

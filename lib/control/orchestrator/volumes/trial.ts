@@ -1,6 +1,6 @@
 /** Decides whether the tasks have proved healthy with data that has come to their node. Pure. */
 
-import { dataWords, shownSourceOf, waitsForData } from '../../../model/data/volume.js'
+import { describeData, shownSourceOf, waitsForData } from '../../../model/data/volume.js'
 import { namesData } from '../../../model/legacy-text/tasks.js'
 import { legacyTransferText } from '../../../model/legacy-text/transfer.js'
 import { isFailing } from '../../../model/spec/health.js'
@@ -50,7 +50,7 @@ export function trialOf(view: View, names: readonly string[], sinceMs: number, n
   }
   const lacking = otherDataLackedBy(view, unwell, names, node.id)
   if (lacking !== undefined) {
-    const why = legacyTransferText({ code: 'task-lacks-data', task: nameOfTask(view, unwell), data: dataWords(lacking) })
+    const why = legacyTransferText({ code: 'task-lacks-data', task: nameOfTask(view, unwell), data: describeData(lacking) })
     return { state: 'open', why, lacksOtherData: true }
   }
   const failed = ran.findLast((task) => task.service === unwell.service && task.slot === unwell.slot && hasFailed(task))

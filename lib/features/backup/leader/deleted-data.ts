@@ -3,7 +3,7 @@
 import { lookUpMs } from '../../../control/manager/engines/engines.js'
 import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { lastCopiesLevel } from '../../../model/data/known-backups.js'
-import { dataWords, isPath, shellName, sourceOf, unseenMark } from '../../../model/data/volume.js'
+import { describeData, isPath, shellName, sourceOf, unseenMark } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { withNamespaceFlag } from '../../../model/tenants/namespace-flag.js'
@@ -35,7 +35,7 @@ export function deletionWarning(view: View, name: string): string {
   const last = newestBackupOf(view, name)
   const remove = withNamespaceFlag(`skein volume rm ${shellName(name)}`, inNamespace(namespaceOfData(view, name))?.namespace)
   const remedy = last ? `retention keeps its last copy, in the backup ${last.id}, until you run` : 'to forget it, run'
-  return `the ${dataWords(name)} is missing on ${homeOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
+  return `the ${describeData(name)} is missing on ${homeOf(view, name)?.nodeName}, and no service mounts it; ${remedy} ${remove}`
 }
 
 async function isMissing({ store, engines }: Deps, name: string): Promise<boolean> {

@@ -12,7 +12,7 @@ import type { offSiteVerbs, RunPlan } from '../../../protocol/contract/data/off-
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
-import { blobUses, wordsOfUses } from '../../../protocol/store/nouns/blob/queries.js'
+import { blobUses, describeBlobUses } from '../../../protocol/store/nouns/blob/queries.js'
 import { isRehearsal } from '../../../protocol/store/nouns/cluster/rebuild.js'
 import { declaredPathsOf } from '../../../protocol/store/nouns/volume/places.js'
 import { listWithinMs } from '../../volumes/handlers.js'
@@ -106,7 +106,9 @@ async function planRun({ store, engines, clock, cluster }: FeatureDeps): Promise
     awaitingCommands: awaitingCommands(view, names),
     withoutData: [...view.volumes()].flatMap(({ name, node }) => (node === undefined || names.includes(name) ? [] : name)),
     warnings: [
-      ...wordsOfUses(lost).map((words) => `no node holds ${words}, so the backup does not include it; deploy or push it again`),
+      ...describeBlobUses(lost).map(
+        (name) => `no node holds ${name}, so the backup does not include it; deploy or push it again`,
+      ),
       ...Array.from(
         leftOverData(view),
         (name) => `only the old cluster's backups contain ${name}, which belonged to a removed slot`,

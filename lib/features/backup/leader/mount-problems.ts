@@ -5,7 +5,7 @@ import { type Facts, type Found, joined } from '../../../control/manager/problem
 import { backupModesOf } from '../../../control/orchestrator/volumes/backup-modes.js'
 import { knownBackups } from '../../../model/data/known-backups.js'
 import { longPauseMs, modesAdvice, pauseText } from '../../../model/data/restore-point.js'
-import { dataWords } from '../../../model/data/volume.js'
+import { describeData } from '../../../model/data/volume.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
 import type { Service } from '../../../model/spec/service.js'
@@ -65,7 +65,7 @@ export function* findBackupPauses(facts: Facts): Generator<Found> {
       id: `backupPause/${name}`,
       kind: 'backup',
       severity: 'warning',
-      title: `The backup of the ${dataWords(name)} paused its tasks for ${pauseText(pausedMs)}`,
+      title: `The backup of the ${describeData(name)} paused its tasks for ${pauseText(pausedMs)}`,
       detail: `the backup ${id} read every changed file during the pause`,
       remedy: modesAdvice,
       scope: namespaceOfData(view, name),

@@ -47,10 +47,10 @@ export function scheduleHandlers(
       once(context, async () => {
         const { schedule, stored } = scheduled(deps)
         if (!schedule.isPaused) return
-        const words =
+        const message =
           'backups cannot be scheduled during a test restore, because its data is old; stop the old cluster, and run `skein rehearsal end` first'
         if (isRehearsal(store.view()))
-          throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rehearsal', reason: 'not-applicable' })
+          throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rehearsal', reason: 'not-applicable' })
         await mark(stored, context)
         await changes.pass(async () => {
           const { id: _, isPaused, ...settings } = scheduled(deps).schedule

@@ -199,7 +199,7 @@ class Turn {
     if (ops.length > 0) await this.#deps.store.submit(ops, { by: 'leader', signal: this.#signal })
   }
 
-  /** Viewers and the webhook read these words, so they do not name the target. */
+  /** Viewers and the webhook read this message, so it does not name the target. */
   #failureOf(error: unknown): string {
     throwIfAborted(this.#signal)
     const { url } = this.#target

@@ -106,8 +106,8 @@ export async function markTarget(
           : `cannot confirm that it sees the directory: ${messageOf(error)}`,
     )
     if (why === undefined) continue
-    const words = `${url}: any manager can become the leader, and ${deps.store.view().node(id)?.name ?? id} ${why}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'marker', reason: 'misconfigured' })
+    const message = `${url}: any manager can become the leader, and ${deps.store.view().node(id)?.name ?? id} ${why}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'marker', reason: 'misconfigured' })
   }
   return marker
 }

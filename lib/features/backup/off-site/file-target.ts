@@ -8,7 +8,7 @@ import { codeOf, isSkeinError } from '../../../base/errors.js'
 import { rename } from '../../../base/storage/busy-files.js'
 import { syncDirectory } from '../../../base/storage/whole-file.js'
 import { targetOutage } from './outages.js'
-import { fullWords, objectBytesMax, type StoredObject, type Target, targetFault, throwIfAborted } from './target.js'
+import { objectBytesMax, type StoredObject, type Target, targetFault, targetFullMessage, throwIfAborted } from './target.js'
 
 /** By directory. A network mount that hangs must not take all four of Node's threads for files, which the Raft log needs too. */
 const queues = new Map<string, ReturnType<typeof limited>>()
@@ -94,7 +94,7 @@ function unless(code: string): (error: unknown) => undefined {
 }
 
 function whyOf(code: unknown): string {
-  if (code === 'ENOSPC' || code === 'EDQUOT') return `${fullWords} (${code})`
+  if (code === 'ENOSPC' || code === 'EDQUOT') return `${targetFullMessage} (${code})`
   if (code === 'ENOENT' || code === 'ENOTDIR') return 'there is no such directory; create it, or mount it'
   return `the directory cannot be used (${String(code)}); check its mount, and that this user may read and write there`
 }

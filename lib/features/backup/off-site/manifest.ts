@@ -120,6 +120,6 @@ export function completeRun(manifest: Manifest, sizeBytes: number): BackupRun {
       warnings,
     }
   const lacks = missing.map((each) => `${labelOf(each)} (${each.why})`).join(', ')
-  const words = `the backup ${name} is incomplete: it lacks ${lacks}; fix the cause, and back up again`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'incomplete run', reason: 'backup-incomplete' })
+  const message = `the backup ${name} is incomplete: it lacks ${lacks}; fix the cause, and back up again`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'incomplete run', reason: 'backup-incomplete' })
 }

@@ -32,7 +32,7 @@ export function isDirectory(url: string): boolean {
 
 /** Checks a target, and fills in the environment. No error repeats the URL, which may hold a password by mistake. */
 export function resolveTarget(given: BackupTarget, env: Env = process.env): { readonly url: string; readonly s3: S3Access } {
-  const refuse = (option: string, words: string) => invalidOption(option, `${option}: ${words}`, undefined)
+  const refuse = (option: string, message: string) => invalidOption(option, `${option}: ${message}`, undefined)
   const url = typeof given?.url === 'string' ? given.url.replace(/(?<=[^/])\/+$/, '') : ''
   // A client on Windows may schedule backups to a directory of the managers, which has no drive.
   if (/^file:\/[^?#]*$/.test(url) && (isPath(url) || isPath(url, { windows: false }))) return { url, s3: {} }

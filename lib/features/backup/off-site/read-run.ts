@@ -117,8 +117,8 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
       ? 'lacks a volume; name it with --run to use the rest'
       : 'has no manifest, so it is still running or was never finished'
     const why = other === undefined ? 'check the URL with `skein backups ls`' : `${other.name} ${lack}`
-    const words = `${target.url}: there is no complete backup${o.run === undefined ? '' : ` ${o.run}`}; ${why}`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: o.run ?? 'newest' })
+    const message = `${target.url}: there is no complete backup${o.run === undefined ? '' : ` ${o.run}`}; ${why}`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: o.run ?? 'newest' })
   }
   if (newest.length === 1) return { run: first }
   const [newer, found] = [[] as { cluster: string; origin: string }[], [] as { run: ListedRun; keyed: Keyed }[]]
@@ -134,8 +134,8 @@ async function choose(target: Target, runs: readonly ListedRun[], o: Opener): Pr
   }
   if (found.length <= 1) return found[0] ?? { run: first }
   const candidates = found.map(({ run }) => run.name)
-  const words = `${target.url} holds the backups of several clusters; name one with --run: ${candidates.join(', ')}`
-  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', words, { kind: 'run', ref: 'newest', candidates })
+  const message = `${target.url} holds the backups of several clusters; name one with --run: ${candidates.join(', ')}`
+  throw new SkeinError('ERR_SKEIN_AMBIGUOUS', message, { kind: 'run', ref: 'newest', candidates })
 }
 
 async function headOf(target: Target, run: ListedRun, { signal }: Opener) {
@@ -150,8 +150,8 @@ async function headOf(target: Target, run: ListedRun, { signal }: Opener) {
 async function objectOf(target: Target, run: ListedRun, name: string, signal: AbortSignal | undefined, into?: Buffer) {
   const bytes = await target.get(keyOf(run.name, name), signal, into)
   if (bytes !== undefined || (await target.get(keyOf(run.name, run.manifest ?? ''), signal)) !== undefined) return bytes
-  const words = `${target.url}: the backup ${run.name} was removed while it was read; \`skein backups ls\` lists the others`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: run.name })
+  const message = `${target.url}: the backup ${run.name} was removed while it was read; \`skein backups ls\` lists the others`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: run.name })
 }
 
 async function unlock({ run, salt, check, line }: Awaited<ReturnType<typeof headOf>>, o: Opener): Promise<Keyed | undefined> {
@@ -244,6 +244,6 @@ const changed = 'was changed, or replaced by another object'
 
 function damaged({ url }: Target, run: ListedRun, name: string, how: string): SkeinError {
   const file = `${url}/${keyOf(run.name, name)}`
-  const words = `${file} ${how}, so this backup is damaged; choose another of \`skein backups ls\` with --run`
-  return new SkeinError('ERR_SKEIN_CORRUPT', words, { file })
+  const message = `${file} ${how}, so this backup is damaged; choose another of \`skein backups ls\` with --run`
+  return new SkeinError('ERR_SKEIN_CORRUPT', message, { file })
 }

@@ -64,8 +64,8 @@ export async function pinRun(
 ): Promise<void> {
   const refuseMissing = async (): Promise<void> => {
     if ((await listRuns(target, o.signal)).some(({ name, manifest }) => name === run && manifest !== undefined)) return
-    const words = `backup ${run}: the schedule's target has no finished backup of this name; see skein backups ls`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'run', ref: run })
+    const message = `backup ${run}: the schedule's target has no finished backup of this name; see skein backups ls`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'run', ref: run })
   }
   await refuseMissing()
   if (!o.isPinned) return await target.delete(keyOf(run, pinnedName), o.signal)

@@ -1,6 +1,6 @@
 /** Reads the lists and errors of S3. Source: Amazon S3 API Reference, "ListObjectsV2" and "Error responses". Pure. */
 import type { IncomingHttpHeaders } from 'node:http'
-import { fullWords, type StoredObject } from './target.js'
+import { type StoredObject, targetFullMessage } from './target.js'
 
 export interface Answer {
   readonly status: number
@@ -10,8 +10,8 @@ export interface Answer {
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 const fullCodes = /Quota|StorageFull|InsufficientStorage|cap_exceeded/i
-const remedies: readonly (readonly [codes: RegExp, words: string])[] = [
-  [fullCodes, fullWords],
+const remedies: readonly (readonly [codes: RegExp, hint: string])[] = [
+  [fullCodes, targetFullMessage],
   [/NoSuchBucket/, 'the bucket does not exist; create it, or correct the URL'],
   [/InvalidAccessKeyId|SignatureDoesNotMatch/, 'the key is wrong; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'],
   [/Token/, 'the session token is wrong or has expired; a schedule needs a long-term access key'],
@@ -26,8 +26,8 @@ const remedies: readonly (readonly [codes: RegExp, words: string])[] = [
 /** The text of the first element with this name, or an empty text. */
 export function textIn(xml: Buffer | string, name: string): string {
   const text = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml.toString())?.[1] ?? ''
-  return text.replace(/&(?:#(\d{1,6}|x[0-9a-fA-F]{1,5})|(amp|lt|gt|quot|apos));/g, (all, code?: string, word = '') =>
-    code === undefined ? (entities[word] ?? all) : String.fromCodePoint(Number(`0${code}`)),
+  return text.replace(/&(?:#(\d{1,6}|x[0-9a-fA-F]{1,5})|(amp|lt|gt|quot|apos));/g, (all, code?: string, entity = '') =>
+    code === undefined ? (entities[entity] ?? all) : String.fromCodePoint(Number(`0${code}`)),
   )
 }
 
@@ -60,8 +60,8 @@ export function isPassing(status: number, code: string): boolean {
 /** @param explanation The server's own message, without credentials and without the bucket's name. */
 export function refusalIn(status: number, code: string, explanation: string): string {
   const answer = `${status} ${code}`.trim()
-  const byCode = status === 507 ? fullWords : remedies.find(([codes]) => codes.test(answer))?.[1]
+  const byCode = status === 507 ? targetFullMessage : remedies.find(([codes]) => codes.test(answer))?.[1]
   // Backblaze B2 reports a cap as AccessDenied, and only its message tells the two apart.
-  const words = /\bcap exceeded/i.test(explanation) ? 'the account has reached a cap; raise it under Caps & Alerts' : byCode
-  return `${words ?? "the server has refused the request; see the server's log"} (${answer}${explanation && `: ${explanation}`})`
+  const hint = /\bcap exceeded/i.test(explanation) ? 'the account has reached a cap; raise it under Caps & Alerts' : byCode
+  return `${hint ?? "the server has refused the request; see the server's log"} (${answer}${explanation && `: ${explanation}`})`
 }

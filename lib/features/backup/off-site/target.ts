@@ -25,7 +25,7 @@ export interface Target {
 /** No run has a larger object. A reader stops here, so that a foreign object cannot fill its memory. */
 export const objectBytesMax = 64 * 1024 * 1024
 
-export const fullWords = 'the target is full; free some space there, or keep fewer backups'
+export const targetFullMessage = 'the target is full; free some space there, or keep fewer backups'
 
 export function targetFault(place: string, why: string, cause?: unknown): SkeinError {
   return new SkeinError('ERR_SKEIN_STORAGE', `${place}: ${why}`, { file: place }, { cause })

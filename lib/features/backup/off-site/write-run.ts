@@ -60,8 +60,8 @@ export async function writeRun(deps: BackupRunDeps): Promise<{ readonly manifest
   const target = outlastingOutages(deps.target, clock, deps.onRetry)
   const plan = await planOf(deps)
   if (deps.pin && plan.level < pinsLevel) {
-    const words = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = `a pinned backup needs feature level ${pinsLevel}, and the cluster is at level ${plan.level}; upgrade the managers, or back up to a location without a schedule`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   deps.emit?.({ type: 'plan', ...shownPlan(plan) })
   const run = runName(plan.wallMs, plan.cluster, randomBytes(3).toString('hex'))

@@ -31,8 +31,8 @@ export function locate(view: View, blob: StoredBlob, reader: string, openSecret:
       : names.length > 0
         ? `${names.join(' and ')} had it`
         : 'it was lost'
-    const words = `blob ${shortDigest(digest)} is on no node that is up: ${why}; deploy or push it again`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'blob', reason: 'data-unavailable' })
+    const message = `blob ${shortDigest(digest)} is on no node that is up: ${why}; deploy or push it again`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'blob', reason: 'data-unavailable' })
   }
   const turned = reader.charCodeAt(0) % 2 === 0 ? live : live.toReversed()
   const rank = ({ id, state }: (typeof live)[number]): number => (id === reader ? 0 : state === 'ready' ? 1 : 2)

@@ -91,8 +91,8 @@ export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handler
 
 function refuseSize(size: number): void {
   if (size <= blobBytesMax) return
-  const words = `one file or layer may have ${memory(blobBytesMax)}, and this has ${memory(size)}`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'blob', size, limit: blobBytesMax })
+  const message = `one file or layer may have ${memory(blobBytesMax)}, and this has ${memory(size)}`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'blob', size, limit: blobBytesMax })
 }
 
 /** By digest, the node to receive it. An upload stays where it has begun. The leader comes next, because that saves a hop. */
@@ -142,6 +142,6 @@ function copiesOf(deps: BlobHandlerDeps, digests: readonly string[], namespace: 
 /** Undefined unless all refusals are about disks. */
 function noRoom(what: string, refusals: readonly unknown[]): SkeinError | undefined {
   if (!refusals.every((each) => isSkeinError(each, 'ERR_SKEIN_STORAGE'))) return undefined
-  const words = `${what} (${refusals.slice(0, 3).map(messageOf).join('; ')}); the cluster's admin can free disk space there`
-  return new SkeinError('ERR_SKEIN_STORAGE', words, { file: 'blobs' })
+  const message = `${what} (${refusals.slice(0, 3).map(messageOf).join('; ')}); the cluster's admin can free disk space there`
+  return new SkeinError('ERR_SKEIN_STORAGE', message, { file: 'blobs' })
 }

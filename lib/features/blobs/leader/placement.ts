@@ -8,11 +8,11 @@ import type { BlobReport } from '../../../protocol/contract/data/blobs.js'
 import type { Op } from '../../../protocol/store/command.js'
 import {
   blobUses,
+  describeBlobUses,
   missingSinceRestore,
   neededBlobs,
   pausedSinceRestore,
   withLayers,
-  wordsOfUses,
 } from '../../../protocol/store/nouns/blob/queries.js'
 import { reclaims } from '../../../protocol/store/nouns/namespace/history.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -52,8 +52,8 @@ function mayCollect(view: View, kept: ReadonlySet<StoredBlob>): boolean {
 export function reportBlobs(view: View): BlobReport {
   const [uses, blobStores] = [[...blobUses(view)], blobStoresOf(view)]
   const usesOf = (isLacking: (blob: StoredBlob) => boolean): BlobReport['lost'] => {
-    const words = wordsOfUses(uses.filter(({ blob }) => isLacking(blob)))
-    return { count: words.length, first: words.slice(0, reportedMax) }
+    const names = describeBlobUses(uses.filter(({ blob }) => isLacking(blob)))
+    return { count: names.length, first: names.slice(0, reportedMax) }
   }
   return {
     lost: usesOf((blob) => liveHolders(view, blob).length === 0),

@@ -91,8 +91,8 @@ export class Uploads {
     const { blob, node, key, pieces: first } = progress
     const end = first * pieceBytes + data.length
     if (end > blob.sizeBytes || (end < blob.sizeBytes && data.length % pieceBytes !== 0)) {
-      const words = `data: expected a multiple of ${pieceBytes} bytes, or the rest of the ${blob.sizeBytes} that were announced`
-      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'data' })
+      const message = `data: expected a multiple of ${pieceBytes} bytes, or the rest of the ${blob.sizeBytes} that were announced`
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'data' })
     }
     const pieces = Array.from({ length: pieceCountOf(data.length) }, (_, at) => {
       const plain = data.subarray(at * pieceBytes, (at + 1) * pieceBytes)
@@ -107,8 +107,8 @@ export class Uploads {
     const part = `${id}.part`
     if (`sha256:${plain.digest('hex')}` !== digest) {
       await this.#ask(node, { type: 'remove', names: [part] })
-      const words = 'the bytes that arrived have another digest, so it changed while it was sent; try again'
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'digest', reason: 'changed' })
+      const message = 'the bytes that arrived have another digest, so it changed while it was sent; try again'
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'digest', reason: 'changed' })
     }
     const file = sealed.digest('hex')
     this.finishing.add(file)

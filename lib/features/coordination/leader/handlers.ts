@@ -144,8 +144,8 @@ function failuresInRow(runs: readonly Run[]): number {
 }
 
 function tooShort(ttlMs: number, electionMs: number): SkeinError {
-  const words = `leaseMs: ${ttlMs} is shorter than this cluster's election timeout; use at least ${electionMs}`
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'leaseMs', got: ttlMs })
+  const message = `leaseMs: ${ttlMs} is shorter than this cluster's election timeout; use at least ${electionMs}`
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'leaseMs', got: ttlMs })
 }
 
 function notOwnNode(node: string): SkeinError {
@@ -153,7 +153,7 @@ function notOwnNode(node: string): SkeinError {
 }
 
 function notForDefault(): SkeinError {
-  const words =
+  const message =
     'duties.evict serves to empty a namespace before its removal, and default cannot be removed; name another namespace'
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is the default', reason: 'not-applicable' })
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is the default', reason: 'not-applicable' })
 }

@@ -14,7 +14,7 @@ const unclaimedMs = 35_000
 /** A run that overlaps the next time by less is only slow. */
 const overrunMs = 60_000
 
-const kindWords = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
+const kindLabels = { singleton: 'Singleton', schedule: 'Schedule', leader: 'Leader work', lock: 'Lock' } as const
 
 export const dutyProblems = { finders: [findDuties], endings: { duty: endOfDuty } }
 
@@ -44,7 +44,7 @@ function ofDuty({ view, wallMs }: Facts, duty: DutyRecord): Found | undefined {
     id: `duty/${namespaceOf(duty)}/${name}`,
     kind: 'duty',
     severity: 'warning',
-    title: `${kindWords[kind]} ${kind === 'leader' ? '' : `${qualifiedName(duty, name)} `}${times}`,
+    title: `${kindLabels[kind]} ${kind === 'leader' ? '' : `${qualifiedName(duty, name)} `}${times}`,
     detail: `on ${view.node(last.node)?.name ?? 'a client'}: ${last.error}`,
     remedy: `the app's log has the stack; skein duty runs ${/^[-\w.:/]+$/.test(name) ? name : 'NAME'} lists the attempts`,
     scope: namespaceOf(duty),

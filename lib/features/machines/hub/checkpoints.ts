@@ -21,7 +21,7 @@ export interface CheckpointDeps {
 }
 
 interface Failure {
-  readonly words: string
+  readonly message: string
   readonly againAtMs: number
 }
 
@@ -44,7 +44,7 @@ export class Checkpoints {
 
   /** Why the app's last snapshot failed. */
   failureOf(name: string): string | undefined {
-    return this.#failures.get(name)?.words
+    return this.#failures.get(name)?.message
   }
 
   /**
@@ -114,11 +114,11 @@ export class Checkpoints {
       await this.#write(copy)
       this.#failures.delete(name)
     } catch (error) {
-      const words = messageOf(error)
-      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED')) return logger.debug({ error: words }, 'a checkpoint was abandoned')
+      const message = messageOf(error)
+      if (!isSkeinError(error, 'ERR_SKEIN_MACHINE_FAILED')) return logger.debug({ error: message }, 'a checkpoint was abandoned')
       const againAtMs = clock.now() + Math.max(againMsMin, againFactor * (clock.now() - beganMs))
-      this.#failures.set(name, { words, againAtMs })
-      logger.error({ machine: name }, words)
+      this.#failures.set(name, { message, againAtMs })
+      logger.error({ machine: name }, message)
     }
   }
 

@@ -19,7 +19,7 @@ import {
   machineFailed,
   type OwnMachines,
   resultOf,
-  wordsOf,
+  thrownMessage,
 } from '../index.js'
 import { type CheckpointDeps, Checkpoints } from './checkpoints.js'
 import { DigestWriter } from './digest-writer.js'
@@ -111,8 +111,8 @@ export class CopyServer {
     const copy = await copyOf(deps, name, left())
     const { machine } = copy
     if (machine.query === undefined) {
-      const words = `machine ${plainName(name)}: it has no query method; add query(message) to the machine on every manager`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'unsupported' })
+      const message = `machine ${plainName(name)}: it has no query method; add query(message) to the machine on every manager`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'unsupported' })
     }
     const decoded = decodePlain(message)
     try {
@@ -145,8 +145,8 @@ export class CopyServer {
     const [deps, { name }] = [this.#deps, proposal]
     const { version: index, result: id } = await append(deps, this.#checkpoints, proposal, left)
     if (id === undefined || id !== deps.store.view().machines.get(name)?.id) {
-      const words = `machine ${plainName(name)}: this requestId belongs to a different call; use a new id`
-      throw invalidOption('requestId', words, left().requestId)
+      const message = `machine ${plainName(name)}: this requestId belongs to a different call; use a new id`
+      throw invalidOption('requestId', message, left().requestId)
     }
     const answer = await resultAt(deps, this.#checkpoints, name, index, left())
     const copy = deps.machines.get(name)
@@ -208,8 +208,8 @@ async function prepare(deps: MachineDeps, checkpoints: Checkpoints, proposal: Pr
   try {
     copy.decode({ data, version })
   } catch (cause) {
-    const words = `codec.decode threw on ${titleOf(deps)}: ${wordsOf(cause)}; nothing was written. Use the same codec everywhere`
-    throw machineFailed(name, 'decode', words, { cause })
+    const message = `codec.decode threw on ${titleOf(deps)}: ${thrownMessage(cause)}; nothing was written. Use the same codec everywhere`
+    throw machineFailed(name, 'decode', message, { cause })
   }
   const record = () => store.view().machines.get(name)
   const opening = checkpoints.open(copy)
@@ -262,8 +262,8 @@ async function checkReady(deps: MachineDeps, copy: Copy, { isLastResort }: Propo
 }
 
 function tooNew(name: string, version: number): SkeinError {
-  const words = `machine ${plainName(name)}: the command has version ${version}, and no manager has a working copy of that version; deploy the managers first`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
+  const message = `machine ${plainName(name)}: the command has version ${version}, and no manager has a working copy of that version; deploy the managers first`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
 }
 
 /** Throws why the copy cannot get past the tail. If it can, the caller tries again, and the leader then changes the version. */
@@ -291,8 +291,8 @@ async function checkSound(deps: MachineDeps, copy: Copy, head: CallHead, index =
 /** @param why The error of the app's snapshot. Without one, the checkpoint is on its way. */
 function notOpen(name: string, why: string | undefined): SkeinError {
   if (why !== undefined) return new SkeinError('ERR_SKEIN_MACHINE_FAILED', why, { machine: plainName(name), step: 'snapshot' })
-  const words = `machine ${plainName(name)}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
-  return new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'machine checkpoint' })
+  const message = `machine ${plainName(name)}: its initial state is not stored yet, so the command was not written; try again, or allow a longer deadlineMs`
+  return new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'machine checkpoint' })
 }
 
 /** The answer to a command that is committed. */
@@ -325,15 +325,15 @@ async function copyOf(deps: MachineDeps, name: string, head: CallHead): Promise<
     tenantOf(name) === undefined
       ? 'name it in createPeer({ machines }) of every manager'
       : "the cluster's admin can give it to this namespace, with a function in createPeer({ machines }) of every manager"
-  const words = `machine ${plainName(name)}: the leader, ${deps.name()}, does not have it; ${remedy}. No other manager that answers has it either`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'machine', reason: 'machine-unavailable' })
+  const message = `machine ${plainName(name)}: the leader, ${deps.name()}, does not have it; ${remedy}. No other manager that answers has it either`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'machine', reason: 'machine-unavailable' })
 }
 
 /** Adds to an error of the copy which peer it is about. */
 function onManager(deps: MachineDeps, error: unknown): SkeinError {
   if (!(error instanceof SkeinError)) throw error
-  const words = `on ${titleOf(deps)}, ${deps.name()}: ${error.message}`
-  return new SkeinError(error.code, words, error.detail, { cause: error.cause })
+  const message = `on ${titleOf(deps)}, ${deps.name()}: ${error.message}`
+  return new SkeinError(error.code, message, error.detail, { cause: error.cause })
 }
 
 function titleOf(deps: MachineDeps): string {

@@ -227,7 +227,7 @@ interface Measure {
 
 function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, more = [] }: Measure): Finding {
   const measure: HostMeasure = hostMeasures[check]
-  const { badness, value, words } = measure
+  const { badness, value, describe } = measure
   const sign = badness === 'high' ? 1 : -1
   const measured = nodes
     .flatMap((node) => {
@@ -239,7 +239,7 @@ function findMeasured({ nodes, next, nowMs }: Facts, { check, fine, without, mor
   const isStop = bad.some(
     (each) => isPast(measure, each.value, 'stop') && (each.node.role === 'manager' || each.node.id === next),
   )
-  const details = bad.map((each) => `${each.node.name} ${words(each.value, each.load)}`)
+  const details = bad.map((each) => `${each.node.name} ${describe(each.value, each.load)}`)
   const reason = { code: 'limit-exceeded', nodes: bad.map(({ node }) => node.name), details } as const
   const advise = (some: readonly Node[]) =>
     some.length === bad.length ? measure.remedy : `for ${namesOf(some)}, ${measure.remedy}`

@@ -56,7 +56,7 @@ function eventOf(change: Change, { wallMs }: Sender): object {
   }
 }
 
-/** A task's words must not become a line of their own, a disguised link, or a mention of a whole channel. */
+/** A task's output must not become a line of their own, a disguised link, or a mention of a whole channel. */
 function plain(line: string): string {
   return visible(line)
     .replaceAll('&', '&amp;')

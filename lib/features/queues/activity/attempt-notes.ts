@@ -30,7 +30,7 @@ export class AttemptNotes {
   /** Returns why the value is refused. */
   setProgress(value: unknown): DataFault | undefined {
     const packed = packData(value, 'progress', progressBytesMax)
-    if ('words' in packed) return packed
+    if ('message' in packed) return packed
     this.#progress = packed
     this.#updates++
     return undefined

@@ -128,7 +128,7 @@ export class JobActivity implements Backlogs<ActivityLabel, RecordedEvent> {
     if (this.#early !== undefined) return void this.#early.push([queue, event, version])
     if (version <= this.#inheritedVersion || !this.events.isRecording(queue)) return
     const data = packData(event, 'event', 2 * progressBytesMax)
-    if (!('words' in data)) this.events.publish(queue, data)
+    if (!('message' in data)) this.events.publish(queue, data)
   }
 }
 

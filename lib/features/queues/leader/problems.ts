@@ -124,8 +124,8 @@ function endOfQueue({ view, workersOf }: Facts, subject: string): Answer {
   return workers > 0 ? recovered : closed(queue.isPaused ? 'the queue was paused' : 'no job waits any more')
 }
 
-function about(queue: QueueRecord, what: string, words: string) {
-  const [scope, title] = [namespaceOf(queue), `Queue ${qualifiedName(queue, queue.name)} ${words}`]
+function about(queue: QueueRecord, what: string, message: string) {
+  const [scope, title] = [namespaceOf(queue), `Queue ${qualifiedName(queue, queue.name)} ${message}`]
   return { id: `queue/${what}/${scope}/${queue.name}`, kind: 'queue', severity: 'warning', title, scope } as const
 }
 

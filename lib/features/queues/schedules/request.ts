@@ -1,6 +1,6 @@
 /** Validates what an app passes to `schedule`. Pure. */
 import { defaultTimezone } from '../../../model/apps/cron.js'
-import { isScheduleId, scheduleIdWords, type Timing } from '../../../model/apps/job-schedule.js'
+import { isScheduleId, scheduleIdMessage, type Timing } from '../../../model/apps/job-schedule.js'
 import { refuseUnknown } from '../../../protocol/contract/call-options.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { checkCron, invalid, unexpected } from '../../coordination/duty-options.js'
@@ -17,7 +17,7 @@ export function scheduleOf(
   o: ScheduleOptions,
   defaults: JobDefaults,
 ): Omit<Params<'queues.schedule'>, 'queue'> {
-  if (!isScheduleId(id)) throw unexpected(label, 'id', scheduleIdWords, id)
+  if (!isScheduleId(id)) throw unexpected(label, 'id', scheduleIdMessage, id)
   refuseUnknown(`${label}: job`, o.job, ['group', ...defaultOptions])
   return {
     timing: timingOf(label, o),

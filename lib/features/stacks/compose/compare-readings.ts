@@ -65,7 +65,7 @@ export function notesOn(
   const notes = [...groups.values()].map((group) => {
     const [first] = group as [Difference]
     const { file, ...place } = origin.placeOf(first.setting)
-    const why = shown.named(first.setting.path === 'task.env' ? variableWords(group) : wordsOn(first))
+    const why = shown.named(first.setting.path === 'task.env' ? describeVariables(group) : describeDifference(first))
     return { ...place, why: `Compose ${why}`, ...(file !== shown.named(shown.files[0] ?? '') && { file }) }
   })
   if (notes.length === 0 || isDeepStrictEqual(swarm.files, compose.files)) return notes
@@ -73,7 +73,7 @@ export function notesOn(
   return [{ path: '', line: 1, why: `Compose reads ${listed(compose)} instead of ${listed(swarm)}` }, ...notes]
 }
 
-function variableWords(group: readonly Difference[]): string {
+function describeVariables(group: readonly Difference[]): string {
   const named = (verb: string, test: (each: Difference) => boolean): readonly string[] => {
     const names = group.filter(test).map(({ key }) => key)
     return names.length === 0 ? [] : [`${verb} ${names.join(', ')}`]
@@ -85,9 +85,9 @@ function variableWords(group: readonly Difference[]): string {
   ].join(', and ')
 }
 
-function wordsOn({ setting: { kind, name, path }, key, swarm, compose }: Difference): string {
+function describeDifference({ setting: { kind, name, path }, key, swarm, compose }: Difference): string {
   if (path === 'task.mounts') {
-    const [before, after] = [swarm, compose].map((mount) => mountWords(mount as Mount | undefined))
+    const [before, after] = [swarm, compose].map((mount) => describeMount(mount as Mount | undefined))
     return before === after ? `mounts ${after} at ${key} with other options` : `mounts ${after} at ${key} instead of ${before}`
   }
   if (path === 'task.image') return `runs ${String(compose ?? 'no image')} instead of ${String(swarm ?? 'none')}`
@@ -96,7 +96,7 @@ function wordsOn({ setting: { kind, name, path }, key, swarm, compose }: Differe
   return compose === undefined ? `has no ${kind} ${name}` : `defines the ${kind} ${name} differently`
 }
 
-function mountWords(mount: Mount | undefined): string {
+function describeMount(mount: Mount | undefined): string {
   if (mount === undefined) return 'nothing'
   return ('source' in mount && mount.source) || (mount.type === 'volume' ? 'an anonymous volume' : mount.type)
 }

@@ -17,7 +17,7 @@ export interface Enclosure {
 
 /** The code of the error for a file that did not come with the text. */
 export const notEnclosed = 'NOT_ENCLOSED'
-export const notEnclosedWords = 'it is not among the `files` that came with the text'
+export const notEnclosedMessage = 'it is not among the `files` that came with the text'
 
 /** Refuses a relative path on the nodes if there is no directory for it to start at, and returns whether it did. */
 export function lacksDirectory(path: string, at: Place, enclosure: Enclosure | undefined, findings: Findings): boolean {
@@ -43,7 +43,7 @@ export function enclosedBuild(
   const path = resolve(context, dockerfile)
   const data = files.get(path)
   if (dockerfileInline === undefined && data === undefined) {
-    const why = `${path} cannot be read (${notEnclosedWords})`
+    const why = `${path} cannot be read (${notEnclosedMessage})`
     return hasImage
       ? warn(at, `${why}; the image is pulled instead`, findings)
       : refuse(at, `${why}; add it, or give \`image\``, findings)

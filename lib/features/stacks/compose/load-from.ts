@@ -356,14 +356,14 @@ type Problem = Note & { readonly file: string }
 
 export function refusalOfStack(files: readonly string[], sorted: readonly Problem[]): SkeinError<'ERR_SKEIN_INVALID_STACK'> {
   const problems = sorted.slice(0, problemsShownMax).map(({ file, line, path, why }) => ({ file, line, path, why }))
-  const words = problems.map(({ file, path, line, why }) =>
+  const lines = problems.map(({ file, path, line, why }) =>
     visible(`  ${basename(shown(file))}:${line}  ${path === '' ? '' : `${path}: `}${why}`),
   )
-  if (sorted.length > words.length) words.push(`  and ${sorted.length - words.length} more`)
+  if (sorted.length > lines.length) lines.push(`  and ${sorted.length - lines.length} more`)
   const count = sorted.length === 1 ? '1 problem' : `${sorted.length} problems`
   const { file, path, line } = sorted[0] as Problem
   const detail = path === '' ? { file, line } : { file, path, line }
-  const message = `${files.map(shown).join(', ')}: ${count}, nothing was created\n${words.join('\n')}`
+  const message = `${files.map(shown).join(', ')}: ${count}, nothing was created\n${lines.join('\n')}`
   return new SkeinError('ERR_SKEIN_INVALID_STACK', message, { ...detail, problems })
 }
 

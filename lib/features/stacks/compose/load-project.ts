@@ -51,8 +51,8 @@ export async function settled(stack: Stack, mode: StackMode | undefined, find: F
   // Reading it again would lose the caller's changes. Its warnings name the differences.
   if (before.chosen.reading === 'swarm' && !chosen.isRemembered) return stack
   if (again.name === stack.name) return withEdits(again, before.pristine as Stack, stack)
-  const words = `loaded: ${stack.name} was changed after it was loaded, and is deployed as ${again.name}`
-  throw invalidOption('loaded', `${words}; load it with { stack: '${chosen.name}', reading: '${chosen.reading}' }`, undefined)
+  const message = `loaded: ${stack.name} was changed after it was loaded, and is deployed as ${again.name}`
+  throw invalidOption('loaded', `${message}; load it with { stack: '${chosen.name}', reading: '${chosen.reading}' }`, undefined)
 }
 
 /** Applies to one reading of the files what a program has changed in the other. */

@@ -6,7 +6,7 @@ import { nodePath, resolve } from '../../../base/paths.js'
 import { invalidOption, refuseUnknown } from '../../../model/options.js'
 import type { Stack } from '../../../model/stacks/loaded-stack.js'
 import type { StackMode } from '../../../model/stacks/stack-mode.js'
-import { notEnclosed, notEnclosedWords } from './enclosure.js'
+import { notEnclosed, notEnclosedMessage } from './enclosure.js'
 import type { ListNodes, ListServices, Supply } from './load-from.js'
 import { checkVariables, isRecord } from './load-options.js'
 import { loadProject } from './load-project.js'
@@ -60,7 +60,7 @@ export function supplyOfText(text: string | readonly string[], options: LoadStac
   const files = new Map([...Object.entries(given), ...own].map(([path, data]) => [resolve(root, path), bytesOf(path, data)]))
   const read: ReadFile = async (path, bytesMax) => {
     const data = files.get(resolve(root, path))
-    if (data === undefined) throw Object.assign(new Error(notEnclosedWords), { code: notEnclosed })
+    if (data === undefined) throw Object.assign(new Error(notEnclosedMessage), { code: notEnclosed })
     return data.subarray(0, bytesMax)
   }
   const enclosure = { root, files, hasDirectory: dir !== undefined }

@@ -15,8 +15,8 @@ export function projectText(parsed: ParsedFiles): string {
 /** @throws {SkeinError} ERR_SKEIN_INVALID_STACK if aliases make it too large */
 export function projectValue(parsed: ParsedFiles): object {
   if (wholeBytesOf(projectOf(parsed)) <= budgetBytes) return parse(projectText(parsed), { maxAliasCount: -1 }) as object
-  const words = `with its aliases written out, the project is larger than ${budgetBytes / 2 ** 20} MiB; print it as YAML`
-  throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: parsed.file })
+  const message = `with its aliases written out, the project is larger than ${budgetBytes / 2 ** 20} MiB; print it as YAML`
+  throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: parsed.file })
 }
 
 /** The names in the file of the active services. */

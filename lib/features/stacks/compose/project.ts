@@ -95,7 +95,7 @@ export class Project {
       ...outline.warnings,
       ...(isKept && isRenamed ? [noteOf(`Compose calls this project ${files.compose.name}; the stack is ${first.name}`)] : []),
       ...notes,
-      ...(notes.length > 0 ? [noteOf(outcomeWords(first.name, reading))] : []),
+      ...(notes.length > 0 ? [noteOf(outcomeMessage(first.name, reading))] : []),
     ]
     const { mode: _, ...rest } = outline
     const isDisputed = differences.length > 0 || files.swarm.name !== files.compose.name || !swarm.outline || !compose.outline
@@ -204,11 +204,11 @@ function namedOf({ parsed }: Attempt): ParsedFiles | undefined {
 function readingOfRunning(stack: string, running: readonly ServiceSpec[], differences: readonly Difference[]): StackMode {
   const evidence = evidenceIn(running, differences)
   if (evidence !== 'partly-compose') return evidence
-  const words = `${stack} was deployed with other files or variables; check \`skein compose config\`, and add --reading compose once; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'reading' })
+  const message = `${stack} was deployed with other files or variables; check \`skein compose config\`, and add --reading compose once; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'reading' })
 }
 
-function outcomeWords(stack: string, reading: StackMode): string {
+function outcomeMessage(stack: string, reading: StackMode): string {
   return reading === 'compose'
     ? `from this deploy on, the files of ${stack} are read as Compose reads them`
     : `Compose reads the files of ${stack} differently, and skein keeps their meaning; to follow Compose, deploy once with --reading compose`

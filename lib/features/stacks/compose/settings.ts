@@ -98,8 +98,8 @@ function dirOf(file: string, cwd: string): string {
 function isDotEnvDisabled({ COMPOSE_DISABLE_ENV_FILE: text }: Environment): boolean {
   if (text === undefined || /^(?:0|f|false)$/i.test(text)) return false
   if (/^(?:1|t|true)$/i.test(text)) return true
-  const words = `COMPOSE_DISABLE_ENV_FILE: expected true or false, got ${JSON.stringify(text)}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'env-file', got: text })
+  const message = `COMPOSE_DISABLE_ENV_FILE: expected true or false, got ${JSON.stringify(text)}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'env-file', got: text })
 }
 
 async function readEnvOptions(files: readonly string[], { cwd, env, read }: Request, dialect: StackMode) {
@@ -153,8 +153,8 @@ async function foundFiles(
   }
   const names = [...composeStems, ...(search.isCompose ? [] : stackStems)].map((stem) => `${stem}.yaml`).join(', ')
   const remedy = search.isCompose ? 'name a Compose file with -f FILE' : 'name a stack file with -c FILE'
-  const words = `${start} has no ${names} (or .yml), nor has a directory above it; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'compose-file' })
+  const message = `${start} has no ${names} (or .yml), nor has a directory above it; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'compose-file' })
 }
 
 /** The main file of a directory and its override. For Swarm the two have the same stem. */

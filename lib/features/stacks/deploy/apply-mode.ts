@@ -107,8 +107,8 @@ async function compareWithSwarm(stack: Stack, deployed: readonly ServiceSpec[]):
 
 async function refuseLowLevel(flow: Workflow): Promise<void> {
   if (!(await isBelowLevel(flow, composeModeLevel))) return
-  const words = `Compose mode needs feature level ${composeModeLevel}; upgrade the managers (skein level show); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  const message = `Compose mode needs feature level ${composeModeLevel}; upgrade the managers (skein level show); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 function translated(given: Stack, site: Site) {
@@ -163,8 +163,8 @@ function modeRemarks(
   return details.length === 0 ? [] : [{ type: 'note', about: 'mode', text, details: [...details, advice] }]
 }
 
-function notesOn(redirects: readonly Redirect[], words: (to: string) => string): readonly Remark[] {
-  return [...new Set(redirects.map(({ name, to }) => `./${name} ${words(to)}`))].map((text) => ({
+function notesOn(redirects: readonly Redirect[], describe: (to: string) => string): readonly Remark[] {
+  return [...new Set(redirects.map(({ name, to }) => `./${name} ${describe(to)}`))].map((text) => ({
     type: 'note',
     about: 'files',
     text,

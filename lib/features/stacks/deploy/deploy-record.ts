@@ -72,8 +72,8 @@ export class DeployRecord {
   errorFor(cause: unknown): unknown {
     if (!isSkeinError(cause, 'ERR_SKEIN_TIMEOUT') || !(this.isSubmitted || this.outcomes.services.length > 0)) return cause
     const { name } = this.#stack
-    const words = `the deploy of ${name} timed out, and may still go live: ${cause.message}; see skein stack follow ${name}`
-    return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: name, running: 0, desired: 0 }, { cause })
+    const message = `the deploy of ${name} timed out, and may still go live: ${cause.message}; see skein stack follow ${name}`
+    return new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: name, running: 0, desired: 0 }, { cause })
   }
 
   result(): DeployResult {

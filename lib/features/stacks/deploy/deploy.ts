@@ -213,8 +213,8 @@ async function beginRelease(
 function refuseChangedStack(prepared: PreparedDeploy, expected: number | undefined): void {
   const version = versionOf(prepared)
   if (expected === undefined || expected === version) return
-  const words = `stack ${prepared.stack.name} has changed since the plan of version ${expected}; plan again; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: prepared.stack.name, version } })
+  const message = `stack ${prepared.stack.name} has changed since the plan of version ${expected}; plan again; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id: prepared.stack.name, version } })
 }
 
 /** Runs before the first write, so that a volume that is on several nodes stops the whole deploy. */

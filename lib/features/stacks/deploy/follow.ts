@@ -27,8 +27,8 @@ export async function followStack(deps: ClientDeps, stack: string, o: FollowRele
     throw invalidOption('release', `${flow.name}: release: expected the number of a release`, release)
   const { level = 1 } = await flow.cluster.clusterStatus(flow.call)
   if (level >= submissionLevel) return await followRelease(flow, stack, release, { wait: true })
-  const words = `${flow.name} needs feature level ${submissionLevel}, and the cluster is at level ${level}; see skein level show`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  const message = `${flow.name} needs feature level ${submissionLevel}, and the cluster is at level ${level}; see skein level show`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }
 
 /** @param release An id or a number. Default: the newest. */
@@ -97,10 +97,10 @@ async function awaitVerdict(
 }
 
 function errorOfOutcome(stack: string, { number, outcome, reason, code }: ReleaseReading): SkeinError {
-  const words = `release ${number} of stack ${stack} ${outcome === 'failed' ? 'has' : 'was'} ${outcome}${reason && `: ${reason}`}`
+  const message = `release ${number} of stack ${stack} ${outcome === 'failed' ? 'has' : 'was'} ${outcome}${reason && `: ${reason}`}`
   if (code !== undefined && code !== 'ERR_SKEIN_NOT_CONVERGED')
-    return revivedError({ code, message: words, detail: { task: undefined, reason, lines: [] } })
+    return revivedError({ code, message, detail: { task: undefined, reason, lines: [] } })
   return outcome === 'superseded'
-    ? new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: number, current: { id: stack, version: 0 } })
-    : new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
+    ? new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected: number, current: { id: stack, version: 0 } })
+    : new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: stack, running: 0, desired: 0 })
 }

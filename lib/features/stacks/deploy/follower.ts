@@ -100,8 +100,8 @@ export class ReleaseFollower {
       const { run } = this.#withServices(this.#last)
       const next = nextStep(run)
       if (isMigrationStep(next) && !stopsServices) {
-        const words = `the release goes on, and updates ${next.migration.held.join(', ')} when the migration has succeeded`
-        this.#flow.note('rollout', `${words}; see skein stack follow ${this.#ref.stack}`)
+        const message = `the release goes on, and updates ${next.migration.held.join(', ')} when the migration has succeeded`
+        this.#flow.note('rollout', `${message}; see skein stack follow ${this.#ref.stack}`)
       }
       return run?.failure && revivedError(run.failure.error)
     } catch {
@@ -196,8 +196,8 @@ export class ReleaseFollower {
       return reading
     }
     const { stack } = this.#ref
-    const words = `the release of stack ${stack} did not finish in time; see skein stack follow ${stack}`
-    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
+    const message = `the release of stack ${stack} did not finish in time; see skein stack follow ${stack}`
+    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: stack, running: 0, desired: 0 })
   }
 
   #readOnce(call: Workflow['call']): Promise<ReleaseReading> {

@@ -45,8 +45,8 @@ export async function networksToMake(
     const user = services.find(({ task }) => task.networks?.includes(name))?.name
     const group = items[0]?.namespace === undefined ? '' : ', which needs foreign-networks'
     const remedy = `create it with \`skein network create ${name}\`; to join a Docker network of the nodes${group}, add \`--existing ${name}\``
-    const words = `${user}: the cluster has no network ${name}; ${remedy}; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'network', ref: name })
+    const message = `${user}: the cluster has no network ${name}; ${remedy}; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'network', ref: name })
   })
   for (const { name, engine } of networks) {
     if (stored.has(name) && !isDeepStrictEqual(stored.get(name)?.engine, engine))
@@ -77,6 +77,6 @@ export async function planSubnets(
 
 async function refuseBelowLevel(flow: Workflow, what: string): Promise<void> {
   if (!(await isBelowLevel(flow, routedLevel))) return
-  const words = `${what} needs feature level ${routedLevel}; upgrade the managers (skein level show); nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+  const message = `${what} needs feature level ${routedLevel}; upgrade the managers (skein level show); nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
 }

@@ -145,12 +145,12 @@ function refuseMissing(kind: PayloadKind, { services }: Stack, known: ReadonlySe
   for (const spec of services) {
     const missing = namesUsed(spec, kind).find((name) => !known.has(name))
     if (missing === undefined) continue
-    const words = `${spec.name}: the cluster has no ${kind} ${missing}; create it with \`skein ${kind} create ${missing} FILE\`; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: missing })
+    const message = `${spec.name}: the cluster has no ${kind} ${missing}; create it with \`skein ${kind} create ${missing} FILE\`; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind, ref: missing })
   }
 }
 
 function foreign(kind: PayloadKind, name: string): SkeinError {
-  const words = `${kind} ${name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`
-  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+  const message = `${kind} ${name} is there, and not of this stack; use it by \`external: true\`, or give yours another \`name\`; nothing was changed`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind, name })
 }

@@ -213,8 +213,8 @@ function orphanNotes(orphans: readonly Service[]): readonly Remark[] {
 
 function refuseImpossible({ taken: [taken], create, update }: DeployPlan<Service>): void {
   if (taken !== undefined) {
-    const words = `${taken.name}: a service outside the stack has this name; remove it or deploy under another stack name; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: taken.name })
+    const message = `${taken.name}: a service outside the stack has this name; remove it or deploy under another stack name; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'service', name: taken.name })
   }
   for (const spec of create) newServiceSpec(spec)
   for (const { current, spec } of update) newServiceSpec(spec, current.spec)
@@ -260,8 +260,8 @@ async function withinLevel(
     const needs = needing(newest.level)
     // Only releases below level 3 ignored these keys. Dropping them from a newer file would deploy something else.
     if (newest.level > 3 || levelOfSpec(older) > level) {
-      const words = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+      const message = `${spec.name} needs ${needs}, because of ${newestFieldOf(newest.level > 3 ? spec : older).path}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
     }
     const dropped = { ports, healthcheck: health, update_config: update, rollback_config: rollback, depends_on: dependsOn }
     const keys = Object.entries(dropped).flatMap(([key, value]) => (value === undefined ? [] : [key]))

@@ -61,8 +61,8 @@ async function restoredStack(
   const releases = releasesOver(flow.calls)
   const target = await releases.target({ stack: name, ...(to !== undefined && { to }) }, flow.call).catch((error: unknown) => {
     if (!isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD')) throw error
-    const words = `${flow.name} needs feature level 5, and a manager runs an earlier release; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' }, { cause: error })
+    const message = `${flow.name} needs feature level 5, and a manager runs an earlier release; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' }, { cause: error })
   })
   for (const each of target.namesakes)
     flow.warn(

@@ -97,6 +97,6 @@ export function refuseConflicts(
 }
 
 function refusal(problem: string, remedy: string): SkeinError {
-  const words = `${problem}, because only some services are deployed; ${remedy}; nothing was changed`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'services', reason: 'in-use' })
+  const message = `${problem}, because only some services are deployed; ${remedy}; nothing was changed`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'services', reason: 'in-use' })
 }

@@ -200,8 +200,8 @@ class FilesPlan {
     if (upload === undefined && send === true) throw this.#missing(services.join(', '), path, 'x-skein-send')
     if (upload === undefined && before !== undefined) {
       const remedy = "bring it back, or mount the node's own path with `x-skein-send: false`"
-      const words = `${services.join(', ')}: ${localPath(path)} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
-      throw new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
+      const message = `${services.join(', ')}: ${localPath(path)} does not exist, but the running version was sent from ${source}; ${remedy}; nothing was changed`
+      throw new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: this.#stack.file })
     }
     if (upload === undefined) return undefined
     this.#read.push({ path: source, services, upload })
@@ -323,8 +323,8 @@ class FilesPlan {
   }
 
   #missing(service: string, path: string, key: string): SkeinError {
-    const words = `${service}: ${localPath(path)} does not exist, and \`${key}\` asks to send it; nothing was changed`
-    return new SkeinError('ERR_SKEIN_INVALID_STACK', words, { file: this.#stack.file })
+    const message = `${service}: ${localPath(path)} does not exist, and \`${key}\` asks to send it; nothing was changed`
+    return new SkeinError('ERR_SKEIN_INVALID_STACK', message, { file: this.#stack.file })
   }
 }
 

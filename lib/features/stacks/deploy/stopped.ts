@@ -30,8 +30,8 @@ export function planStopped(
     const remedy = stopped.some((each) => each.name === name)
       ? 'add --start (the option start)'
       : `start it with skein service start ${name}`
-    const words = `${fact}; ${remedy}; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+    const message = `${fact}; ${remedy}; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })
   }
   const tried: readonly ServiceSpec[] = [
     ...create,

@@ -30,8 +30,8 @@ export async function pullStack(deps: ClientDeps, source: StackSource, o: StackP
   const answers = await Promise.all(wanted.map((spec) => inTurn(() => resolved(flow, spec))))
   const failures = answers.flatMap(({ spec, why }) => (why === undefined || builtImages.has(spec.task.image) ? [] : why))
   if (failures.length > 0) {
-    const words = ['not all images could be pulled; nothing was changed', ...failures].join('\n  ')
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'image', reason: 'image-unavailable' })
+    const message = ['not all images could be pulled; nothing was changed', ...failures].join('\n  ')
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'image', reason: 'image-unavailable' })
   }
   const pulled = new Map<string | undefined, string>()
   for (const { spec, image } of answers)
@@ -77,7 +77,7 @@ function isBuilder({ builds }: Stack, name: string): boolean {
 async function resolved(flow: Workflow, spec: ServiceSpec): Promise<{ spec: ServiceSpec; image?: string; why?: string }> {
   const warnings: string[] = []
   try {
-    const { task } = await withImagePinned(flow, spec, (words) => warnings.push(words))
+    const { task } = await withImagePinned(flow, spec, (warning) => warnings.push(warning))
     const [why = isPinned(task) ? undefined : `${spec.name}: no registry has delivered ${task.image}`] = warnings
     if (why !== undefined) return { spec, why }
     return { spec, ...(task.image?.includes('@') && { image: task.image }) }

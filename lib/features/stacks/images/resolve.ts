@@ -24,10 +24,10 @@ import { isPinned } from '../../images/choose-pin.js'
 export function possibleBuilds(flow: Workflow, { builds, file }: Stack): readonly StackBuild[] {
   return builds.filter(({ service, context, files, hasImage }) => {
     if (files !== undefined || existsSync(context)) return true
-    const words = `${service}: the directory ${context} of \`build\` does not exist`
+    const message = `${service}: the directory ${context} of \`build\` does not exist`
     if (!hasImage)
-      throw new SkeinError('ERR_SKEIN_INVALID_STACK', `${words}; create it or give \`image\`; nothing was changed`, { file })
-    flow.note('image', `${words}; its image is pulled instead`)
+      throw new SkeinError('ERR_SKEIN_INVALID_STACK', `${message}; create it or give \`image\`; nothing was changed`, { file })
+    flow.note('image', `${message}; its image is pulled instead`)
     return false
   })
 }
@@ -76,7 +76,7 @@ export const pinsAtOnceMax = 8
 export async function withImagePinned(
   flow: Workflow,
   spec: ServiceSpec,
-  onWarning = (words: string): unknown => flow.warn('image', words),
+  onWarning = (message: string): unknown => flow.warn('image', message),
 ): Promise<ServiceSpec> {
   const { name, mode, placement } = spec
   const { localImage, ...task } = spec.task
@@ -142,8 +142,8 @@ async function build(
     })
   } catch (error) {
     if (!late.signal.aborted) throw error
-    const words = `the image of ${service} was not built within the deadline; nothing was changed`
-    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'build', timeoutMs }, { cause: error })
+    const message = `the image of ${service} was not built within the deadline; nothing was changed`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'build', timeoutMs }, { cause: error })
   } finally {
     cancel()
   }

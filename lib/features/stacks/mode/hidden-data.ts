@@ -2,7 +2,7 @@
 
 import { copyPathOf } from '../../../model/data/files.js'
 import type { Mount } from '../../../model/data/mount.js'
-import { isSystemPath, sourceWords } from '../../../model/data/places.js'
+import { describeMountSource, isSystemPath } from '../../../model/data/places.js'
 import { dataOf, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -57,9 +57,14 @@ export function refuseSwitchedData(stack: string, final: readonly ServiceSpec[],
 function switchedMounts(before: ServiceSpec, { name, task: { mounts = [] } }: ServiceSpec, site: Site): readonly string[] {
   return (before.task.mounts ?? []).flatMap((was) => {
     const next = mounts.find(({ target }) => target === was.target)
-    if (next === undefined || !holdsData(was, site) || mounts.some((each) => sourceWords(each) === sourceWords(was))) return []
+    if (
+      next === undefined ||
+      !holdsData(was, site) ||
+      mounts.some((each) => describeMountSource(each) === describeMountSource(was))
+    )
+      return []
     const remedy = 'change the mount in a separate deploy, and move the data with `skein volume export` and `skein volume import`'
-    return `${name} has written ${was.target} to ${sourceWords(was)}, and would get ${sourceWords(next)}; ${remedy}`
+    return `${name} has written ${was.target} to ${describeMountSource(was)}, and would get ${describeMountSource(next)}; ${remedy}`
   })
 }
 

@@ -4,7 +4,7 @@ import { basename } from 'node:path'
 import { SkeinError } from '../../../base/errors.js'
 import { isCopyPath } from '../../../model/data/files.js'
 import { type PlaceKind, placesOf } from '../../../model/data/places.js'
-import { dataWords, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
+import { describeData, isPath, namedSourceOf, shellName } from '../../../model/data/volume.js'
 import { invalidOption } from '../../../model/options.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
@@ -66,8 +66,8 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
   )
   const host = recorded ?? last ?? best?.host
   if (host === undefined) {
-    const words = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'mode', reason: 'node-unavailable' })
+    const message = `Compose mode needs one node that can run all services of ${stack.name}, and none has their drivers (skein node ls); nothing was changed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'mode', reason: 'node-unavailable' })
   }
   const away = anchors.filter(({ hosts }) => hosts.length > 0 && !hosts.includes(host))
   refuseHiddenData(
@@ -81,8 +81,8 @@ export function chooseHome(stack: Stack, site: Site, dir: string | undefined): H
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION unless `lines` is empty */
 export function refuseHiddenData(headline: string, lines: readonly string[]): void {
   if (lines.length === 0) return
-  const words = [`${headline}; nothing was changed`, ...new Set(lines)].join('\n  ')
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'mode', reason: 'data-would-be-hidden' })
+  const message = [`${headline}; nothing was changed`, ...new Set(lines)].join('\n  ')
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'mode', reason: 'data-would-be-hidden' })
 }
 
 /** A service that the files no longer name may have missed a change of mode, so it counts only if there is no other. */
@@ -97,7 +97,7 @@ function anchorsOf(spec: ServiceSpec, { hosts, volumes, running }: Site): readon
   const named = places.flatMap(({ data }) => (data === undefined || isPath(data.name) ? [] : data.name))
   const bound = [...volumes.filter(({ name }) => named.includes(name)), ...boundPathsOf(spec, volumes)].map(
     ({ name, nodeName }) => ({
-      what: `the ${dataWords(name)}`,
+      what: `the ${describeData(name)}`,
       hosts: hosts.filter((host) => host.name === nodeName),
       isBound: true as const,
       remedy: (to: string) => `deploy on that node, move it with \`skein volume move ${shellName(name)} --to ${to}\`, ${orPlace}`,

@@ -70,8 +70,8 @@ async function refuseOfflineTasks({ cluster, call }: Workflow, services: readonl
     const task = items.find(({ away, observed }) => away && !isTerminal(observed))
     if (task === undefined) continue
     const remedy = `bring ${task.nodeName} back, or use skein stack rm, which does not wait for it`
-    const words = `${task.name} may still run on ${task.nodeName}, which is offline; ${remedy}; nothing was removed`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+    const message = `${task.name} may still run on ${task.nodeName}, which is offline; ${remedy}; nothing was removed`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
   }
 }
 

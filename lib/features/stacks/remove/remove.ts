@@ -122,8 +122,8 @@ export async function removeStacks(
 function refuseUnconfirmed(ended: readonly GoalOutcome[]): void {
   const away = ended.flatMap((outcome) => outcome.away)
   if (away.length === 0) return
-  const words = `the services are removed, but ${away.join(', ')} may still run and write: the node is offline, and stops it when it returns`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'node is down', reason: 'node-unavailable' })
+  const message = `the services are removed, but ${away.join(', ')} may still run and write: the node is offline, and stops it when it returns`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'node is down', reason: 'node-unavailable' })
 }
 
 /** A console would otherwise outlive its app, and keep the app's secrets, networks and volumes. */

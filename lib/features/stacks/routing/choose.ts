@@ -53,8 +53,8 @@ function refuseUnroutable({ name, engine }: StackNetwork): void {
     checkRoutedEngine(engine)
   } catch (error) {
     if (!isSkeinError(error, 'ERR_SKEIN_INVALID_SPEC')) throw error
-    const words = `network ${name}: ${error.message}; \`x-skein-routed: false\` exempts it from --routed; nothing was changed`
-    throw new SkeinError(error.code, words, error.detail)
+    const message = `network ${name}: ${error.message}; \`x-skein-routed: false\` exempts it from --routed; nothing was changed`
+    throw new SkeinError(error.code, message, error.detail)
   }
 }
 
@@ -93,6 +93,6 @@ function conversionText(stack: Stack, networks: readonly Network[]): string {
   return lines.filter(Boolean).join('\n')
 }
 
-function conflict(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routed', reason: 'not-applicable' })
+function conflict(message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'routed', reason: 'not-applicable' })
 }

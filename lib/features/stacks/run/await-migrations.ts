@@ -34,8 +34,8 @@ export async function awaitMigrations(context: StepContext, store: Store, step: 
       throw new SkeinError(code, `the release did not update ${subject}: ${reason}`, { task: undefined, reason, lines: [] })
     }
     if (clock.now() >= endMs) {
-      const words = `the release did not update ${subject}, because the deploy timed out during the migration ${step.names.join(', ')}`
-      throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: subject, running: 0, desired: 0 })
+      const message = `the release did not update ${subject}, because the deploy timed out during the migration ${step.names.join(', ')}`
+      throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: subject, running: 0, desired: 0 })
     }
     const changed = new AbortController()
     const unsubscribe = store.onWrite(['service'], () => changed.abort())

@@ -112,8 +112,8 @@ export function releaseRunHandlers({
       }
       const release = find()
       if (release === undefined) {
-        const words = `stack ${stack} has no release${typeof ref === 'number' ? ` ${ref}` : ' to follow'}; see skein stack history ${stack}`
-        throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: stack })
+        const message = `stack ${stack} has no release${typeof ref === 'number' ? ` ${ref}` : ' to follow'}; see skein stack history ${stack}`
+        throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: stack })
       }
       const { id, number, rollbackTo, run, changes } = release
       const isNewest = release === all().at(-1)

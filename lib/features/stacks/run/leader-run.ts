@@ -194,8 +194,8 @@ class LeaderRun {
     const refusal = overtakingOf(view, { ...this.#ref, place: run.place }) ?? (key && refusalOfKey(view, key.id, clock.wallMs()))
     if (refusal !== undefined) return refusal
     if (run.stoppedService !== undefined) {
-      const words = `the deploy of ${stack} was cancelled, because ${run.stoppedService} was stopped`
-      return new SkeinError('ERR_SKEIN_ABORTED', words, { what: 'stacks.deploy' })
+      const message = `the deploy of ${stack} was cancelled, because ${run.stoppedService} was stopped`
+      return new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
     }
     const isDestructive = type === 'stop' || type === 'remove'
     const isEndedWait = type === 'wait' && (isMigrationStep(step) ? !outlastsCaller(run, step) : phase !== 'applying')
@@ -204,8 +204,8 @@ class LeaderRun {
     // A migration may have used up the caller's time. Services that have had no time to start have not failed.
     const isLateProof = type === 'prove' && run.steps.some((each) => outlastsCaller(run, each))
     if (!(isDestructive || isLateProof) || store.time.peek() < (run.deadlineAtMs ?? Infinity)) return undefined
-    const words = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`
-    return new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: stack, running: 0, desired: 0 })
+    const message = `the deploy of ${stack} timed out, so nothing more is stopped or pruned; deploy again to continue`
+    return new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: stack, running: 0, desired: 0 })
   }
 
   async #end(release: OpenRelease, run: ReleaseRun): Promise<void> {

@@ -123,8 +123,8 @@ async function prove(
     const { name, spec, desired, why = 'no node suits it' } = service
     const older = olderThan(service).find((each) => planner.pruned.includes(each.name))
     if (spec.mode !== 'global' || desired > 0 || older === undefined) continue
-    const words = `${name} runs nowhere, so nothing is pruned: ${why}; fix its placement, or run skein service rm ${older.name}`
-    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', words, { service: name, running: 0, desired })
+    const message = `${name} runs nowhere, so nothing is pruned: ${why}; fix its placement, or run skein service rm ${older.name}`
+    throw new SkeinError('ERR_SKEIN_NOT_CONVERGED', message, { service: name, running: 0, desired })
   }
 }
 
@@ -236,8 +236,8 @@ async function withLostRoutes({ flow, planner }: StepContext, spec: ServiceSpec)
   if (lost.length === 0) return undefined
   const wider = withRoutes(spec, lost)
   if (wider !== undefined) return wider
-  const words = `no service has ${lost.map(routeKey).join(', ')} now; to go back, deploy the earlier files`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes', reason: 'changed' })
+  const message = `no service has ${lost.map(routeKey).join(', ')} now; to go back, deploy the earlier files`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'routes', reason: 'changed' })
 }
 
 async function fenced<T>(

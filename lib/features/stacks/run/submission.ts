@@ -41,9 +41,9 @@ export function submittedIntent(view: View, release: Release, given: Params<'rel
     // The rollback of an earlier deploy's failed version must not reject the deploy that brings the fix.
     const isRolledBack = seen?.isRolling && service?.rollout?.rollback !== undefined
     if (service?.id !== seen?.id || (spec !== undefined && service?.version !== seen?.version && !isRolledBack)) {
-      const words = `service ${name} has changed since this deploy read it; deploy again`
+      const message = `service ${name} has changed since this deploy read it; deploy again`
       const current = { id: service?.id ?? name, version: service?.version ?? 0 }
-      throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: seen?.version ?? 0, current })
+      throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected: seen?.version ?? 0, current })
     }
     const found = foundIn(view, name, release.namespace)
     if (found && service?.stopped && action !== 'prune') {

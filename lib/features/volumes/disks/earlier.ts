@@ -65,8 +65,8 @@ export function adoptOps(view: View, answers: readonly Answered<'listVolumes'>[]
       ?.map((each) => each.id) ?? []
   if (!ids.includes(id)) {
     const remedy = ids.length > 0 ? `choose one of ${ids.join(', ')}` : 'let its nodes join first'
-    const words = `namespace ${namespace}: no node that responds has data of an earlier one with the id ${id}; ${remedy}`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'namespace', ref: id })
+    const message = `namespace ${namespace}: no node that responds has data of an earlier one with the id ${id}; ${remedy}`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: id })
   }
   const own = answers.flatMap(({ node, answer }) =>
     answer.flatMap(({ name, isOnNodeDisk }) =>

@@ -2,7 +2,7 @@
 
 import { type Answer, askNode, askService, closed, headOf, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import { type Facts, type Found, joined, type ProblemId } from '../../../control/manager/problem-facts.js'
-import { dataWords } from '../../../model/data/volume.js'
+import { describeData } from '../../../model/data/volume.js'
 import { limits, listOf } from '../../../model/nodes/host-measures.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { namespaceOf, qualifiedName } from '../../../model/tenants/namespace.js'
@@ -83,7 +83,7 @@ export function* findUnmeasured({ view }: Facts): Generator<Found> {
         id: `volume/${name}/unmeasured`,
         kind: 'volume',
         severity: 'warning',
-        title: `The quota volumeBytes of namespace ${scope} does not count the ${dataWords(name)}`,
+        title: `The quota volumeBytes of namespace ${scope} does not count the ${describeData(name)}`,
         detail: `${node?.name} reports no size for it`,
         remedy: 'check that the data exists, and that the peer there is upgraded, may read the data, and has the program du',
         scope,

@@ -85,7 +85,7 @@ function refusal(
   { cover, source, state }: { readonly cover: Place; readonly source: string; readonly state: 'missing' | 'empty' },
 ): SkeinError {
   const [path, node] = [pathOf(name), homeOf(store.view(), name)?.nodeName ?? 'NODE']
-  const skein = (...words: string[]): string => commandText(['skein', ...words, ...(namespace ? ['--namespace', namespace] : [])])
+  const skein = (...args: string[]): string => commandText(['skein', ...args, ...(namespace ? ['--namespace', namespace] : [])])
   const unpack = isPath(source)
     ? `(mkdir -p ${commandText([source])} && ${commandText(['tar', '-x', '--numeric-owner', '-C', source])})`
     : skein('volume', 'import', unscopedData(source), '--outside-links', ...(state === 'empty' ? ['--force'] : ['--to', node]))

@@ -7,7 +7,7 @@ import type { Writer } from '../../../control/manager/api/writer.js'
 import { isMeantToRun } from '../../../control/orchestrator/task-facts.js'
 import { absenceOf } from '../../../control/orchestrator/volumes/targets.js'
 import { isActive } from '../../../model/data/transfer.js'
-import { dataWords, shellName } from '../../../model/data/volume.js'
+import { describeData, shellName } from '../../../model/data/volume.js'
 import { type StackNode, stackConstraintOf, stackNodesLevel } from '../../../model/stacks/stack-node.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
@@ -52,7 +52,7 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Ha
       if (from === undefined) {
         await once(context, () => submit([placeOp(view(), stack, to)], context))
         const present = await presentPaths(deps, stack, to.id)
-        const lost = lostWords(view(), stack, present)
+        const lost = lostDataMessages(view(), stack, present)
         const warnings = [...lost, ...present.map((path) => presentFileWarning(stack, to.name, path))]
         return { ...result, warnings, ...(warnings.length > 0 && { services: [] }) }
       }
@@ -99,14 +99,14 @@ export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Ha
 /** @throws {SkeinError} ERR_SKEIN_NOT_FOUND, ERR_SKEIN_PRECONDITION */
 function stackNamed(view: View, { namespace }: CallContext, name: string): StackNode {
   if (!stacksMayMove(view)) {
-    const words = `moving a stack or restoring its project files needs feature level ${stackNodesLevel}; upgrade the managers (skein level show)`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = `moving a stack or restoring its project files needs feature level ${stackNodesLevel}; upgrade the managers (skein level show)`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   const of = { stack: name, ...inNamespace(namespace) }
   const stack = membersOf(view, of).length === 0 ? undefined : stackNodeOf(view, of)
   if (stack !== undefined) return stack
-  const words = `no stack "${name}" runs in Compose mode; the data of other stacks moves with \`skein volume move\``
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: name })
+  const message = `no stack "${name}" runs in Compose mode; the data of other stacks moves with \`skein volume move\``
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: name })
 }
 
 /** Only a service's mount gives the right to a path of the host. @throws {SkeinError} */
@@ -139,14 +139,14 @@ function runningServicesOf(view: View, stack: StackNode): BegunStackMove['servic
 }
 
 /** What a stack has lost with its node. */
-function lostWords(view: View, stack: StackNode, present: readonly string[]): readonly string[] {
+function lostDataMessages(view: View, stack: StackNode, present: readonly string[]): readonly string[] {
   const waits = (what: string, name: string) =>
     `${what} was on ${stack.node}, so its tasks wait; restore it with \`skein volume restore ${shellName(name)} --from URL\``
   const lost = bindingsOfStack(view, stack).filter(
     (name) => !view.volume(name)?.automatic && view.node(homeOf(view, name)?.node ?? '') === undefined,
   )
   return [
-    ...lost.map((name) => waits(`the ${dataWords(name)}`, name)),
+    ...lost.map((name) => waits(`the ${describeData(name)}`, name)),
     ...projectPathsOf(view, stack)
       .filter(({ path }) => !present.includes(path))
       .map(({ path }) => waits(`the project path ${path}`, path)),

@@ -135,10 +135,10 @@ async function hostPathsLeft({ store, engines }: FilesDeps, stack: StackNode, fr
 function refuseLeaving(stack: StackNode, { to, force }: MoveRequest, lines: readonly string[]): void {
   if (force || lines.length === 0) return
   const remedy = `copy that to ${to.name} yourself, then run \`${stackMoveCommand(stack, to.name)} --force\``
-  const words = [`moving stack ${stack.stack} would leave data behind, so it stays on ${stack.node}`, ...lines, remedy].join(
+  const message = [`moving stack ${stack.stack} would leave data behind, so it stays on ${stack.node}`, ...lines, remedy].join(
     '\n  ',
   )
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'data-would-be-hidden' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'data-would-be-hidden' })
 }
 
 /** Resolves with the reason if the files stay behind. */
@@ -168,13 +168,13 @@ async function checkPresentFiles(
     if (await differs(deps, project, from, request))
       lines.push(`${to.name} already has ${project.path}, which differs from that on ${from.name}`)
   if (force || lines.length === 0) return lines.map((line) => `${line}; the stack uses it as it is`)
-  const words = [
+  const message = [
     `moving stack ${stack.stack} would change its project files, so it stays on ${from.name}`,
     ...lines,
     `to take the current files along, rename or delete those on ${to.name}, and repeat the command`,
     `to use those on ${to.name}, run \`${stackMoveCommand(stack, to.name)} --force\``,
   ].join('\n  ')
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'data-would-be-hidden' })
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'data-would-be-hidden' })
 }
 
 /** Files that cannot be compared may differ. */

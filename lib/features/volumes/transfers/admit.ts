@@ -6,7 +6,7 @@ import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { Admission } from '../../../model/data/volume.js'
 import {
   acceptedWritersLevel,
-  dataWords,
+  describeData,
   isPath,
   type SlotData,
   shownSourceOf,
@@ -119,7 +119,7 @@ function occupiedWhy(view: View, task: Task): { readonly name: string; readonly 
     const occupant = occupantOf(view, task.node ?? '', source)
     if (occupant === undefined) continue
     const remedy = 'phase' in occupant || occupant.isDropped ? 'that finishes automatically' : 'see `skein volume snapshot ls`'
-    return { name, why: `a transfer has other data in the place of the ${dataWords(name)} on its node; ${remedy}` }
+    return { name, why: `a transfer has other data in the place of the ${describeData(name)} on its node; ${remedy}` }
   }
   return undefined
 }

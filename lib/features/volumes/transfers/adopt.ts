@@ -76,8 +76,8 @@ export function chooseCopies(
     if (users.every(({ spec, slot }) => slot > Math.max(1, spec.mode.replicas))) return []
     const names = candidates.map(({ node }) => ({ nodeName: node.name }))
     const other = hasMarks(view) ? 'or with' : 'which needs every manager upgraded, or with'
-    const words = `${severalCopies(name, names)}, ${other} a placement constraint`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is on several nodes', reason: 'transfer-refused' })
+    const message = `${severalCopies(name, names)}, ${other} a placement constraint`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is on several nodes', reason: 'transfer-refused' })
   })
 }
 

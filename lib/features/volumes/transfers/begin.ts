@@ -8,7 +8,7 @@ import { absenceOf, stopObstacleOf, targetsFor, unsuitabilityOf } from '../../..
 import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import type { Spare, TransferPlan } from '../../../model/data/transfer.js'
-import { bindCommand, dataWords, shellName, sourceOf } from '../../../model/data/volume.js'
+import { bindCommand, describeData, shellName, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { restorePointsOf } from '../../../protocol/store/nouns/backup/restore-points.js'
@@ -25,27 +25,27 @@ export type TransferDeps = Pick<ControlDeps, 'store' | 'engines'>
 /** A look at a path starts a container. */
 export const lookWithinMs = 50_000
 
-export function refusal(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'transfer', reason: 'transfer-refused' })
+export function refusal(message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'transfer', reason: 'transfer-refused' })
 }
 
 /** The node that has the data, if it can send it. */
 export function senderOf(view: View, name: string): Node {
   const home = homeOf(view, name)
   if (home === undefined) {
-    const words = `${dataWords(name)}: none is bound to a node; see the list of volumes`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'volume', ref: shellName(name) })
+    const message = `${describeData(name)}: none is bound to a node; see the list of volumes`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'volume', ref: shellName(name) })
   }
   const node = view.node(home.node)
   const absence = node === undefined ? `${home.nodeName} is gone` : absenceOf(node)
   if (node !== undefined && absence === undefined) return node
-  throw refusal(`the ${dataWords(name)} cannot be read: ${absence}`)
+  throw refusal(`the ${describeData(name)} cannot be read: ${absence}`)
 }
 
 export function sameNamespace(view: View, name: string, names: readonly string[]): readonly string[] {
   if (names.every((each) => namespaceOfData(view, each) === namespaceOfData(view, name))) return names
   throw refusal(
-    `the ${dataWords(name)} is tied to data of another namespace; the cluster's admin can move both with node drain --move-volumes`,
+    `the ${describeData(name)} is tied to data of another namespace; the cluster's admin can move both with node drain --move-volumes`,
   )
 }
 
@@ -60,7 +60,7 @@ export async function faultOfData({ store, engines }: TransferDeps, names: reado
     const verdict = judgeData({ binding, isWritten: false, here: { node, nodeName, finding }, others: [], mayMove: false })
     if (verdict.type === 'wait') return verdict.why
     if (isLeaving && finding.writers.length > 0)
-      return `the container ${finding.writers[0]} on ${nodeName} may write the ${dataWords(name)}; stop it first`
+      return `the container ${finding.writers[0]} on ${nodeName} may write the ${describeData(name)}; stop it first`
   }
   return undefined
 }
@@ -81,7 +81,7 @@ export async function movePlan(
   // For any other reason than a budget, the move waits before it stops a task.
   const stop = stopObstacleOf(view, names, deps.store.time.now())
   const obstacle = (await faultOfData(deps, names, from.id, true)) ?? (stop?.isOverBudget ? stop.why : undefined)
-  if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot be moved: ${obstacle}`)
+  if (obstacle !== undefined) throw refusal(`the ${describeData(name)} cannot be moved: ${obstacle}`)
   const volumes = await deps.engines.ask(from.id, 'listVolumes', {}, 2 * lookUpMs)
   const parts = sourcesWithData(view, names).map((source) => {
     const own = names.find((name) => isSlotVolume(name) && sourceOf(name) === source)
@@ -108,11 +108,11 @@ export function returnPlan(view: View, id: string, name: string): TransferPlan {
     .sort((a, b) => b.atMs - a.atMs)
   const [to, from] = [view.node(spare?.node ?? ''), homeOf(view, name)]
   if (spare === undefined || to === undefined || from === undefined)
-    throw refusal(`no move has kept a source of the ${dataWords(name)}; move it with --to`)
+    throw refusal(`no move has kept a source of the ${describeData(name)}; move it with --to`)
   const obstacle = absenceOf(to)
-  if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot go back: ${obstacle}`)
+  if (obstacle !== undefined) throw refusal(`the ${describeData(name)} cannot go back: ${obstacle}`)
   const parts = spare.sources.map((source) => ({ source }))
-  const lacks = `the ${dataWords(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
+  const lacks = `the ${describeData(name)} returns to its state before the move: later writes stay on ${from.nodeName}, and are not copied back`
   const warning = `${lacks}; to use them again, stop its services and run \`${bindCommand(name, from.nodeName)}\``
   return {
     ...(spare.isTried && levelOf(view.cluster) >= safeguardsLevel && { warnings: [warning] }),
@@ -139,7 +139,7 @@ export async function firstOf(
       first ??= error
     }
   }
-  throw first ?? refusal(`no other node can take the ${dataWords(name)}`)
+  throw first ?? refusal(`no other node can take the ${describeData(name)}`)
 }
 
 export async function checkTarget({ store, engines }: TransferDeps, plan: TransferPlan, target: Node) {
@@ -147,13 +147,13 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
   const { names, parts, kind, spare } = plan
   const [name = ''] = names
   const obstacle = absenceOf(target) ?? unsuitabilityOf(view, names, target, plan.stack)
-  if (obstacle !== undefined) throw refusal(`the ${dataWords(name)} cannot go to ${target.name}: ${obstacle}`)
+  if (obstacle !== undefined) throw refusal(`the ${describeData(name)} cannot go to ${target.name}: ${obstacle}`)
   for (const { source } of parts) {
     const kept = occupantOf(view, target.id, source)
     if (kept === undefined || 'phase' in kept || namespaceOfData(view, kept.names[0] ?? '') !== namespaceOfData(view, name))
       continue
     const back = kept.kind === 'source' ? `go back to it with \`skein volume move ${shellName(name)} --back\`, or ` : ''
-    const newer = kind === 'restore' ? keptCopyWords(view, name, kept) : ''
+    const newer = kind === 'restore' ? retainedCopyMessage(view, name, kept) : ''
     const remedy = kept.isDropped
       ? 'it is being deleted, so try again in a moment'
       : `${newer}${back}delete it with \`skein volume snapshot rm ${kept.id}\``
@@ -168,7 +168,7 @@ export async function checkTarget({ store, engines }: TransferDeps, plan: Transf
 }
 
 /** The data that a move has left behind may be better than the state that a restore brings. */
-function keptCopyWords(view: View, name: string, { kind, atMs, nodeName }: Spare): string {
+function retainedCopyMessage(view: View, name: string, { kind, atMs, nodeName }: Spare): string {
   if (kind !== 'source' && kind !== 'replaced') return ''
   const [newest] = restorePointsOf(view, name)
   const order =

@@ -1,7 +1,7 @@
 /** Reads bound data, or its part of a copy, from its node as a tar archive. */
 import { randomUUID } from 'node:crypto'
 import { isActive, type Spare } from '../../../model/data/transfer.js'
-import { dataWords, sourceOf } from '../../../model/data/volume.js'
+import { describeData, sourceOf } from '../../../model/data/volume.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -33,7 +33,7 @@ export async function* exportFrames(
   const place = spare === undefined ? { source } : placesOf(spare)[spare.sources.indexOf(source)]
   const fault = spare === undefined ? await faultOfData(deps, [name], node, false) : undefined
   if (place === undefined || fault !== undefined)
-    throw refusal(fault ?? `the ${dataWords(name)} is inside another directory of the snapshot; export that`)
+    throw refusal(fault ?? `the ${describeData(name)} is inside another directory of the snapshot; export that`)
   const damage = spare && (await damageOf(deps, spare, [place], signal))
   if (damage !== undefined && mustBeIntact) throw refusal(`${damage}; to export what is left, name it with --copy`)
   if (damage !== undefined) yield frameOf({ type: 'warning', text: damage })
@@ -45,7 +45,7 @@ export async function* exportFrames(
     for await (const frames of bulk.read(offer, { pass: 0, have }, signal)) {
       // The archive must not get its checksum if it holds parts of two states.
       if (spare === undefined && writingRestoresOf(view(), name).some((each) => !earlier.includes(each)))
-        throw refusal(`the ${dataWords(name)} was restored during its export; repeat the export`)
+        throw refusal(`the ${describeData(name)} was restored during its export; repeat the export`)
       yield frames
     }
   } finally {

@@ -2,7 +2,7 @@
 
 import type { Engines } from '../../../control/manager/engines/engines.js'
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
-import { imageWarning } from '../../../model/data/fate-words.js'
+import { imageWarning } from '../../../model/data/outcome-messages.js'
 import { placesOf } from '../../../model/data/places.js'
 import { driverOf } from '../../../model/nodes/driver-abilities.js'
 import { resolveServiceSpec } from '../../../model/spec/resolve-service.js'
@@ -30,6 +30,6 @@ export async function imageVolumeWarning(
   const declared = found.flatMap(({ answer }) => answer.volumes ?? [])
   // A backup mode binds the volume, or says that its data does not matter.
   const places = placesOf(resolved, declared).filter(({ target }) => mountBackupAt(spec, target) === undefined)
-  const words = imageWarning(places, { isHeld })
-  return words && `${spec.name}: ${words}`
+  const warning = imageWarning(places, { isHeld })
+  return warning && `${spec.name}: ${warning}`
 }

@@ -16,7 +16,7 @@ import { isLost } from '../../../model/data/rebuild.js'
 import { isMidway, legIdOf, noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume, retiredPrefix, withoutEngineName } from '../../../model/data/slot-volume.js'
 import { ageText, isActive, type Spare, type Transfer, type TransferPlan } from '../../../model/data/transfer.js'
-import { dataWords, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
+import { describeData, shellName, sourceOf, unscopedData } from '../../../model/data/volume.js'
 import { saysDiskIsFull, transferReasonOf } from '../../../model/legacy-text/transfer.js'
 import { levelOf } from '../../../model/level.js'
 import { describeTransferReason } from '../../../model/reasons/transfer.js'
@@ -50,7 +50,7 @@ import { warningsOfFollowers } from '../stacks/present-files.js'
 import { faultOfData, movePlan, refusal, returnPlan, sameNamespace, senderOf } from './begin.js'
 import { exportFrames } from './export.js'
 import type { FinishedTransfers } from './finished.js'
-import { newerBackupWords } from './homes-note.js'
+import { newerBackupMessage } from './homes-note.js'
 import { arrivalOps, placesInPlace } from './in-place.js'
 import { leavingData } from './leaving.js'
 import { bytesLeftIn, placesOf } from './places.js'
@@ -109,7 +109,7 @@ export function transferHandlers(
       const isThere = homeOf(view(), name)?.node === to.id
       const known = moves.find((each) => isActive(each) || (isThere && (each.phase === 'starting' || each.phase === 'done')))
       if (known !== undefined) return shown(view(), known)
-      if (isThere) throw refusal(`the ${dataWords(name)} is on ${to.name} already`)
+      if (isThere) throw refusal(`the ${describeData(name)} is on ${to.name} already`)
       return await begin(context, async (id) => {
         const names = sameNamespace(view(), name, groupOf(view(), [name], senderOf(view(), name).id))
         // No task has run since the earlier move, so its source is no better than the bound data.
@@ -139,9 +139,9 @@ export function transferHandlers(
       const transfer = view().transfer(id)
       if (transfer?.phase === 'cancelled' || transfer?.leg === 'revert') return shown(view(), transfer)
       if (transfer !== undefined && isMidway(transfer))
-        throw refusal(`the ${dataWords(name)} is being overwritten, and its earlier data was not kept; let the restore finish`)
+        throw refusal(`the ${describeData(name)} is being overwritten, and its earlier data was not kept; let the restore finish`)
       throw refusal(
-        `the ${dataWords(name)} is not being copied; a move that has switched goes back with \`skein volume move ${shellName(name)} --back\``,
+        `the ${describeData(name)} is not being copied; a move that has switched goes back with \`skein volume move ${shellName(name)} --back\``,
       )
     },
     'volumes.evacuate': async ({ node }, context) => {
@@ -193,7 +193,7 @@ export function transferHandlers(
         const obstacle = target === undefined ? `${noOtherNode}; --to ${from.name} stores it on its own node` : absenceOf(target)
         const { keep, ...plan } = copyPlan(view(), id, names, from, target ?? from, task)
         if (obstacle !== undefined || plan.parts.length === 0)
-          throw refusal(`the ${dataWords(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
+          throw refusal(`the ${describeData(name)} cannot be copied: ${obstacle ?? 'it has no data yet'}`)
         return forExport || keep === undefined ? plan : { ...plan, keep }
       }
       return await begin(context, planned, pinning(idFrom(context.requestId)))
@@ -214,7 +214,7 @@ export function transferHandlers(
       return await begin(context, async (id) => {
         await awaitDeletions(name, context)
         const backupAfter = (atMs?: number) =>
-          (copy ?? 'newest') === 'newest' ? newerBackupWords(view(), name, atMs, clock.wallMs()) : undefined
+          (copy ?? 'newest') === 'newest' ? newerBackupMessage(view(), name, atMs, clock.wallMs()) : undefined
         const offSite = restorePointsOf(view(), name).some((each) => each.kind === 'snapshot' && !each.isUnreachable)
           ? undefined
           : backupAfter()
@@ -272,7 +272,7 @@ export function transferHandlers(
       if (!mayBeFilled(view(), name)) missing('volume', given)
       // An import over existing data may be the way to clean up.
       if (!view().volume(name)?.hasData)
-        refuseOverQuota(view(), context.namespace, 'volumeBytes', { subject: dataWords(name), more: 1 })
+        refuseOverQuota(view(), context.namespace, 'volumeBytes', { subject: describeData(name), more: 1 })
       const id = idFrom(context.requestId)
       await awaitDeletions(name, context)
       const earlier = [...view().spares()].find((each) => each.kind === 'upload' && !each.isDropped && each.names[0] === name)
@@ -345,7 +345,7 @@ function copyNamed(view: View, visibility: Visibility, name: string, id = 'newes
   const retired = isSlotVolume(name) ? 'name a retired volume of `skein volume snapshot ls --retired` with --copy' : undefined
   return (
     (isWhole && takenOf(view, spare, name)) ||
-    missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${dataWords(name)}`, advice ?? retired)
+    missing('copy', `${id === 'newest' ? '' : `${id} `}of the ${describeData(name)}`, advice ?? retired)
   )
 }
 
@@ -353,7 +353,7 @@ function copyNamed(view: View, visibility: Visibility, name: string, id = 'newes
 function passedOver(store: ControlDeps['store'], name: string, asked: string | undefined, found: Spare): string | undefined {
   const [newest = found] = (asked ?? 'newest') === 'newest' ? copiesOf(store.view(), name) : []
   if (newest.id === found.id) return undefined
-  const away = `the newest snapshot of the ${dataWords(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
+  const away = `the newest snapshot of the ${describeData(name)}, ${newest.id}, cannot be reached on ${newest.nodeName}`
   return `${away}; the older snapshot ${found.id} is ${ageText(store.time.now() - found.atMs)} old`
 }
 

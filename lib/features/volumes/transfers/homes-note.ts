@@ -2,7 +2,7 @@
 
 import { isLost } from '../../../model/data/rebuild.js'
 import { ageText } from '../../../model/data/transfer.js'
-import { bindCommand, dataWords, shellName, waitsForData } from '../../../model/data/volume.js'
+import { bindCommand, describeData, shellName, waitsForData } from '../../../model/data/volume.js'
 import { unknownNode } from '../../../model/legacy-text/markers.js'
 import type { Task } from '../../../model/tasks/task.js'
 import { newestBackupOf, restorePointsOf } from '../../../protocol/store/nouns/backup/restore-points.js'
@@ -19,8 +19,8 @@ export function homesNote(view: View, task: Task, reason: string): string {
   if (awaited !== undefined)
     return `; the command with --restore brings the data, and \`skein volume restore ${shellName(awaited.volume)} --from URL --run RUN\` takes it from another backup`
   const notes = homes
-    .filter(({ volume }) => !reason.includes(dataWords(volume)))
-    .map(({ volume, nodeName }) => `; its ${dataWords(volume)} is on ${nodeName}`)
+    .filter(({ volume }) => !reason.includes(describeData(volume)))
+    .map(({ volume, nodeName }) => `; its ${describeData(volume)} is on ${nodeName}`)
   const away = homes.find(({ node }) => view.node(node)?.state !== 'ready' || view.node(node)?.availability !== 'active')
   const stuck = away ?? homes.find(({ node }) => node !== homes[0]?.node)
   if (!isPending || stuck === undefined) return notes.join('')
@@ -42,7 +42,7 @@ export function copyNote(view: View, task: Task, nowMs: number): string {
     if (!isDown && !(task.observed === 'preparing' && waitsForData(task) && !holdsOn(view, task).length)) continue
     const source = [...view.spares()].find((each) => each.kind === 'source' && !each.isDropped && each.names.includes(volume))
     if (source !== undefined && view.node(source.node)?.state === 'ready')
-      return `; ${source.nodeName} keeps the ${dataWords(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`
+      return `; ${source.nodeName} keeps the ${describeData(volume)} as it was before its move: \`skein volume move ${shellName(volume)} --back\` starts from it, without the later changes`
     const undos =
       view.volume(volume)?.awaits === 'restore' ? [...view.spares()].filter((each) => each.isUndo && !each.isDropped) : []
     const [undo] = undos.filter(({ names }) => names.includes(volume)).sort((a, b) => b.atMs - a.atMs)
@@ -50,7 +50,7 @@ export function copyNote(view: View, task: Task, nowMs: number): string {
       return `; \`skein volume restore ${shellName(volume)} --copy ${undo.id}\` brings back the data of ${ageText(nowMs - undo.atMs)} ago`
     const snapshots = restorePointsOf(view, volume).filter(({ kind }) => kind === 'snapshot')
     const copy = snapshots.find(({ isUnreachable }) => !isUnreachable)
-    const backup = newerBackupWords(view, volume, copy?.takenAt.getTime(), nowMs)
+    const backup = newerBackupMessage(view, volume, copy?.takenAt.getTime(), nowMs)
     const offSite = backup === undefined ? '' : `; ${backup}`
     if (copy === undefined) {
       if (backup === undefined || view.volume(volume)?.isUnchanged) continue
@@ -58,16 +58,21 @@ export function copyNote(view: View, task: Task, nowMs: number): string {
     }
     const command = `skein volume restore ${shellName(volume)}`
     const reach = copy === snapshots[0] ? '' : ' that can be reached'
-    return `; the newest snapshot of the ${dataWords(volume)}${reach} is ${ageText(nowMs - copy.takenAt.getTime())} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes${offSite}`
+    return `; the newest snapshot of the ${describeData(volume)}${reach} is ${ageText(nowMs - copy.takenAt.getTime())} old, on ${copy.nodeName}: \`${command}\` starts from it, without the later changes${offSite}`
   }
   return ''
 }
 
 /** Names the volume's newest off-site backup, unless the snapshot is at least as new. Only the cluster's admin may see the URL. */
-export function newerBackupWords(view: View, name: string, snapshotAtMs: number | undefined, nowMs: number): string | undefined {
+export function newerBackupMessage(
+  view: View,
+  name: string,
+  snapshotAtMs: number | undefined,
+  nowMs: number,
+): string | undefined {
   const backup = newestBackupOf(view, name)
   if (backup === undefined || backup.takenAt.getTime() <= (snapshotAtMs ?? 0)) return undefined
-  const which = `${snapshotAtMs === undefined ? 'an' : 'a newer'} off-site backup of the ${dataWords(name)}`
+  const which = `${snapshotAtMs === undefined ? 'an' : 'a newer'} off-site backup of the ${describeData(name)}`
   const command = `skein volume restore ${shellName(name)} --from URL --run ${backup.id}`
   return `${which} is ${ageText(nowMs - backup.takenAt.getTime())} old: \`${command}\` restores it`
 }

@@ -4,7 +4,7 @@
  */
 
 import { isWithin, type Spare } from '../../../model/data/transfer.js'
-import { dataWords, isPath, sourceOf, unseenMark } from '../../../model/data/volume.js'
+import { describeData, isPath, sourceOf, unseenMark } from '../../../model/data/volume.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { closureOf } from '../../../protocol/store/nouns/transfer/queries.js'
 import { homeOf } from '../../../protocol/store/nouns/volume/queries.js'
@@ -29,7 +29,7 @@ export async function arrivalOps({ store, engines }: TransferDeps, id: string, s
   const [finding] = await engines.ask(node, 'inspectData', { sources }, lookWithinMs)
   const mark =
     finding?.state === 'unknown' && isPath(source) ? unseenMark : finding?.state === 'present' ? finding.mark : undefined
-  if (mark === undefined) throw refusal(`the ${dataWords(name)} on ${nodeName} is gone; repeat the command`)
+  if (mark === undefined) throw refusal(`the ${describeData(name)} on ${nodeName} is gone; repeat the command`)
   const warnings = await warningsOfFollowers({ store, engines }, name, spare)
   const ends = { from: { node, nodeName }, to: { node, nodeName } }
   return [

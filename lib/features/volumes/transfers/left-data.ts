@@ -1,9 +1,9 @@
 /** The events that name the data which a task starts without, or may lose. A deploy shows them as warnings. Pure. */
 
 import { mountBackupAt } from '../../../model/data/backup-mode.js'
-import { fateWords, imageWarning, remountWarnings } from '../../../model/data/fate-words.js'
 import { fateOf } from '../../../model/data/fates.js'
-import { dataWords, unboundAction } from '../../../model/data/volume.js'
+import { dataOutcomeMessage, imageWarning, remountWarnings } from '../../../model/data/outcome-messages.js'
+import { describeData, unboundAction } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { isOneOff } from '../../../model/spec/one-off.js'
@@ -46,7 +46,9 @@ function leftOn(
 ): readonly string[] {
   return notablePlacesOf(view, service, task, o.imagePaths).flatMap((place) => {
     const hasMoved = place.data !== undefined && homeOf(view, place.data.name)?.node === task.node
-    return hasMoved || wasEmpty(view, place) || fateOf(place, 'failover') !== 'named' ? [] : fateWords(place, 'named', o.lastNode)
+    return hasMoved || wasEmpty(view, place) || fateOf(place, 'failover') !== 'named'
+      ? []
+      : dataOutcomeMessage(place, 'named', o.lastNode)
   })
 }
 
@@ -67,7 +69,7 @@ function ofVersion(
           { isHeld },
         )
       : undefined
-  const hidden = places.some(({ kind }) => kind === 'inner') ? hiddenWords(view, task, service.createdAtMs) : ''
+  const hidden = places.some(({ kind }) => kind === 'inner') ? hiddenDataMessage(view, task, service.createdAtMs) : ''
   return [
     ...(warning === undefined ? [] : [warning + hidden]),
     ...(before && after ? remountWarnings(before, after, service.imagePaths?.paths) : []),
@@ -75,10 +77,10 @@ function ofVersion(
 }
 
 /** A restore that came before the service knew no image, and so wrote everything into the mount around the VOLUME. */
-function hiddenWords(view: View, task: Task, createdAtMs: number): string {
+function hiddenDataMessage(view: View, task: Task, createdAtMs: number): string {
   const restores = [...view.transfers()].filter(({ kind, startedAtMs }) => kind === 'restore' && startedAtMs < createdAtMs)
   const name = boundVolumesOfTask(view, task).find((each) => restores.some(({ names }) => names.includes(each)))
   return name === undefined
     ? ''
-    : `. It hides what was restored before this deploy; repeat the restore or import of the ${dataWords(name)} with --force`
+    : `. It hides what was restored before this deploy; repeat the restore or import of the ${describeData(name)} with --force`
 }

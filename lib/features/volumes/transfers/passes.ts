@@ -9,7 +9,7 @@ import { tenantSilenceMs } from '../../../model/data/backup-mode.js'
 import { isRunCopy } from '../../../model/data/copy-volume.js'
 import { isMidway } from '../../../model/data/restore.js'
 import type { Transfer } from '../../../model/data/transfer.js'
-import { dataWords, isPath, unseenMark } from '../../../model/data/volume.js'
+import { describeData, isPath, unseenMark } from '../../../model/data/volume.js'
 import { backupDefaults } from '../../../model/data/volume-backup.js'
 import { saysDiskIsFull } from '../../../model/legacy-text/transfer.js'
 import { levelOf } from '../../../model/level.js'
@@ -185,7 +185,7 @@ export async function finish(deps: PassDeps, transfer: Transfer, signal: AbortSi
     if (state === 'unknown' && isPath(source)) return [source, unseenMark] as const
     if (state === 'present' && mayBeSame(expected?.[source], mark)) return [source, mark] as const
     throw new PermanentError(
-      `the ${dataWords(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`,
+      `the ${describeData(isPath(source) ? `${source}@` : source)} on ${to.nodeName} is gone, or was replaced`,
     )
   })
   const op: Op = { op: 'transfer.finish', id, pass, marks: Object.fromEntries(marks) }

@@ -1,6 +1,6 @@
 /** The operations that bind data to a node, and that take waiting tasks off the node where it was bound before. Pure. */
 import { SkeinError } from '../../../base/errors.js'
-import { dataWords } from '../../../model/data/volume.js'
+import { describeData } from '../../../model/data/volume.js'
 import { isTerminal, rank, type Task } from '../../../model/tasks/task.js'
 import { taskStatus } from '../../../model/tasks/task-status.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -20,8 +20,8 @@ export function rebindOps(view: View, bind: BindOp): readonly Op[] {
   const running = tasks.find(({ observed }) => rank(observed) >= rank('starting'))
   if (running !== undefined && (view.node(from.node)?.state ?? 'down') !== 'down') {
     const service = view.spec(running.service, running.specVersion)?.name
-    const words = `${service}.${running.slot} runs with the ${dataWords(name)} on ${from.nodeName}; stop ${service}, copy the data, and bind it then`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is used', reason: 'in-use' })
+    const message = `${service}.${running.slot} runs with the ${describeData(name)} on ${from.nodeName}; stop ${service}, copy the data, and bind it then`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is used', reason: 'in-use' })
   }
   const unused = [...new Set(tasks.flatMap((task) => boundVolumesOfTask(view, task)))].filter(
     (other) => other !== name && view.volume(other)?.hasData === false,

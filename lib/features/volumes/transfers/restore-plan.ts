@@ -5,7 +5,7 @@ import { absenceOf, followersOf, targetsFor } from '../../../control/orchestrato
 import { safeguardsLevel } from '../../../model/data/restore.js'
 import { isSlotVolume } from '../../../model/data/slot-volume.js'
 import { isWithin, type Spare, type TransferPart, type TransferPlan } from '../../../model/data/transfer.js'
-import { dataWords, isPath, sourceOf } from '../../../model/data/volume.js'
+import { describeData, isPath, sourceOf } from '../../../model/data/volume.js'
 import { levelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { withServiceFacts } from '../../../model/tasks/task-templates.js'
@@ -62,7 +62,7 @@ export async function restorePlan(
     const left = home && home.id !== target.id ? groupOf(view, names, home.id).find((each) => !names.includes(each)) : undefined
     if (left !== undefined) {
       const remedy = `restore there${spare.names.includes(left) ? ', or restore both with --all' : ''}`
-      throw refusal(`the tasks also need the ${dataWords(left)}, which is on ${home?.name}; ${remedy}`)
+      throw refusal(`the tasks also need the ${describeData(left)}, which is on ${home?.name}; ${remedy}`)
     }
     const parts = chosen.map(
       ({ source, index, home, names: [own = ''] }, at): TransferPart => ({
@@ -113,14 +113,14 @@ async function examine(deps: TransferDeps, bindings: readonly string[], source: 
 /** The named part and the lost parts, or with `all` every part. */
 function choose(view: View, candidates: readonly Candidate[], { name, force, all }: RestoreRequest): readonly Candidate[] {
   const named = candidates.find(({ names }) => names.includes(name))
-  if (named === undefined) throw refusal(`the snapshot has no data of the ${dataWords(name)}; choose another with --copy`)
+  if (named === undefined) throw refusal(`the snapshot has no data of the ${describeData(name)}; choose another with --copy`)
   const chosen = candidates.filter(({ source, isLost }) => all || isLost || source === sourceOf(name))
   if (!chosen.includes(named))
-    throw refusal(`the ${dataWords(name)} is inside ${named.source}, which is restored as a whole; name that, or add --all`)
+    throw refusal(`the ${describeData(name)} is inside ${named.source}, which is restored as a whole; name that, or add --all`)
   const spared = candidates.find((each) => !chosen.includes(each))
   if (spared !== undefined && levelOf(view.cluster) < safeguardsLevel) {
-    const words = `a restore of the ${dataWords(name)} without the ${dataWords(spared.names[0] ?? '')} needs feature level ${safeguardsLevel}`
-    throw refusal(`${words}; upgrade all managers, or restore both with --all`)
+    const message = `a restore of the ${describeData(name)} without the ${describeData(spared.names[0] ?? '')} needs feature level ${safeguardsLevel}`
+    throw refusal(`${message}; upgrade all managers, or restore both with --all`)
   }
   const intact = force ? undefined : chosen.find(({ state }) => state === 'data')
   if (intact !== undefined) throw taken(intact.source, intact.home?.name ?? '', 'replace its data with --force')

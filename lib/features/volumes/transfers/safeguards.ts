@@ -6,7 +6,7 @@ import { type RestoreRoom, roomForRestore } from '../../../control/orchestrator/
 import { isCopyPath } from '../../../model/data/files.js'
 import { noUndoWarning, safeguardsLevel } from '../../../model/data/restore.js'
 import type { Spare, Transfer, TransferPlan } from '../../../model/data/transfer.js'
-import { dataWords, shellName } from '../../../model/data/volume.js'
+import { describeData, shellName } from '../../../model/data/volume.js'
 import { levelOf, nodeLevelOf } from '../../../model/level.js'
 import type { Node } from '../../../model/nodes/node.js'
 import { nodeOfSpare } from '../../../protocol/store/nouns/transfer/queries.js'
@@ -32,12 +32,12 @@ export async function safeguarded(deps: TransferDeps, plan: TransferPlan, presen
   const [copy, target] = await Promise.all([survey(deps, from.node, plan, places), survey(deps, to.node, plan, bound)])
   if (copy?.places.includes(null)) throw copyIsGone(plan)
   if (target?.stranger !== undefined)
-    throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${dataWords(name)}; stop it first`)
+    throw refusal(`the container ${target.stranger} on ${to.nodeName} uses the ${describeData(name)}; stop it first`)
   const { fits = 'everything', lackingBytes = 0 } = roomOf(deps, plan, present, [copy, target]) ?? {}
   const lack = `${to.nodeName} needs ${memory(lackingBytes)} more disk space`
   if (fits === 'nothing')
     throw refusal(
-      `the ${dataWords(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
+      `the ${describeData(name)} is unchanged, because the disk is full: ${lack} for the new data; free some space there`,
     )
   if (levelOf(deps.store.view().cluster) < safeguardsLevel) return plan
   const [mayStage, maySave] = [fits === 'everything' || fits === 'no-undo', fits === 'everything' || fits === 'unstaged']
@@ -74,7 +74,7 @@ async function refuseUnseenUpload({ engines }: TransferDeps, plan: TransferPlan)
   const [look] = await engines.ask(plan.from.node, 'lookAtData', { places }, lookWithinMs)
   if (look?.state === 'missing')
     throw refusal(
-      `the tasks would see none of this archive in the ${dataWords(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
+      `the tasks would see none of this archive in the ${describeData(plan.names[0] ?? '')}; import it with skein 0.6.0 or later`,
     )
 }
 
@@ -131,5 +131,5 @@ function roomOf(
 
 function copyIsGone({ spare, from, names: [name = ''] }: TransferPlan): Error {
   const remedy = `choose another of \`skein volume snapshot ls ${shellName(name)}\` with --copy`
-  return refusal(`the snapshot ${spare} is gone from ${from.nodeName}, so the ${dataWords(name)} is unchanged; ${remedy}`)
+  return refusal(`the snapshot ${spare} is gone from ${from.nodeName}, so the ${describeData(name)} is unchanged; ${remedy}`)
 }

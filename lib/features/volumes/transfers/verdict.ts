@@ -1,6 +1,6 @@
 /** Decides whether a task may mount what its node has under the name of a volume, or at a path. Pure. */
 
-import { bindCommand, dataWords, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
+import { bindCommand, describeData, isPath, shellName, unseenMark, type VolumeBinding } from '../../../model/data/volume.js'
 import type { DataFinding } from '../../../runtime/drivers/engine-store.js'
 
 export interface Copy {
@@ -34,7 +34,7 @@ export function judgeData(question: DataQuestion): DataVerdict {
   if (binding.awaits === 'creation') return go
   if (binding.awaits === 'restore')
     return wait(
-      `a restore has overwritten a part of the ${dataWords(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
+      `a restore has overwritten a part of the ${describeData(binding.name)}; repeat the restore or the import, or start with what it holds with \`${bindCommand(binding.name, here.nodeName)}\``,
     )
   const verdict = binding.hasData ? judgeUsed(question) : judgeFirstUse(question)
   const { writers, writingServices = [] } = here.finding
@@ -44,7 +44,7 @@ export function judgeData(question: DataQuestion): DataVerdict {
   if (verdict.type !== 'go' || !(isNew || hasTwin) || !isWritten || writers.length === 0) return verdict
   const remedy = `stop that container, or accept two writers with \`${bindCommand(binding.name, here.nodeName)}\``
   return wait(
-    `the container ${writers.slice(0, 3).join(', ')} on ${here.nodeName} may write the ${dataWords(binding.name)}; ${remedy}`,
+    `the container ${writers.slice(0, 3).join(', ')} on ${here.nodeName} may write the ${describeData(binding.name)}; ${remedy}`,
   )
 }
 
@@ -53,13 +53,13 @@ function judgeUsed({ binding: { name, mark }, here: { nodeName, finding } }: Dat
   if (finding.state === 'unknown' || (finding.state === 'missing' && mark === unseenMark)) return go
   if (finding.state === 'missing')
     return wait(
-      `the ${dataWords(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\`; if nothing needs it any more, run \`skein volume rm ${shellName(name)}\``,
+      `the ${describeData(name)} is missing on ${nodeName}; run \`skein volume import ${shellName(name)} FILE\`, or restore it there and run \`${command}\`, or start without its data with \`${command} --empty\`; if nothing needs it any more, run \`skein volume rm ${shellName(name)}\``,
     )
   if (mark === finding.mark) return go
   // Editors, builds and restores replace files and directories, so only an empty replacement is suspicious.
   if (mayBeSame(mark, finding.mark) || (isPath(name) && !finding.isEmpty)) return { type: 'go', mark: finding.mark }
   return wait(
-    `the ${dataWords(name)} on ${nodeName} is not the one that had the data; run \`skein volume import ${shellName(name)} FILE --force\`, or restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
+    `the ${describeData(name)} on ${nodeName} is not the one that had the data; run \`skein volume import ${shellName(name)} FILE --force\`, or restore the data and run \`${command}\`, or start with what it holds with \`${command} --empty\``,
   )
 }
 
@@ -81,13 +81,13 @@ function judgeFirstUse({ binding: { name }, here, others, mayMove }: DataQuestio
   if (only === undefined || only === here) return go
   if (mayMove) return { type: 'move', to: only }
   const remedy = `copy it to ${here.nodeName}, or start without it with \`${bindCommand(name, here.nodeName)} --empty\``
-  return wait(`the ${dataWords(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${remedy}`)
+  return wait(`the ${describeData(name)} is on ${only.nodeName}, but the task's other data is on ${here.nodeName}; ${remedy}`)
 }
 
 export function severalCopies(name: string, copies: readonly Pick<Copy, 'nodeName'>[]): string {
   const nodes = copies.map(({ nodeName }) => nodeName).sort()
   const more = nodes.length > 5 ? ` and ${nodes.length - 5} more` : ''
-  return `the ${dataWords(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; choose the copy that has the data with \`${bindCommand(name)}\``
+  return `the ${describeData(name)} exists on ${nodes.slice(0, 5).join(', ')}${more}; choose the copy that has the data with \`${bindCommand(name)}\``
 }
 
 function wait(why: string): DataVerdict {

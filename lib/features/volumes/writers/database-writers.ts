@@ -4,7 +4,7 @@ import type { FeatureDeps } from '../../../control/manager/feature-list.js'
 import { keeper, type Next, type Round } from '../../../control/manager/keepers/keeper.js'
 import { type Answer, recovered, unknown } from '../../../control/manager/problem-answer.js'
 import type { Facts, Found } from '../../../control/manager/problem-facts.js'
-import { dataWords } from '../../../model/data/volume.js'
+import { describeData } from '../../../model/data/volume.js'
 import { listOf } from '../../../model/nodes/host-measures.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
 import { hasDatabaseFiles } from '../database-files.js'
@@ -45,7 +45,7 @@ export class DatabaseWriters {
         id: `writers/${key}`,
         kind: 'volume',
         severity: 'warning',
-        title: `The database in the ${dataWords(name)} on ${view.node(node)?.name ?? node} has ${writers.size} writers`,
+        title: `The database in the ${describeData(name)} on ${view.node(node)?.name ?? node} has ${writers.size} writers`,
         detail: `${listOf([...writers.keys()].sort())} can write to it, and two servers on one directory can corrupt it`,
         remedy: other
           ? 'give each server its own volume, and mount it read-only (:ro) in the other services'

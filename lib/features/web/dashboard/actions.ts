@@ -34,8 +34,8 @@ export async function readAction(request: IncomingMessage): Promise<Action> {
   const fits = Number(request.headers['content-length']) <= bodyBytesMax
   const body = fits ? await json(request).catch(() => undefined) : undefined
   if (v.is(schema, body)) return body
-  const words = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known "verb" and a target`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'action' })
+  const message = `action: expected JSON of at most ${bodyBytesMax} bytes, with a known "verb" and a target`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'action' })
 }
 
 /** @param cluster May read all namespaces at once. A change must name one. */
@@ -70,8 +70,8 @@ async function changeJob(cluster: Cluster, { verb, target, id }: Extract<Action,
     cancelJob: { change: () => queues.cancel(name, [id]), whyNot: 'has already finished' },
   }[verb]
   if ((await change()) > 0) return
-  const words = `Nothing was changed: job ${id} ${whyNot}, or was removed.`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'job', reason: 'not-applicable' })
+  const message = `Nothing was changed: job ${id} ${whyNot}, or was removed.`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'job', reason: 'not-applicable' })
 }
 
 /** @param qualified `shop/blog`, or `blog` in `default`. */

@@ -66,7 +66,7 @@ async function pageOf(sources: readonly Source[], grep: string, count: number, s
   if (last !== undefined && all.some((line) => sign * msOf(line) > sign * msOf(last))) ends.push(msOf(last) + sign)
   const [nextMs] = ends.sort((a, b) => sign * (a - b))
   const lines = nextMs === undefined ? all : all.filter((line) => sign * msOf(line) < sign * nextMs)
-  return { lines, nextMs, notices: [...new Set(answers.flatMap(({ notices }) => notices.map(wordsOf)))] }
+  return { lines, nextMs, notices: [...new Set(answers.flatMap(({ notices }) => notices.map(noticeText)))] }
 }
 
 /** About `count` lines of one source. `nextMs` is the nearest time that they do not cover. */
@@ -109,7 +109,7 @@ async function* following(sources: readonly Source[], page: readonly LogRow[], s
     for await (const line of lines) {
       const rows = line.notice ? [] : joiner.push(line).filter(isNew)
       if (rows.length > 0) yield { rows }
-      else if (line.notice && line.notice !== 'deleted') yield { rows, notices: [wordsOf(line)] }
+      else if (line.notice && line.notice !== 'deleted') yield { rows, notices: [noticeText(line)] }
     }
     await pumps
   } catch (error) {
@@ -150,7 +150,7 @@ async function collect(answer: AsyncIterable<LogLine>) {
 }
 
 const msOf = ({ at }: LogLine): number => at.getTime()
-const wordsOf = ({ text }: Pick<LogLine, 'text'>): string => text.replace('[skein] ', '')
+const noticeText = ({ text }: Pick<LogLine, 'text'>): string => text.replace('[skein] ', '')
 
 function timeOf(query: URLSearchParams, option: string): Date | undefined {
   if (!query.has(option)) return undefined

@@ -85,7 +85,7 @@ export function markOf({ task, text }: LogRow): string {
   return (hash >>> 0).toString(36)
 }
 
-export function toneOfLevel(word: string): Tone {
-  if (/^(?:err|fatal|crit|d?panic|alert|emerg|severe)/i.test(word)) return 'bad'
-  return /^warn/i.test(word) ? 'warn' : /^(?:info|notice)/i.test(word) ? 'busy' : 'off'
+export function toneOfLevel(level: string): Tone {
+  if (/^(?:err|fatal|crit|d?panic|alert|emerg|severe)/i.test(level)) return 'bad'
+  return /^warn/i.test(level) ? 'warn' : /^(?:info|notice)/i.test(level) ? 'busy' : 'off'
 }

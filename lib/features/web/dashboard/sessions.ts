@@ -96,8 +96,8 @@ export class Sessions {
   /** Runs a stream or a terminal. `stop` aborts when the session ends. @throws {SkeinError} ERR_SKEIN_BUSY */
   async whileOpen({ token, signedIn }: Session, stop: AbortController, work: () => Promise<void>): Promise<void> {
     if (signedIn !== undefined && signedIn.streams >= streamsPerKeyMax) {
-      const words = `this key has ${streamsPerKeyMax} streams and terminals open; close some pages`
-      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'streams' })
+      const message = `this key has ${streamsPerKeyMax} streams and terminals open; close some pages`
+      throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'streams' })
     }
     const abort = (): void => stop.abort()
     this.#open.set(stop, token)
@@ -128,6 +128,6 @@ export class Sessions {
   }
 }
 
-export function forbidden(words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'session', verb: 'dashboard' })
+export function forbidden(message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'session', verb: 'dashboard' })
 }

@@ -181,8 +181,8 @@ export class SkeinAdapter extends ClusterAdapterWithHeartbeat implements Listene
     const isPartial = await Promise.race([reached.then(() => false), answered.then(() => this.#isCutOff)])
     await reached
     if (!isPartial) return
-    const words = `the other servers of ${this.nsp.name} were out of reach for too long to answer; try again`
-    throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'broadcast', timeoutMs: this.#cutOffMs })
+    const message = `the other servers of ${this.nsp.name} were out of reach for too long to answer; try again`
+    throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'broadcast', timeoutMs: this.#cutOffMs })
   }
 
   get #isCutOff(): boolean {

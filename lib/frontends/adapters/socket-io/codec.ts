@@ -27,8 +27,8 @@ export function encodeMessage(message: object, bytesMax: number, what: string): 
   const sections = [Buffer.from(text), ...(attachments.length > 0 ? [Buffer.from(marker)] : []), ...attachments]
   const size = sections.reduce((sum, { length }) => sum + lengthBytes + length, 0)
   if (size > bytesMax) {
-    const words = `${what} has ${size} bytes, at most ${bytesMax}; it was not sent. Send less at once, or a key or URL of the data`
-    throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'message', size, limit: bytesMax })
+    const message = `${what} has ${size} bytes, at most ${bytesMax}; it was not sent. Send less at once, or a key or URL of the data`
+    throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'message', size, limit: bytesMax })
   }
   const bytes = Buffer.allocUnsafe(size)
   let at = 0

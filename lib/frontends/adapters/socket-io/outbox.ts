@@ -42,8 +42,8 @@ export class Outbox {
   /** Resolves when the leader has the whole message. */
   async send(topic: string, bytes: Uint8Array): Promise<void> {
     if (this.#unsentBytes + bytes.length > unsentBytesMax) {
-      const words = `${unsentBytesMax} bytes are still unsent, so a message did not reach the other servers; emit more slowly`
-      throw new SkeinError('ERR_SKEIN_BUSY', words, { limit: 'unsent messages' })
+      const message = `${unsentBytesMax} bytes are still unsent, so a message did not reach the other servers; emit more slowly`
+      throw new SkeinError('ERR_SKEIN_BUSY', message, { limit: 'unsent messages' })
     }
     const [addedMs, sent] = [this.#nowMs(), deferred()]
     for (const part of split(this.#from, ++this.#serial, bytes)) {
@@ -75,8 +75,8 @@ export class Outbox {
     const deadlineMs = Math.ceil(Math.max(addedMs, this.#movedMs) + this.#deadlineMs - this.#nowMs())
     try {
       if (deadlineMs <= 0) {
-        const words = `no leader took a message for the other servers within ${this.#deadlineMs} ms; it was dropped`
-        throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'broadcast', timeoutMs: this.#deadlineMs })
+        const message = `no leader took a message for the other servers within ${this.#deadlineMs} ms; it was dropped`
+        throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'broadcast', timeoutMs: this.#deadlineMs })
       }
       await this.#topics.broadcast(topic, part, { deadlineMs })
       this.#movedMs = this.#nowMs()

@@ -20,7 +20,7 @@ const dayMs = 86_400_000
 
 export function addAccessCommands(program: Command, act: Act): void {
   const access = program.command('access').description('manage access keys for role-based access control (RBAC)')
-  const add = (usage: string, words: string): Command => addSharedOptions(access.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(access.command(usage).description(description))
   add(
     'create <name>',
     'create an access key for --connect and print it once; an admin key without --namespace covers the whole cluster',

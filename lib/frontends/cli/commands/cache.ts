@@ -8,7 +8,7 @@ import type { Session } from '../session.js'
 
 export function addCacheCommands(program: Command, act: Act): void {
   const cache = program.command('cache').description("inspect and resize the apps' shared cache")
-  const add = (name: string, words: string): Command => addSharedOptions(cache.command(name).description(words))
+  const add = (name: string, description: string): Command => addSharedOptions(cache.command(name).description(description))
   add('show', "show the cache's size limit, and each namespace's memory, hits and evictions").action(act(show))
   add('resize', "set cacheBytes, the leader's memory for all caches")
     .argument('<size>', 'from 2M to 1G; 64M in a new cluster', memoryBytes)

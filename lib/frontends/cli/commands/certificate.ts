@@ -8,7 +8,8 @@ import type { Session } from '../session.js'
 
 export function addCertificateCommands(program: Command, act: Act): void {
   const certificate = program.command('certificate').description('manage TLS certificates for HTTP routes')
-  const add = (usage: string, words: string): Command => addSharedOptions(certificate.command(usage).description(words))
+  const add = (usage: string, description: string): Command =>
+    addSharedOptions(certificate.command(usage).description(description))
   add('ls', 'list certificates with their state and expiry date').addOption(allNamespacesOption()).action(act(list))
   add('renew <host>', 'renew a certificate through ACME now, and wait until it is issued')
     .option('-d, --detach', 'exit immediately instead of waiting for completion')
@@ -35,7 +36,7 @@ async function list(session: Session): Promise<ExitCode> {
 
 async function renew(session: Session, host: string, { detach = false }: { readonly detach?: boolean }): Promise<ExitCode> {
   const renewed = await (await session.cluster()).certificates.renew(host, { ...session.call, wait: !detach })
-  const words = detach ? 'is being ordered; see skein certificate ls' : `is renewed, and valid until ${day(renewed.notAfter)}`
-  session.output.value(renewed, `the certificate for ${renewed.host} ${words}`, renewed.host)
+  const status = detach ? 'is being ordered; see skein certificate ls' : `is renewed, and valid until ${day(renewed.notAfter)}`
+  session.output.value(renewed, `the certificate for ${renewed.host} ${status}`, renewed.host)
   return exitCodes.done
 }

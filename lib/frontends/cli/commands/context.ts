@@ -29,7 +29,8 @@ interface AddFlags {
 
 export function addContextCommands(program: Command, act: Act): void {
   const context = program.command('context').description('manage contexts: cluster connections saved on this machine')
-  const command = (usage: string, words: string): Command => context.command(usage).description(words).addOption(formatOption())
+  const command = (usage: string, description: string): Command =>
+    context.command(usage).description(description).addOption(formatOption())
   command('add <name> [key]', 'save an access key or join string as a context; reads it from stdin if omitted')
     .option('--connect <url>', 'access key or join string, instead of the argument')
     .option('--namespace <name>', 'default namespace for this context', namespaceName)

@@ -44,9 +44,9 @@ async function serve(session: Session, flags: Flags): Promise<ExitCode> {
   const options = checkDashboardOptions({ listen: flags.listen, tls: await readTls(deps.cwd, flags), trustedProxies })
   const cluster = await session.cluster({ discover: true })
   const access = !flags.readOnly && (await mayOperate(cluster, session.call)) ? 'operate' : 'read'
-  const printLink = (words: string): void => {
+  const printLink = (message: string): void => {
     const url = server.link(access)
-    if (output.options.format === 'table') output.value({ url, access }, `${words}: ${url}`, url)
+    if (output.options.format === 'table') output.value({ url, access }, `${message}: ${url}`, url)
     else deps.stdout.write(`${JSON.stringify({ url, access })}\n`)
   }
   const server = await serveDashboard({

@@ -56,8 +56,8 @@ async function serve(session: Session, path: string, flags: Flags): Promise<Exit
 }
 
 async function placeOf(cwd: string, path: string, { tlsCert, tlsKey = tlsCert, tlsCa }: Flags): Promise<DockerApiOptions> {
-  const refusal = (option: string, words: string, cause?: unknown) =>
-    new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option }, { cause })
+  const refusal = (option: string, message: string, cause?: unknown) =>
+    new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option }, { cause })
   const listen = /^tcp:\/\/(.*)$/.exec(path)?.[1] ?? (/^[^/]*:\d+$/.test(path) ? path : undefined)
   if (listen === undefined) {
     if (tlsKey ?? tlsCa) throw refusal('tls-cert', 'the TLS flags need tcp://host:port in place of a path')

@@ -16,9 +16,11 @@ interface DoctorFlags {
 }
 
 export function addDoctorCommand(program: Command, act: Act): void {
-  const words = 'check cluster health and whether a node can be stopped safely for an upgrade or removal; exits 1 if not'
+  const description = 'check cluster health and whether a node can be stopped safely for an upgrade or removal; exits 1 if not'
   addSharedOptions(
-    program.command('doctor [node]').description(`${words}. If no node is given, checks whether any one manager can be stopped`),
+    program
+      .command('doctor [node]')
+      .description(`${description}. If no node is given, checks whether any one manager can be stopped`),
   )
     .option(
       '--host',

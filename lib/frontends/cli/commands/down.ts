@@ -23,8 +23,8 @@ async function down({ deps, options, output, signal }: Session): Promise<ExitCod
     (error: unknown) => {
       if (!isSkeinError(error, 'ERR_SKEIN_DIR_UNUSABLE')) throw error
       // Someone who has no peer here may have meant `docker compose down`.
-      const words = `${error.message}. skein down stops a local peer; to remove a stack, use \`skein stack rm STACK\``
-      throw new SkeinError(error.code, words, error.detail, { cause: error })
+      const message = `${error.message}. skein down stops a local peer; to remove a stack, use \`skein stack rm STACK\``
+      throw new SkeinError(error.code, message, error.detail, { cause: error })
     },
   )
   const peer = ended.hasStoppedPeer ? 'the peer has stopped' : 'no peer was running'

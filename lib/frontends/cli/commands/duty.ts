@@ -8,7 +8,7 @@ import type { Session } from '../session.js'
 
 export function addDutyCommands(program: Command, act: Act): void {
   const duty = program.command('duty').description('manage the leader work, singletons, cron jobs and locks of your apps')
-  const add = (usage: string, words: string): Command => addSharedOptions(duty.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(duty.command(usage).description(description))
   add('ls', 'list leader work, singletons, cron jobs and locks, and who holds them')
     .addOption(allNamespacesOption())
     .action(act(list))

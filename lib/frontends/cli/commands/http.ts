@@ -48,8 +48,8 @@ async function release(session: Session, ref: string): Promise<ExitCode> {
   return show(session, await (await session.cluster()).services.release(ref, session.call), 'is released')
 }
 
-function show({ output }: Session, held: Hold, words: string): ExitCode {
-  output.value(held, `${held.service} ${words}`, held.service)
+function show({ output }: Session, held: Hold, message: string): ExitCode {
+  output.value(held, `${held.service} ${message}`, held.service)
   if (held.unconfirmed.length === 0) return exitCodes.done
   output.say(`these nodes did not confirm: ${held.unconfirmed.join(', ')}`)
   return exitCodes.failed

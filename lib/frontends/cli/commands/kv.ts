@@ -12,7 +12,7 @@ import { removeEach } from './remove-each.js'
 
 export function addKvCommands(program: Command, act: Act): void {
   const kv = program.command('kv').description('manage the replicated key-value store')
-  const add = (usage: string, words: string): Command => addSharedOptions(kv.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(kv.command(usage).description(description))
   add('get <key>', 'print the raw value of a key')
     .option('--stale', 'allow a stale read from a manager that has no quorum')
     .action(act(get))

@@ -113,6 +113,6 @@ async function checkFile({ deps, output, signal }: Session, file: string, flags:
   return passed ? exitCodes.done : exitCodes.failed
 }
 
-function refuse(option: string, got: unknown, words: string): never {
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${words}`, { option, got })
+function refuse(option: string, got: unknown, message: string): never {
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `${option}: ${message}`, { option, got })
 }

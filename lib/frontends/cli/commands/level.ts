@@ -7,7 +7,7 @@ import type { Session } from '../session.js'
 
 export function addLevelCommands(program: Command, act: Act): void {
   const level = program.command('level').description('manage the cluster feature level during upgrades')
-  const add = (name: string, words: string): Command => addSharedOptions(level.command(name).description(words))
+  const add = (name: string, description: string): Command => addSharedOptions(level.command(name).description(description))
   const does = (verb: keyof Level) => act((session) => carryOut(session, verb))
   add('show', 'show the feature level and which managers prevent it from being raised').action(does('show'))
   add('hold', 'hold the current feature level so that you can downgrade to the previous release').action(does('hold'))

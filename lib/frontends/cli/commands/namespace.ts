@@ -18,39 +18,48 @@ import { removeEach } from './remove-each.js'
 
 /** The flags of lists, by the field that they set. An update has `--…-add` and `--…-rm`. */
 const lists = {
-  allow: { flag: 'allow', value: 'group', words: `restricted settings to allow: ${settingGroups.join(', ')}` },
-  hosts: { flag: 'host', value: 'name', words: 'host name that routes may use, such as shop.example.com or *.shop.example.com' },
-  ports: { flag: 'port', value: 'range', words: 'ports that services may publish, such as 8080 or 8000-8099' },
+  allow: { flag: 'allow', value: 'group', description: `restricted settings to allow: ${settingGroups.join(', ')}` },
+  hosts: {
+    flag: 'host',
+    value: 'name',
+    description: 'host name that routes may use, such as shop.example.com or *.shop.example.com',
+  },
+  ports: { flag: 'port', value: 'range', description: 'ports that services may publish, such as 8080 or 8000-8099' },
 } as const
 
 /** Short forms of `--quota`. */
 const quotaFlags = [
-  { flag: 'cpus', field: 'cpus', parse: quotaAmount, words: 'quota for total reserved CPUs' },
-  { flag: 'memory', field: 'memoryBytes', parse: memoryBytes, words: 'quota for total reserved memory, such as 8G' },
-  { flag: 'tasks', field: 'tasks', parse: count, words: 'maximum number of tasks' },
+  { flag: 'cpus', field: 'cpus', parse: quotaAmount, description: 'quota for total reserved CPUs' },
+  { flag: 'memory', field: 'memoryBytes', parse: memoryBytes, description: 'quota for total reserved memory, such as 8G' },
+  { flag: 'tasks', field: 'tasks', parse: count, description: 'maximum number of tasks' },
 ] as const
 
 const defaultFlags = [
-  { flag: 'default-reserve-cpu', field: 'reserveCpus', parse: cpus, words: 'default CPU reservation per task' },
+  { flag: 'default-reserve-cpu', field: 'reserveCpus', parse: cpus, description: 'default CPU reservation per task' },
   {
     flag: 'default-reserve-memory',
     field: 'reserveMemoryBytes',
     parse: memoryBytes,
-    words: 'default memory reservation per task',
+    description: 'default memory reservation per task',
   },
-  { flag: 'default-limit-cpu', field: 'limitCpus', parse: cpus, words: 'default CPU limit per task' },
-  { flag: 'default-limit-memory', field: 'limitMemoryBytes', parse: memoryBytes, words: 'default memory limit per task' },
-  { flag: 'default-limit-pids', field: 'limitPids', parse: count, words: 'default limit on processes and threads per task' },
+  { flag: 'default-limit-cpu', field: 'limitCpus', parse: cpus, description: 'default CPU limit per task' },
+  { flag: 'default-limit-memory', field: 'limitMemoryBytes', parse: memoryBytes, description: 'default memory limit per task' },
+  {
+    flag: 'default-limit-pids',
+    field: 'limitPids',
+    parse: count,
+    description: 'default limit on processes and threads per task',
+  },
 ] as const satisfies readonly { readonly field: keyof ResourceDefaults; readonly [other: string]: unknown }[]
 
 type Flags = Readonly<Record<string, unknown>>
 
 export function addNamespaceCommands(program: Command, act: Act): void {
   const namespace = program.command('namespace').description('manage namespaces, which isolate teams and set their quotas')
-  const add = (usage: string, words: string): Command => addSharedOptions(namespace.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(namespace.command(usage).description(description))
   const creating = add('create <name>', 'create a namespace').option('--label <key=value>', 'set a label; may be repeated', pair)
-  for (const { flag, value, words } of Object.values(lists))
-    creating.option(`--${flag} <${value}>`, `${words}; may be repeated`, items)
+  for (const { flag, value, description } of Object.values(lists))
+    creating.option(`--${flag} <${value}>`, `${description}; may be repeated`, items)
   creating.option('--adopt <id>', 'adopt the volumes and snapshots of a removed namespace with the same name')
   addAmounts(creating).action(act(create))
   add('ls', 'list namespaces').action(act(list))
@@ -58,9 +67,9 @@ export function addNamespaceCommands(program: Command, act: Act): void {
   const updating = add('update <name>', 'update a namespace; the value none removes a default or resets a quota')
     .option('--label-add <key=value>', 'add or change a label; may be repeated', pair)
     .option('--label-rm <key>', 'remove a label', gathered)
-  for (const { flag, value, words } of Object.values(lists))
+  for (const { flag, value, description } of Object.values(lists))
     updating
-      .option(`--${flag}-add <${value}>`, words, items)
+      .option(`--${flag}-add <${value}>`, description, items)
       .option(`--${flag}-rm <${value}>`, 'remove an entry added with the matching -add option', items)
   addAmounts(updating).action(act(update))
   add('rm <name...>', 'remove namespaces; they must be empty unless you use --purge')
@@ -71,8 +80,8 @@ export function addNamespaceCommands(program: Command, act: Act): void {
 }
 
 function addAmounts(command: Command): Command {
-  for (const { flag, parse, words } of [...quotaFlags, ...defaultFlags])
-    command.option(`--${flag} <amount>`, words, (text: string) => (text === 'none' ? text : parse(text)))
+  for (const { flag, parse, description } of [...quotaFlags, ...defaultFlags])
+    command.option(`--${flag} <amount>`, description, (text: string) => (text === 'none' ? text : parse(text)))
   return command
     .option(
       '--quota <name=amount>',
@@ -242,9 +251,9 @@ async function remove(session: Session, names: readonly string[], { purge, plan,
   const all = await Promise.all(
     [...new Set(names)].map(async (name) => ({ name, contents: await namespaces.contents(name, session.call) })),
   )
-  const linesWith = (words: string) =>
+  const linesWith = (status: string) =>
     all.flatMap(({ name, contents }) => [
-      `${name} ${words}${contents.length > 0 ? ', with:' : ''}`,
+      `${name} ${status}${contents.length > 0 ? ', with:' : ''}`,
       ...contents.map((each) => `  ${contentLine(each)}`),
     ])
   if (plan) session.output.value({ namespaces: all }, linesWith('would be removed'), names)

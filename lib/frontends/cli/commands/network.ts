@@ -10,7 +10,7 @@ import { removeEach } from './remove-each.js'
 
 export function addNetworkCommands(program: Command, act: Act): void {
   const network = program.command('network').description('manage networks, which let services discover each other')
-  const add = (usage: string, words: string): Command => addSharedOptions(network.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(network.command(usage).description(description))
   add('create <name>', 'create a network')
     .option('--label <key=value>', 'set a label; may be repeated', pair)
     .option('--routed', 'give each container an address that works on every node, through WireGuard (preview)')

@@ -23,7 +23,7 @@ import { taskColumns } from './services/task.js'
 
 export function addNodeCommands(program: Command, act: Act): void {
   const node = program.command('node').description('manage cluster nodes')
-  const add = (usage: string, words: string): Command => addSharedOptions(node.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(node.command(usage).description(description))
   add('ls', 'list nodes').action(act(list))
   add('ps <node>', 'list the tasks on a node, in all namespaces unless one is specified').action(act(ps))
   add('inspect <node>', 'show details of a node as JSON').action(act(inspect))
@@ -170,8 +170,8 @@ function setRole(verb: 'promote' | 'demote'): (session: Session, ref: string) =>
   return async (session, ref) => {
     const { nodes } = await session.cluster()
     const node = await nodes[verb](ref, session.call)
-    const words = node.becoming === undefined ? `is a ${node.role}` : `is becoming a ${node.becoming}`
-    session.output.value(node, `${node.name} ${words}`, node.id)
+    const status = node.becoming === undefined ? `is a ${node.role}` : `is becoming a ${node.becoming}`
+    session.output.value(node, `${node.name} ${status}`, node.id)
     return exitCodes.done
   }
 }

@@ -19,7 +19,7 @@ const deadShown = 10
 
 export function addQueueCommands(program: Command, act: Act): void {
   const queue = program.command('queue').description('manage job queues')
-  const add = (usage: string, words: string): Command => addSharedOptions(queue.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(queue.command(usage).description(description))
   add('ls', 'list queues and their job counts').addOption(allNamespacesOption()).action(act(list))
   add('inspect <queue> [id]', 'show a queue and its oldest dead-letter jobs, or a job with its data, progress and logs').action(
     act(inspect),
@@ -222,6 +222,6 @@ function states(text: string, before: readonly Removable[] = []): readonly Remov
   return before.includes(state) ? before : [...before, state]
 }
 
-function notFound(kind: string, ref: string, words: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref })
+function notFound(kind: string, ref: string, message: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind, ref })
 }

@@ -11,8 +11,12 @@ import { passphraseIn, type Session } from '../session.js'
 
 export function addRaftCommands(program: Command, act: Act): void {
   const raft = program.command('raft').description('inspect or recover the Raft log of a stopped manager')
-  const add = (usage: string, words: string): Command =>
-    raft.command(usage).description(words).argument('<dir>', 'data directory of a stopped manager').addOption(formatOption())
+  const add = (usage: string, description: string): Command =>
+    raft
+      .command(usage)
+      .description(description)
+      .argument('<dir>', 'data directory of a stopped manager')
+      .addOption(formatOption())
   add('verify', 'verify all log segments and snapshots; exits 1 if a peer could not start from them').action(act(verify))
   add('dump', 'print the log, one record per line; set SKEIN_PASSPHRASE to decrypt the log of a locked manager')
     .option('--from <index>', 'first log index to print', count)
@@ -37,10 +41,10 @@ function verifyText({ dir, segments, snapshots, hardState, lastIndex, lastTerm, 
       first === undefined || last === undefined
         ? 'no entries'
         : `${entries} entries, ${first.index} (term ${first.term}) to ${last.index} (term ${last.term})`
-    const words =
+    const status =
       tail === 'torn' ? 'torn: the last write is incomplete and was never acknowledged; the next start discards it' : tail
     lines.push(
-      `  ${tail === 'damaged' ? '✖' : '✔'} ${basename(file)}  ${records} records, ${range}, ${memory(sizeBytes)}, ${words}`,
+      `  ${tail === 'damaged' ? '✖' : '✔'} ${basename(file)}  ${records} records, ${range}, ${memory(sizeBytes)}, ${status}`,
     )
   }
   for (const { index, term, state, chunks, sizeBytes } of snapshots) {
@@ -131,16 +135,16 @@ function dumpText({
   voters,
   learners,
 }: DumpLine): string {
-  const words = [`${basename(file)}:${offset}`]
-  if (index !== undefined) words.push(String(index))
-  if (term !== undefined) words.push(`term ${term}`)
-  words.push(type)
-  if (sizeBytes !== undefined) words.push(`${sizeBytes} B`)
-  if (vote !== undefined) words.push(`vote ${vote}`, `commit ${commit}`)
-  if (voters !== undefined) words.push(`voters ${voters.join(' ')}`)
-  if (learners !== undefined && learners.length > 0) words.push(`learners ${learners.join(' ')}`)
-  if (change !== undefined) words.push(change)
-  if (ops !== undefined) words.push(ops.join('; '))
-  if (replaced === true) words.push('(replaced later)')
-  return printable(words.join('  '))
+  const parts = [`${basename(file)}:${offset}`]
+  if (index !== undefined) parts.push(String(index))
+  if (term !== undefined) parts.push(`term ${term}`)
+  parts.push(type)
+  if (sizeBytes !== undefined) parts.push(`${sizeBytes} B`)
+  if (vote !== undefined) parts.push(`vote ${vote}`, `commit ${commit}`)
+  if (voters !== undefined) parts.push(`voters ${voters.join(' ')}`)
+  if (learners !== undefined && learners.length > 0) parts.push(`learners ${learners.join(' ')}`)
+  if (change !== undefined) parts.push(change)
+  if (ops !== undefined) parts.push(ops.join('; '))
+  if (replaced === true) parts.push('(replaced later)')
+  return printable(parts.join('  '))
 }

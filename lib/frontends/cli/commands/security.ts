@@ -29,10 +29,10 @@ export function addSecurityCommands(program: Command, act: Act): void {
   addDirCommand(program, 'unlock', `remove the passphrase from the keys of a stopped peer; ${passphrase}`).action(act(unlock))
 }
 
-function addDirCommand(program: Command, name: string, words: string): Command {
+function addDirCommand(program: Command, name: string, description: string): Command {
   return program
     .command(name)
-    .description(words)
+    .description(description)
     .option('--dir <dir>', 'data directory of a stopped peer (env SKEIN_DIR, default ./.skein)')
     .addOption(formatOption())
 }

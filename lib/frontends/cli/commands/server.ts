@@ -71,10 +71,10 @@ export function addServerCommands(program: Command, act: Act): void {
 }
 
 /** A command that reaches the servers of a context. */
-export function remote(server: Command, usage: string, words: string): Command {
+export function remote(server: Command, usage: string, description: string): Command {
   return server
     .command(usage)
-    .description(words)
+    .description(description)
     .option('--context <name>', 'context to use; see skein context ls (env SKEIN_CONTEXT)')
     .option('--ssh-config <file>', "SSH config file (default: the context's, or ~/.ssh/config)")
     .option('--timeout <duration>', 'maximum time to wait, such as 10m', timeout)

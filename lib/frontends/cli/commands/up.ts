@@ -17,7 +17,7 @@ import { count, duration, gathered, hostPort, listenAt, longDuration, memoryByte
 import { journalLine, leaderLine } from '../journal.js'
 import { addKubernetesFlags, type KubernetesFlags, kubernetesOptions } from '../kubernetes-flags.js'
 import { deservesRestart, noRestartHelps } from '../restart.js'
-import { wordsOf } from '../service-spec/setting.js'
+import { parseCommandLine } from '../service-spec/setting.js'
 import { dataDir, passphraseIn } from '../session.js'
 import { readyNotifier } from '../systemd.js'
 import { addRestoreFlags, type RestoreFlags, targetOf } from './data/rebuild.js'
@@ -111,7 +111,7 @@ export function addUpCommand(program: Command, deps: CliDeps, finish: (code: num
     .option(
       '--acme-dns-command <command>',
       'command that sets DNS records for wildcard certificates; runs without a shell',
-      wordsOf,
+      parseCommandLine,
     )
     .option('--acme-dns-timeout <duration>', 'timeout for the DNS command (default 2m)', duration)
     .option('--acme-dns-wait <duration>', 'time to wait for DNS propagation (default 30s)', duration)

@@ -8,7 +8,7 @@ import type { Session } from '../session.js'
 
 export function addWebhookCommands(program: Command, act: Act): void {
   const webhook = program.command('webhook').description('manage the webhook that is notified when problems open and resolve')
-  const add = (usage: string, words: string): Command => addSharedOptions(webhook.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(webhook.command(usage).description(description))
   add('set <url>', 'set the webhook URL; use - to read it from stdin')
     .option('--secret-stdin', 'sign messages with a secret read from stdin (after the URL, if both are read from stdin)')
     .action(act(set))

@@ -94,12 +94,12 @@ export class Fleet implements AsyncDisposable {
       if (report.type === 'sighting' && this.alive(peer)) this.#noteSighting(peer, report)
     })
     child.once('exit', () => this.sightings.forget(peer.name))
-    const words: string[] = []
+    const output: string[] = []
     createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', (line) => {
-      words.push(line)
-      if (words.length > 20) words.shift()
+      output.push(line)
+      if (output.length > 20) output.shift()
     })
-    const ready = await firstLine(peer.name, child, words)
+    const ready = await firstLine(peer.name, child, output)
     peer.ready = ready
     return ready
   }
@@ -191,7 +191,7 @@ async function tell({ name, process: child }: DemoPeer, order: LinkOrder): Promi
   for await (const [{ type }] of reports) if (type === 'done') return
 }
 
-async function firstLine(name: string, child: ChildProcess, words: readonly string[]): Promise<Ready> {
+async function firstLine(name: string, child: ChildProcess, output: readonly string[]): Promise<Ready> {
   const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })
   const giveUp = new AbortController()
   const timer = setTimeout(() => giveUp.abort(new Error(`not usable after ${readyTimeoutMs} ms`)), readyTimeoutMs)
@@ -205,7 +205,7 @@ async function firstLine(name: string, child: ChildProcess, words: readonly stri
     if ('error' in said) throw new Error(said.error.message)
     return said
   } catch (cause) {
-    throw new Error(`${name} did not start: ${messageOf(cause)}\n${words.join('\n')}`, { cause })
+    throw new Error(`${name} did not start: ${messageOf(cause)}\n${output.join('\n')}`, { cause })
   } finally {
     clearTimeout(timer)
     giveUp.abort()

@@ -8,7 +8,7 @@ import type { Stage } from './stage.js'
 const service = 'demo_web'
 /** Each task gets a free port, so two tasks of a slot may overlap. A short monitoring keeps the demo brisk. */
 const update = { order: 'start-first', monitorMs: 500 } as const
-const lastWords = 'cannot read its settings'
+const crashMessage = 'cannot read its settings'
 
 /** Rolls out the next release, and returns its number. */
 export async function rollOutGood(cluster: Cluster): Promise<string | undefined> {
@@ -26,7 +26,7 @@ export async function rollOutGood(cluster: Cluster): Promise<string | undefined>
 
 /** Rolls out a release that crashes, and returns why it was rolled back. @throws if the rollout ends in any other way */
 export async function rollOutBad(cluster: Cluster): Promise<{ readonly reason: string; readonly lines: readonly string[] }> {
-  const command = [process.execPath, '-e', `console.error('${lastWords}'); process.exit(1)`]
+  const command = [process.execPath, '-e', `console.error('${crashMessage}'); process.exit(1)`]
   // On a busy host, even a crash takes its time.
   const patient = { ...update, monitorMs: 30_000 }
   try {
@@ -55,7 +55,7 @@ export async function playRollouts({ fleet, cluster, ms, check }: Stage, replica
     const [before, fromMs] = [await runningIds(), performance.now()]
     const { lines } = await rollOutBad(cluster)
     ms.rolledBack = since(fromMs)
-    if (!lines.includes(lastWords)) return 'the last lines of the failed task are missing'
+    if (!lines.includes(crashMessage)) return 'the last lines of the failed task are missing'
     return (await runningIds()).join() === before.join() ? await allAnswer(cluster) : 'a good task was replaced'
   })
 }

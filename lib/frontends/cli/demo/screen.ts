@@ -64,7 +64,7 @@ export function drawPicture(picture: Picture): readonly string[] {
   return lines.slice(0, height).map((line) => line.slice(0, width))
 }
 
-/** Rewrites the screen in place; the state is in the words, colour only helps. */
+/** Rewrites the screen in place; the state is in the text, colour only helps. */
 export function paint(lines: readonly string[]): string {
   const coloured = lines.map((line, at) =>
     at === 0

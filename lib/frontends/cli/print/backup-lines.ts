@@ -7,7 +7,7 @@ export function backupLines({ schedule, lastGood }: BackupStatus, nowMs: number)
   const last = lastGood ? `the last good backup is ${ageText(nowMs - lastGood.startedAt.getTime())} old` : 'no good backup yet'
   const { state, nextAt } = schedule ?? {}
   const next = nextAt && `the next begins in ${ageText(nextAt.getTime() - nowMs)}`
-  const [sign, words] = {
+  const [sign, status] = {
     waiting: [lastGood ? '✔' : '○', next],
     running: [lastGood ? '✔' : '○', 'a backup is in progress'],
     overdue: ['✖', 'a backup is overdue'],
@@ -15,5 +15,5 @@ export function backupLines({ schedule, lastGood }: BackupStatus, nowMs: number)
     paused: ['○', 'the schedule is paused until skein backups resume'],
     none: ['○', 'none is scheduled'],
   }[state ?? 'none']
-  return [`backup   ${sign} ${last}; ${words ?? 'no further backup is scheduled'}`]
+  return [`backup   ${sign} ${last}; ${status ?? 'no further backup is scheduled'}`]
 }

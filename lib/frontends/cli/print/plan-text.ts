@@ -52,7 +52,7 @@ export function planValue({ spec: _spec, ...plan }: ServicePlan): Omit<ServicePl
   return plan
 }
 
-export const exitCodeWords = 'exit 0 without changes, 6 with changes, and 4 if something cannot be placed'
+export const planExitCodeHelp = 'exit 0 without changes, 6 with changes, and 4 if something cannot be placed'
 
 /** The exit code of a plan with `--exit-code`. */
 export function planExitCode(plans: readonly ServicePlan[], { hasOtherChanges = false } = {}): ExitCode {

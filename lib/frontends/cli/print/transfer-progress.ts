@@ -1,13 +1,13 @@
 /** Shows the progress of transfers on stderr: one redrawn line on a terminal, otherwise a line for each phase and every few seconds. */
 import { memory } from '../../../base/text/size-text.js'
-import { undoWords } from '../../../model/data/restore.js'
+import { undoHint } from '../../../model/data/restore.js'
 import { isFinalPhase } from '../../../model/data/transfer.js'
 import type { VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
 import type { Session } from '../session.js'
 import { cut, printable } from './print.js'
 
 const everyMs = { terminal: 200, other: 5_000 }
-const legWords = {
+const stageLabels = {
   fetch: 'the new data',
   save: 'the current data, to keep it',
   write: 'the new data into place',
@@ -30,7 +30,7 @@ export class TransferProgress implements Disposable {
   readonly onProgress = (transfer: VolumeTransfer): void => {
     const { id, volumes, from, to, phase, reason, copiedBytes, totalBytes, leg } = transfer
     transfer.warnings?.forEach(this.onWarning)
-    const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${legWords[leg]}` : ''
+    const what = leg && (phase === 'syncing' || (phase === 'copying' && leg !== 'write')) ? ` ${stageLabels[leg]}` : ''
     this.#open = isFinalPhase(phase) ? undefined : transfer
     if (phase === 'starting' || phase === 'done') transfer.omissions?.forEach(this.onWarning)
     const amount = phase === 'copying' && totalBytes > 0 ? amountText(copiedBytes, totalBytes) : ''
@@ -67,7 +67,7 @@ export class TransferProgress implements Disposable {
       output.say(
         `the ${this.#open.kind} continues in the background; repeat the command to follow it, or cancel it with skein volume move ${this.#open.volumes[0]} --cancel`,
       )
-    if (signal.aborted && this.#open?.undo !== undefined) output.say(undoWords(this.#open.undo))
+    if (signal.aborted && this.#open?.undo !== undefined) output.say(undoHint(this.#open.undo))
   }
 }
 

@@ -13,10 +13,10 @@ import {
   asText,
   list,
   map,
+  parseCommandLine,
   type Setting,
   toggle,
   value,
-  wordsOf,
 } from './setting.js'
 
 const at = 'task.container'
@@ -56,7 +56,7 @@ export const containerSettings: readonly Setting[] = [
   value('image <image>', 'task.image', 'container image to run', { ...asText, clears: ['task.localImage'] }),
   value('entrypoint <command>', `${at}.entrypoint`, "override the image's entrypoint", {
     ...asCommand,
-    parse: (text) => (text === '' ? [] : wordsOf(text)),
+    parse: (text) => (text === '' ? [] : parseCommandLine(text)),
   }),
   list(
     'mount <mount>',

@@ -6,7 +6,7 @@ import { InvalidArgumentError } from 'commander'
 import { homeIn } from '../../../base/paths.js'
 import { decodeText } from '../../../base/text/decode-text.js'
 import { clientPath, hostPath, parseVolume, propagations } from '../../../features/stacks/compose/values/mount-text.js'
-import { parseRate, rateWords } from '../../../features/stacks/compose/values/rate.js'
+import { expectedRate, parseRate } from '../../../features/stacks/compose/values/rate.js'
 import { seccompFileOf, seccompOptionOf } from '../../../features/stacks/compose/values/seccomp.js'
 import type { Mount } from '../../../model/data/mount.js'
 import { type Route, shortRoute } from '../../../model/traffic/http-route.js'
@@ -207,7 +207,7 @@ function fieldsIn(text: string, keys: Keys): Fields {
 function rateIn(text: string): Fields {
   const rate = parseRate(text)
   if (rate === undefined)
-    throw new InvalidArgumentError(`Expected rate-limit to be ${rateWords}. A burst goes in rate-limit-burst.`)
+    throw new InvalidArgumentError(`Expected rate-limit to be ${expectedRate}. A burst goes in rate-limit-burst.`)
   return { ...rate }
 }
 

@@ -121,29 +121,29 @@ export function refuseMixedForms(form: 'create' | 'update', options: OptionValue
     const wrong = form === 'update' ? (setting.kind === 'value' ? [] : [flag]) : others
     const found = wrong.find((name) => options[attributeOf(name)] !== undefined)
     if (found === undefined) continue
-    const words =
+    const message =
       form === 'update'
         ? `--${found} describes a whole service; to change this one use --${found}-add or --${found}-rm`
         : `--${found} changes single settings, and --name replaces all of them; leave --name out: skein service update SERVICE --${found} …`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: found })
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: found })
   }
 }
 
 function valueOption(setting: ValueSetting, surroundings: FlagContext, none: readonly string[] = []): Option {
-  const { placeholder, words, fallback, choices } = setting
+  const { placeholder, description, fallback, choices } = setting
   const remedy = none.length === 0 ? '' : none[0] === '' ? "; '' unsets it" : `; ${none[0]} unsets it`
-  if (placeholder === '') return optionOf(setting, words)
-  const option = optionOf(setting, `${words}${fallback === 'none' ? '' : ` (default ${fallback})`}${remedy}`)
+  if (placeholder === '') return optionOf(setting, description)
+  const option = optionOf(setting, `${description}${fallback === 'none' ? '' : ` (default ${fallback})`}${remedy}`)
   if (choices !== undefined) return option.choices(choices)
   return option.argParser((text: string) => (none.includes(text) ? new Nothing(text) : setting.parse(text, surroundings)))
 }
 
 function listOption(setting: ListSetting, surroundings: FlagContext): Option {
-  return optionOf(setting, `${setting.words}; may be repeated`).argParser(gathering(setting, surroundings))
+  return optionOf(setting, `${setting.description}; may be repeated`).argParser(gathering(setting, surroundings))
 }
 
-function optionOf({ short, flag, placeholder, group }: Setting, words: string): Option {
-  const option = new Option(`${short === undefined ? '' : `${short}, `}--${flag} ${placeholder}`.trim(), words)
+function optionOf({ short, flag, placeholder, group }: Setting, description: string): Option {
+  const option = new Option(`${short === undefined ? '' : `${short}, `}--${flag} ${placeholder}`.trim(), description)
   return group === undefined ? option : option.helpGroup(group)
 }
 

@@ -20,7 +20,7 @@ interface Common {
   readonly placeholder: string
   /** The heading in the help. */
   readonly group?: string
-  readonly words: string
+  readonly description: string
   /** The setting's path in a `ServiceSpec`. */
   readonly path: readonly string[]
 }
@@ -76,29 +76,35 @@ export const asName = { parse: asText.parse, nameOf: String, show: String }
 export type Pair = readonly [key: string, value: string]
 export const ofPair = { nameOf: (item: unknown) => (item as Pair)[0] }
 export const asOptionalText = { ...asText, none: [''] }
-export const asCommand = { parse: wordsOf, show: (words: unknown) => commandText(words as readonly string[]) }
+export const asCommand = { parse: parseCommandLine, show: (args: unknown) => commandText(args as readonly string[]) }
 
 /** @param usage The flag without dashes, and its placeholder. @param path Keys joined with dots. */
 export function value(
   usage: string,
   path: string,
-  words: string,
+  description: string,
   more: Pick<ValueSetting, 'parse' | 'show'> & Partial<ValueSetting>,
 ): ValueSetting {
-  return { kind: 'value', ...common(usage, path, words), fallback: 'none', ...more }
+  return { kind: 'value', ...common(usage, path, description), fallback: 'none', ...more }
 }
 
 /** A flag without a value. In an update, `--no-FLAG` switches it off. */
-export function toggle(flag: string, path: string, words: string): ValueSetting {
-  return value(flag, path, words, { parse: Boolean, show: (isOn) => (isOn ? 'on' : 'off'), fallback: 'off' })
+export function toggle(flag: string, path: string, description: string): ValueSetting {
+  return value(flag, path, description, { parse: Boolean, show: (isOn) => (isOn ? 'on' : 'off'), fallback: 'off' })
 }
 
-export function list(usage: string, path: string, words: string, more: Partial<ListSetting> = {}): ListSetting {
-  return { kind: 'list', ...common(usage, path, words), ...asName, ...more }
+export function list(usage: string, path: string, description: string, more: Partial<ListSetting> = {}): ListSetting {
+  return { kind: 'list', ...common(usage, path, description), ...asName, ...more }
 }
 
-export function map(usage: string, path: string, words: string, more: Partial<ListSetting> = {}): ListSetting {
-  return list(usage, path, words, { kind: 'map', parse: pairOf, ...ofPair, show: (item) => (item as Pair).join('='), ...more })
+export function map(usage: string, path: string, description: string, more: Partial<ListSetting> = {}): ListSetting {
+  return list(usage, path, description, {
+    kind: 'map',
+    parse: pairOf,
+    ...ofPair,
+    show: (item) => (item as Pair).join('='),
+    ...more,
+  })
 }
 
 /** Whether an item replaces an existing item of the same name. */
@@ -106,13 +112,13 @@ export function isKeyed(setting: ListSetting): boolean {
   return setting.isKeyed ?? setting.kind === 'map'
 }
 
-function common(usage: string, path: string, words: string): Common {
+function common(usage: string, path: string, description: string): Common {
   const [flag = '', placeholder = ''] = usage.split(' ')
-  return { flag, placeholder, words, path: path.split('.') }
+  return { flag, placeholder, description, path: path.split('.') }
 }
 
 /** @throws {InvalidArgumentError} */
-export function wordsOf(text: string): readonly string[] {
+export function parseCommandLine(text: string): readonly string[] {
   const split = splitWords(text)
   if (!split.ok) throw new InvalidArgumentError(`Expected a command line: ${split.why}.`)
   if (split.words.length === 0) throw new InvalidArgumentError('Expected a command, got an empty string.')

@@ -21,7 +21,7 @@ export function summaryOf(container: Container, facts: Facts, nowMs: number) {
     Names: [`/${name}`],
     Image: imageOf(container),
     ImageID: imageIdOf(container),
-    Command: wordsOf(container)
+    Command: argsOf(container)
       .map((word, at) => (at > 0 && word.includes(' ') ? `'${word}'` : word))
       .join(' '),
     Created: Math.floor(task.createdAt.getTime() / 1000),
@@ -38,7 +38,7 @@ export function summaryOf(container: Container, facts: Facts, nowMs: number) {
 export function detailsOf(container: Container, facts: Facts) {
   const { id, name, task, template } = container
   const { container: settings = {}, env = {}, resources, stopGraceMs } = template
-  const [path = '', ...args] = wordsOf(container)
+  const [path = '', ...args] = argsOf(container)
   const ports = portsOf(container)
   const keyOf = ({ PrivatePort, Type }: (typeof ports)[number]): string => `${PrivatePort}/${Type}`
   const bindings = Object.fromEntries(
@@ -135,7 +135,7 @@ export function mountsOf({ template: { mounts = [] } }: Container) {
   }))
 }
 
-/** The words of Docker's tools for a duration. */
+/** Formats a duration as Docker's tools do. */
 export function durationText(ms: number): string {
   const [seconds, minutes, hours] = [Math.floor(ms / 1000), Math.floor(ms / 60_000), Math.round(ms / 3_600_000)]
   if (seconds < 1) return 'Less than a second'
@@ -148,7 +148,7 @@ export function durationText(ms: number): string {
   return days < 730 ? `${Math.floor(days / 30)} months` : `${Math.floor(days / 365)} years`
 }
 
-function wordsOf({ template: { container, command = [] } }: Container): readonly string[] {
+function argsOf({ template: { container, command = [] } }: Container): readonly string[] {
   return [...(container?.entrypoint ?? []), ...command]
 }
 

@@ -92,8 +92,8 @@ async function createTlsServer(tls: DockerApiTls): Promise<Server> {
     if (cert.length === 0 || key.length === 0) throw new Error(`no certificate or key beside the authority ${authority.subject}`)
     return https.createServer({ ...limits, handshakeTimeout: 10_000, cert, key, ca, requestCert: true, rejectUnauthorized: true })
   } catch (cause) {
-    const words = `tls: expected a certificate, its private key and the clients' authority, each as PEM: ${messageOf(cause)}`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'tls' }, { cause })
+    const message = `tls: expected a certificate, its private key and the clients' authority, each as PEM: ${messageOf(cause)}`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'tls' }, { cause })
   }
 }
 
@@ -129,8 +129,8 @@ async function removeStale(path: string): Promise<void> {
 function failure(option: string, address: string, cause: unknown): SkeinError {
   const { code } = cause as NodeJS.ErrnoException
   if (code === 'EADDRINUSE' || code === 'EEXIST') {
-    const words = `${address} is in use; stop the program that listens there, or choose another ${option === 'path' ? 'path' : 'port'}`
-    return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: 'address-taken' }, { cause })
+    const message = `${address} is in use; stop the program that listens there, or choose another ${option === 'path' ? 'path' : 'port'}`
+    return new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: 'address-taken' }, { cause })
   }
   const why = code === 'ENOENT' ? `the directory ${dirname(address)} does not exist` : messageOf(cause)
   return new SkeinError('ERR_SKEIN_INVALID_OPTION', `cannot listen on ${address}: ${why}`, { option, got: address }, { cause })

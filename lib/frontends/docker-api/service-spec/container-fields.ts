@@ -106,10 +106,10 @@ export const healthcheck: Lens<Of<'Healthcheck'>> = {
   },
 }
 
-function probeOf([kind, ...words]: readonly string[], objections: Objections): HealthCheck {
+function probeOf([kind, ...args]: readonly string[], objections: Objections): HealthCheck {
   if (kind === 'NONE') return { disabled: true }
-  if (kind === 'CMD') return { command: words }
-  if (kind === 'CMD-SHELL') return { command: ['/bin/sh', '-c', ...words] }
+  if (kind === 'CMD') return { command: args }
+  if (kind === 'CMD-SHELL') return { command: ['/bin/sh', '-c', ...args] }
   return objections.refuse('Test must begin with NONE, CMD or CMD-SHELL')
 }
 

@@ -6,9 +6,9 @@ import type { DockerSpec } from './shape.js'
 
 /** What a row does with a value that skein cannot honour. Both name the row's field. */
 export interface Objections {
-  warn(words: string): void
+  warn(message: string): void
   /** For a value that guards something. @throws {SkeinError} ERR_SKEIN_INVALID_SPEC */
-  refuse(words: string): never
+  refuse(message: string): never
 }
 
 /** How two values of a list are compared. */
@@ -86,9 +86,9 @@ export function unsupported<Value>(object: (sent: Value, objections: Objections)
 
 export function objectionsTo(path: string, warnings: string[] = []): Objections {
   return {
-    warn: (words) => void warnings.push(`${path}: ${words}`),
-    refuse(words) {
-      throw invalid(path, words, undefined)
+    warn: (message) => void warnings.push(`${path}: ${message}`),
+    refuse(message) {
+      throw invalid(path, message, undefined)
     },
   }
 }

@@ -5,7 +5,7 @@
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Mount } from '../../../model/data/mount.js'
-import { sourceWords } from '../../../model/data/places.js'
+import { describeMountSource } from '../../../model/data/places.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { type Objections, withValue } from './field.js'
 
@@ -18,7 +18,7 @@ export function withMountsKept(
   const [old = [], sent = []] = [was.task.mounts, spec.task.mounts]
   const hides = (before: Mount, mount: Mount): never =>
     refuse(
-      `${mount.target} would show ${sourceWords(mount)}, and hide what tasks have written to ${sourceWords(before)}; make this change with \`skein stack deploy\` or \`skein service update\``,
+      `${mount.target} would show ${describeMountSource(mount)}, and hide what tasks have written to ${describeMountSource(before)}; make this change with \`skein stack deploy\` or \`skein service update\``,
     )
   const unnamed = old.filter((before) => sent.every((mount) => mount.type === 'files' || !hasSameTarget(mount, before)))
   const next = sent.map((mount) => {
@@ -33,7 +33,7 @@ export function withMountsKept(
   for (const mount of isEcho ? [] : next)
     if (mount.type === 'files')
       warn(
-        `${mount.target} keeps ${sourceWords(mount)}; only \`skein stack deploy\` uploads ${mount.source} again, or removes it`,
+        `${mount.target} keeps ${describeMountSource(mount)}; only \`skein stack deploy\` uploads ${mount.source} again, or removes it`,
       )
   // Another order would replace the tasks.
   const isSame = next.length === old.length && next.every((mount) => old.some((each) => isDeepStrictEqual(each, mount)))

@@ -35,11 +35,14 @@ export function list<T>(item: Reader<T>): Reader<readonly T[]> {
   )
 }
 
-export function oneOf<const Word extends string>(...words: readonly Word[]): Reader<Word> {
+export function oneOf<const Choice extends string>(...choices: readonly Choice[]): Reader<Choice> {
   return (value, path) => {
-    const word = text(value, path)?.toLowerCase() as Word | undefined
-    if (word === undefined || words.includes(word)) return word
-    throw rpcError('InvalidArgument', `${path}: expected one of ${words.join(', ')}, got ${JSON.stringify(word.slice(0, 64))}`)
+    const choice = text(value, path)?.toLowerCase() as Choice | undefined
+    if (choice === undefined || choices.includes(choice)) return choice
+    throw rpcError(
+      'InvalidArgument',
+      `${path}: expected one of ${choices.join(', ')}, got ${JSON.stringify(choice.slice(0, 64))}`,
+    )
   }
 }
 

@@ -1,6 +1,6 @@
 /** Compares what a service promises before and after a write by one of Docker's clients. Pure. */
 import { parseRule } from '../../../features/stacks/compose/traefik/traefik-labels.js'
-import { sourceWords } from '../../../model/data/places.js'
+import { describeMountSource } from '../../../model/data/places.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { promisesOf } from '../../../model/spec/spec-promises.js'
 import { routeKey } from '../../../model/traffic/http-route.js'
@@ -33,7 +33,7 @@ export function splitFolderWarnings({ name, task }: ServiceSpec, stack: readonly
   return (task.mounts ?? []).flatMap((mount) => {
     const copy = copies.find((each) => standsFor(each, mount))
     if (copy === undefined) return []
-    return `${name}: ${mount.target} shows ${sourceWords(mount)}, and other services have ${sourceWords(copy)}; to share that copy, use \`skein stack deploy\``
+    return `${name}: ${mount.target} shows ${describeMountSource(mount)}, and other services have ${describeMountSource(copy)}; to share that copy, use \`skein stack deploy\``
   })
 }
 
@@ -49,8 +49,8 @@ export function refuseStaleRoutes(was: ServiceSpec, now: ServiceSpec, stack: rea
     const used = middlewaresOf(routed, stack)
     const label = changed.find((name) => routed === was || used.has(/^traefik\.http\.middlewares\.([^.]+)/.exec(name)?.[1] ?? ''))
     if (label === undefined) continue
-    const words = `skein has made the routes of ${routed.name} from Traefik's labels, and they would not follow the change of ${label}; deploy the file with \`skein stack deploy\``
-    throw invalid('Labels', words, undefined)
+    const message = `skein has made the routes of ${routed.name} from Traefik's labels, and they would not follow the change of ${label}; deploy the file with \`skein stack deploy\``
+    throw invalid('Labels', message, undefined)
   }
 }
 

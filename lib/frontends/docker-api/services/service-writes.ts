@@ -48,7 +48,7 @@ export async function createService(deps: DockerApiDeps, request: ApiRequest): P
   )
   const created = await deps.cluster.services
     .create(spec, asDeploy(request, spec))
-    .catch((error: unknown) => inSwarmWords(deps, error))
+    .catch((error: unknown) => throwAsSwarmError(deps, error))
   return { id: created.id, warnings: [...warnings, ...(created.warnings ?? [])] }
 }
 
@@ -73,7 +73,7 @@ export async function updateService(deps: DockerApiDeps, request: ApiRequest): P
   }
   const now = await services
     .replace(was.id, readsTag ? withImageAsSent(spec, sent) : spec, was.version, options)
-    .catch((error: unknown) => inSwarmWords(deps, error))
+    .catch((error: unknown) => throwAsSwarmError(deps, error))
   // No signal: a client that leaves now must not record the counter without its restart.
   if (isForced && isDeepStrictEqual(now.spec.task, was.spec.task)) await services.restart(was.id)
   const ofStop = now.stopped && !isForced ? [`${now.name} stays stopped; start it with skein service start ${now.name}`] : []
@@ -188,7 +188,7 @@ async function checkInStack(
   return [...splitFolderWarnings(spec, stack), ...unroutedWarnings(was, spec, stack)]
 }
 
-async function inSwarmWords({ cluster }: DockerApiDeps, error: unknown): Promise<never> {
+async function throwAsSwarmError({ cluster }: DockerApiDeps, error: unknown): Promise<never> {
   if (isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && ['secret', 'config'].includes(error.detail.kind))
     throw rpcError('InvalidArgument', `${error.detail.kind} not found: ${error.detail.ref}`)
   if (!isSkeinError(error, 'ERR_SKEIN_PORT_IN_USE')) throw error

@@ -96,6 +96,6 @@ function isTime(value: unknown): value is number {
 }
 
 function bad(line: number, field: string, expected: string, got: unknown, cause?: unknown): SkeinError {
-  const words = `history, line ${line}: ${field}: expected ${expected}, got ${JSON.stringify(got)}`
-  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', words, { path: `line ${line}: ${field}` }, { cause })
+  const message = `history, line ${line}: ${field}: expected ${expected}, got ${JSON.stringify(got)}`
+  return new SkeinError('ERR_SKEIN_BAD_MESSAGE', message, { path: `line ${line}: ${field}` }, { cause })
 }

@@ -36,10 +36,10 @@ function why({ op, ok, from, value }: Operation, holds: Value, history: readonly
   const needed = op === 'get' ? value : (from ?? null)
   if (needed === holds) return 'it fits, but then the rest does not'
   const writers = history.filter((other) => other.op !== 'get' && other.ok !== false && other.value === needed)
-  const words = `it needs ${JSON.stringify(needed)}, `
-  if (needed === null) return `${words}the state before any write`
-  if (writers.length === 0) return `${words}which nobody has written`
-  return `${words}written by ${writers.map((writer) => `client ${writer.client} at ${seconds(writer.invokeUs)}`).join(' and ')}`
+  const message = `it needs ${JSON.stringify(needed)}, `
+  if (needed === null) return `${message}the state before any write`
+  if (writers.length === 0) return `${message}which nobody has written`
+  return `${message}written by ${writers.map((writer) => `client ${writer.client} at ${seconds(writer.invokeUs)}`).join(' and ')}`
 }
 
 function seconds(timeUs: number): string {

@@ -48,6 +48,6 @@ function checkPort(at: string, { http, tcp }: HealthCheck, ports: readonly Port[
   }
   const names = usable.flatMap(({ name }) => name ?? [])
   if (names.includes(probe.port)) return
-  const words = `expected a number or the name of a TCP port in ports (${names.join(', ') || 'none has a name'})`
-  throw invalid(path, `${words}, got ${JSON.stringify(probe.port)}`, probe.port)
+  const message = `expected a number or the name of a TCP port in ports (${names.join(', ') || 'none has a name'})`
+  throw invalid(path, `${message}, got ${JSON.stringify(probe.port)}`, probe.port)
 }

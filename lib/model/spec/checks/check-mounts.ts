@@ -1,7 +1,7 @@
 /** Validates the mounts of a task. */
 
 import { posix } from 'node:path'
-import { type Mount, volumeNameForm, volumeWords } from '../../data/mount.js'
+import { expectedVolumeName, type Mount, volumeNameForm } from '../../data/mount.js'
 import { abilitiesOf, driverOf, isContainer } from '../../nodes/driver-abilities.js'
 import { replaceTemplates, templateAdvice, unknownTemplates } from '../../tasks/task-templates.js'
 import { type Scoped, scopedNameCharsMax } from '../../tenants/scope.js'
@@ -49,7 +49,7 @@ function checkSource(mount: Mount, where: string): void {
   const { source } = mount
   refuseUnknownTemplate(source, where)
   if (mount.type === 'volume' && !volumeNameForm.test(replaceTemplates(source, 'xx')))
-    throw invalid(where, `expected ${volumeWords}, got ${JSON.stringify(source)}`, source)
+    throw invalid(where, `expected ${expectedVolumeName}, got ${JSON.stringify(source)}`, source)
   // The engine creates a source only for mounts in its short form, whose parts are separated by colons.
   if (mount.type === 'bind' && mount.createSource === true && `${source}${mount.target}`.includes(':'))
     throw invalid(where, 'a path with a colon cannot be created; create it on the node and leave out createSource', source)

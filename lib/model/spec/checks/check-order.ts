@@ -22,8 +22,8 @@ export function refuseCycle(spec: ServiceSpec, specOf: (name: string) => Service
   const cycle = dependencyCycle(spec.name, (name) => namesAwaited(name === spec.name ? spec : specOf(name)))
   if (cycle === undefined) return
   if (cycle.length > 2 && spec.placement?.with?.includes(cycle[1] as string)) {
-    const words = `the services would wait for each other (${cycle.join(' → ')}); one side is enough to keep two services together`
-    throw invalid('placement.with', words, undefined)
+    const message = `the services would wait for each other (${cycle.join(' → ')}); one side is enough to keep two services together`
+    throw invalid('placement.with', message, undefined)
   }
   throw invalid('dependsOn', `the dependencies form a cycle (${cycle.join(' → ')}); remove one of them`, undefined)
 }

@@ -20,8 +20,8 @@ export function refuseContradictoryRollout(spec: ServiceSpec): void {
   const { mode = { replicas: 1 }, availability: { minRunning } = { minRunning: 0 } } = spec
   // Scaling to zero switches a service off, and needs no change to its budget.
   if (typeof mode !== 'object' || !('replicas' in mode) || mode.replicas === 0 || minRunning <= mode.replicas) return
-  const words = `expected a whole number from 0 to ${mode.replicas} (mode.replicas), got ${minRunning}`
-  throw invalid('availability.minRunning', words, minRunning)
+  const message = `expected a whole number from 0 to ${mode.replicas} (mode.replicas), got ${minRunning}`
+  throw invalid('availability.minRunning', message, minRunning)
 }
 
 /** @throws {SkeinError} ERR_SKEIN_INVALID_SPEC if the service cannot give its canaries the share that they ask for */
@@ -34,7 +34,7 @@ export function refuseImpossibleCanary(spec: ServiceSpec, resolved: ResolvedServ
   const slots = resolved.mode.isGlobal ? Number.POSITIVE_INFINITY : resolved.mode.replicas
   if (canary.percent > 0 || slots === 0 || canaryCountOf(canary, slots) < slots) return
   if (updateOrderOf(spec, resolved) === 'start-first') return
-  const words =
+  const message =
     'is 0, so no task would serve: the update is stop-first, and every replica would be a canary; use fewer canaries, or update.order start-first'
-  throw invalid(at, words, 0)
+  throw invalid(at, message, 0)
 }

@@ -67,7 +67,7 @@ const op = v.variant('op', [
   v.strictObject({ op: v.literal('keys'), prefix: key, cursor: v.optional(v.strictObject({ after: count, until: count })) }),
 ])
 const { least, most } = cacheBytesRange
-const sizeWords = `expected whole bytes from ${least} (2 MiB) to ${most} (1 GiB)`
+const sizeMessage = `expected whole bytes from ${least} (2 MiB) to ${most} (1 GiB)`
 
 /** @internal */
 export const cacheVerbs = {
@@ -97,7 +97,12 @@ export const cacheVerbs = {
   }),
   'caches.configure': verb({
     params: v.strictObject({
-      cacheBytes: v.pipe(v.number(sizeWords), v.integer(sizeWords), v.minValue(least, sizeWords), v.maxValue(most, sizeWords)),
+      cacheBytes: v.pipe(
+        v.number(sizeMessage),
+        v.integer(sizeMessage),
+        v.minValue(least, sizeMessage),
+        v.maxValue(most, sizeMessage),
+      ),
     }),
     result: returns<null>(),
     effect: 'write',

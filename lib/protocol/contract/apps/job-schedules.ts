@@ -1,8 +1,8 @@
 /** Schedules that add jobs to a queue. See docs/guides/job-schedules.md. */
 
 import * as v from 'valibot'
-import { isScheduleId, jobSchedulesLevel, scheduleIdWords } from '../../../model/apps/job-schedule.js'
-import { isInRange, isName, isNewJob, type NewJob, nameWords, rangeWords } from '../../../model/apps/queue.js'
+import { isScheduleId, jobSchedulesLevel, scheduleIdMessage } from '../../../model/apps/job-schedule.js'
+import { isInRange, isName, isNewJob, type NewJob, queueNameMessage, rangeMessage } from '../../../model/apps/queue.js'
 import { returns, verb } from '../define.js'
 import { count } from '../schemas.js'
 
@@ -57,9 +57,9 @@ export interface QueueScheduleFilter {
   readonly after?: string | undefined
 }
 
-const queue = v.custom<string>(isName, nameWords)
-const id = v.custom<string>(isScheduleId, scheduleIdWords)
-const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => isInRange(option, value), rangeWords(option))
+const queue = v.custom<string>(isName, queueNameMessage)
+const id = v.custom<string>(isScheduleId, scheduleIdMessage)
+const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
 
 const ofApps = { access: 'everybody', keyRole: 'coordinator', level: jobSchedulesLevel } as const
 

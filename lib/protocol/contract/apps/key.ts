@@ -1,9 +1,9 @@
 import * as v from 'valibot'
-import { leadingMarkWords, losesLeadingMark } from '../../../base/wire/leading-mark.js'
+import { leadingMarkMessage, losesLeadingMark } from '../../../base/wire/leading-mark.js'
 import { key as text } from '../schemas.js'
 
 /** A key or topic that reaches every manager unchanged. @internal */
 export const key = v.pipe(
   text,
-  v.check((given) => !losesLeadingMark(given), leadingMarkWords),
+  v.check((given) => !losesLeadingMark(given), leadingMarkMessage),
 )

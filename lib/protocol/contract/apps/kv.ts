@@ -206,10 +206,10 @@ export const gatheredPutsMax = 256
 /** A larger put travels alone. Its bytes cost more than its call, and a full group must stay small enough for a slow line. @internal */
 export const gatheredPutBytesMax = 1024
 /** @internal */
-export const ttlWords = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
+export const ttlMessage = `expected whole milliseconds from 1 to ${ttlMsMax} (a year)`
 /** @internal */
 export const ttlSchema = v.optional(
-  v.pipe(v.number(ttlWords), v.integer(ttlWords), v.minValue(1, ttlWords), v.maxValue(ttlMsMax, ttlWords)),
+  v.pipe(v.number(ttlMessage), v.integer(ttlMessage), v.minValue(1, ttlMessage), v.maxValue(ttlMsMax, ttlMessage)),
 )
 const condition = v.optional(v.union([count, v.literal('absent')]))
 const requiredValue = v.custom<Uint8Array>(bytes.check, 'expected a string or a Uint8Array')

@@ -242,7 +242,7 @@ export interface LeaseAnswer {
   readonly hasHandBack?: true
 }
 
-export const claimNameWords = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
+export const claimNameMessage = `expected text of 1 to ${claimNameBytesMax} bytes without control characters`
 
 export function isClaimName(name: unknown): name is string {
   if (typeof name !== 'string' || name === '') return false
@@ -254,7 +254,7 @@ const whole = (min: number, max: number) => v.pipe(v.number(), v.integer(), v.mi
 const short = v.pipe(v.string(), v.maxLength(256))
 /** Up to the latest time that a `Date` holds. */
 const timeMs = whole(0, 8.64e15)
-const claimName = v.custom<string>(isClaimName, claimNameWords)
+const claimName = v.custom<string>(isClaimName, claimNameMessage)
 const byLease = v.strictObject({ lease: id })
 
 /** @internal */

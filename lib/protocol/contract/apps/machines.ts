@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
-import { isMachineName, machineNameWords, messageBytesMax } from '../../../model/apps/machine.js'
+import { isMachineName, machineNameMessage, messageBytesMax } from '../../../model/apps/machine.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { List } from '../objects.js'
@@ -158,7 +158,7 @@ export type MachineAnswer =
   /** The leader's copy has no answer in time, or no longer has it. */
   | { readonly type: 'missing'; readonly words: string }
 
-const name = v.custom<string>(isMachineName, machineNameWords)
+const name = v.custom<string>(isMachineName, machineNameMessage)
 const message = v.pipe(bytes, v.maxLength(messageBytesMax))
 
 /** @internal */

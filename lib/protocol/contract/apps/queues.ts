@@ -16,11 +16,11 @@ import {
   jobStates,
   jobsPerCommand,
   type NewJob,
-  nameWords,
   type QueueJobState,
   type QueueTotals,
+  queueNameMessage,
+  rangeMessage,
   type ranges,
-  rangeWords,
   resultBytesMax,
   stackCharsMax,
 } from '../../../model/apps/queue.js'
@@ -274,10 +274,10 @@ export const queueMarkMs = 5_000
 /** @internal */
 export const awaitedIdsMax = 5_000
 
-const name = v.custom<string>(isName, nameWords)
+const name = v.custom<string>(isName, queueNameMessage)
 const token = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
 const atMost = <Item extends v.GenericSchema>(item: Item, length: number) => v.pipe(v.array(item), v.maxLength(length))
-const within = (option: keyof typeof ranges) => v.custom<number>((value) => isInRange(option, value), rangeWords(option))
+const within = (option: keyof typeof ranges) => v.custom<number>((value) => isInRange(option, value), rangeMessage(option))
 const setting = (option: keyof typeof ranges) => v.optional(v.nullable(within(option)))
 const ids = v.optional(atMost(name, jobsPerCommand))
 

@@ -1,7 +1,7 @@
 /** Blobs: the files and layers that travel between nodes. See docs/concepts/internals/storage.md. */
 
 import * as v from 'valibot'
-import { blobDigestForm, blobDigestWords, type ImageFacts } from '../../../model/data/blob.js'
+import { blobDigestForm, expectedBlobDigest, type ImageFacts } from '../../../model/data/blob.js'
 import type { Call } from '../call.js'
 import { returns, verb } from '../define.js'
 import type { Offer } from '../peers/bulk.js'
@@ -64,7 +64,7 @@ export const digestsPerCallMax = 256
 export const writeBytesMax = 2 * 1024 * 1024
 
 /** @internal */
-export const blobDigest = v.pipe(v.string(), v.regex(blobDigestForm, `expected ${blobDigestWords}`))
+export const blobDigest = v.pipe(v.string(), v.regex(blobDigestForm, `expected ${expectedBlobDigest}`))
 const digests = v.pipe(v.array(blobDigest), v.maxLength(digestsPerCallMax))
 
 /** @internal */

@@ -126,8 +126,8 @@ const buildSettings = v.strictObject({
   noCache: v.optional(v.boolean()),
   pull: v.optional(v.boolean()),
 })
-const passwordWords = `expected a text of at most ${passwordCharsMax} characters`
-const password = v.pipe(v.string(passwordWords), v.maxLength(passwordCharsMax, passwordWords))
+const passwordMessage = `expected a text of at most ${passwordCharsMax} characters`
+const password = v.pipe(v.string(passwordMessage), v.maxLength(passwordCharsMax, passwordMessage))
 
 /** @internal */
 export const imageVerbs = {

@@ -347,6 +347,7 @@ export const offSiteVerbs = {
 
 /** @internal */
 export function scheduleOvertaken(): SkeinError {
-  const words = 'another call has removed the backup schedule or changed its target meanwhile; `skein backups schedule` shows it'
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'schedule', reason: 'superseded' })
+  const message =
+    'another call has removed the backup schedule or changed its target meanwhile; `skein backups schedule` shows it'
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'schedule', reason: 'superseded' })
 }

@@ -160,7 +160,7 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  /** Lets these services start although their bound data is missing or was replaced. Returns words for each such volume. */
+  /** Lets these services start although their bound data is missing or was replaced. Returns a message for each such volume. */
   'volumes.acceptEmpty': verb({
     params: v.strictObject({ specs: v.array(spec) }),
     result: returns<{ readonly items: readonly string[] }>(),

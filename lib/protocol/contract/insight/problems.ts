@@ -126,8 +126,8 @@ export interface Webhooks {
 /** Whether a manager has a leader, has reported the loss of the quorum, could report it, or has no webhook. @internal */
 export type AlarmState = 'led' | 'raised' | 'ready' | 'none'
 
-const urlWords = 'expected an http: or https: URL of at most 2,048 characters'
-const secretWords = 'expected a text of 1 to 1,024 characters'
+const urlMessage = 'expected an http: or https: URL of at most 2,048 characters'
+const secretMessage = 'expected a text of 1 to 1,024 characters'
 const isWebUrl = (text: string): boolean => text.length <= 2_048 && /^https?:\/\/\S+$/i.test(text) && URL.canParse(text)
 const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
 
@@ -145,8 +145,8 @@ export const problemVerbs = {
   }),
   'webhook.set': verb({
     params: v.strictObject({
-      url: v.pipe(v.string(urlWords), v.check(isWebUrl, urlWords)),
-      secret: v.optional(v.pipe(v.string(secretWords), v.minLength(1, secretWords), v.maxLength(1_024, secretWords))),
+      url: v.pipe(v.string(urlMessage), v.check(isWebUrl, urlMessage)),
+      secret: v.optional(v.pipe(v.string(secretMessage), v.minLength(1, secretMessage), v.maxLength(1_024, secretMessage))),
     }),
     result: returns<Webhook>(),
     effect: 'write',

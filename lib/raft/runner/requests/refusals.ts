@@ -54,8 +54,8 @@ export function confChangeRefused(reason: ConfChangeReason, why: string): SkeinE
 
 export function notLeader({ id, lead }: Pick<BasicStatus, 'id' | 'lead'>): SkeinError<'ERR_SKEIN_NOT_LEADER'> {
   const leader = lead === 0 || lead === id ? undefined : String(lead)
-  const words = leader === undefined ? 'no leader is known' : `raft id ${leader} leads`
-  return new SkeinError('ERR_SKEIN_NOT_LEADER', `this peer is not the leader: ${words}`, { leader })
+  const message = leader === undefined ? 'no leader is known' : `raft id ${leader} leads`
+  return new SkeinError('ERR_SKEIN_NOT_LEADER', `this peer is not the leader: ${message}`, { leader })
 }
 
 export function noQuorum({ voters, reachable }: QuorumStatus): SkeinError<'ERR_SKEIN_NO_QUORUM'> {

@@ -235,8 +235,8 @@ export class OutgoingSnapshots {
   }
 
   #tooMany(to: RaftId, { index }: SnapshotDigest): SkeinError {
-    const words = `the snapshot at ${index} did not get through to raft id ${to} in ${setbacksMax} attempts`
-    return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: String(to) })
+    const message = `the snapshot at ${index} did not get through to raft id ${to} in ${setbacksMax} attempts`
+    return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: String(to) })
   }
 }
 

@@ -2,7 +2,7 @@
  * Wire format of the snapshot transfer protocol:
  *
  *     request: u8 version | u8 kind | f64 index | f64 term | f64 size | u32 crc | f64 offset | u32 checksum of all else | bytes
- *     answer:  u8 version | u8 kind | f64 offset | code, line feed, words
+ *     answer:  u8 version | u8 kind | f64 offset | code, line feed, message
  */
 import { crc32 } from 'node:zlib'
 import { SkeinError } from '../../../base/errors.js'
@@ -15,7 +15,7 @@ export const pieceBytes = 512 * 1024
 /** Larger requests are refused without being decoded. */
 const requestLimitBytes = 4 * pieceBytes
 const answerLimitBytes = 4096
-const wordsMaxChars = 500
+const messageMaxChars = 500
 const version = 1
 const checksumAt = 38
 const headBytes = checksumAt + 4
@@ -78,12 +78,12 @@ export function decodeRequest(request: Uint8Array): PieceRequest {
 }
 
 export function encodeAnswer(answer: Answer): Uint8Array {
-  const words = answer.type === 'refused' ? `${answer.code}\n${answer.message.slice(0, wordsMaxChars)}` : ''
-  const bytes = Buffer.alloc(answerHeadBytes + Buffer.byteLength(words))
+  const message = answer.type === 'refused' ? `${answer.code}\n${answer.message.slice(0, messageMaxChars)}` : ''
+  const bytes = Buffer.alloc(answerHeadBytes + Buffer.byteLength(message))
   bytes[0] = version
   bytes[1] = answers.indexOf(answer.type)
   bytes.writeDoubleLE('offset' in answer ? answer.offset : 0, 2)
-  bytes.write(words, answerHeadBytes)
+  bytes.write(message, answerHeadBytes)
   return bytes
 }
 
@@ -100,8 +100,8 @@ export function decodeAnswer(answer: Uint8Array): Answer {
     case 'done':
       return { type }
     case 'refused': {
-      const [code = '', ...words] = view.toString('utf8', answerHeadBytes).split('\n')
-      return { type, code, message: words.join('\n') }
+      const [code = '', ...lines] = view.toString('utf8', answerHeadBytes).split('\n')
+      return { type, code, message: lines.join('\n') }
     }
     default:
       throw badMessage(path, 'a known answer', view[1])

@@ -107,11 +107,11 @@ export class Inbox {
   }
 
   #otherHistory(cause: RaftError): SkeinError {
-    const words =
+    const message =
       `${this.#dir}: ${cause.message}. A member was put back to an older copy, or lost its disk, and then elected a leader that lacks what was acknowledged before. ` +
       'This peer may be the last one that has it: keep a copy of this directory. To go on with what the leader has, remove the data directory and let ' +
       'this peer join again as a new member. To go on with what this peer has, stop all others for ever and run `skein raft recover` here'
-    return new SkeinError('ERR_SKEIN_CORRUPT', words, { file: this.#dir }, { cause })
+    return new SkeinError('ERR_SKEIN_CORRUPT', message, { file: this.#dir }, { cause })
   }
 
   /** Checks recipient and sender. Only MsgTransferLeader may name another peer in `from`: the transfer target. */

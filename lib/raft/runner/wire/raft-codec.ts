@@ -84,13 +84,13 @@ function refusalOfHead(head: Uint8Array, frame: Uint8Array): SkeinError {
   const [version, idBytes] = frame
   if (version === undefined) return badMessage('frame', 'a version byte', undefined)
   if (version !== raftFrameVersion) {
-    const words = `a raft frame of version ${version}, this peer reads ${raftFrameVersion}; upgrade the older of the two`
-    return new SkeinError('ERR_SKEIN_WIRE_VERSION', words, { ours: raftFrameVersion, theirs: version })
+    const message = `a raft frame of version ${version}, this peer reads ${raftFrameVersion}; upgrade the older of the two`
+    return new SkeinError('ERR_SKEIN_WIRE_VERSION', message, { ours: raftFrameVersion, theirs: version })
   }
   if (idBytes === undefined || frame.length < 2 + idBytes) return badMessage('frame', 'the id of a cluster', frame)
   const [ours, theirs] = [head, frame.subarray(0, 2 + idBytes)].map((bytes) => Buffer.from(bytes.subarray(2)).toString())
-  const words = `a raft frame of cluster ${theirs}, this peer belongs to ${ours}`
-  return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', words, { ours: ours as string, theirs: theirs as string, reason: 'peer' })
+  const message = `a raft frame of cluster ${theirs}, this peer belongs to ${ours}`
+  return new SkeinError('ERR_SKEIN_OTHER_CLUSTER', message, { ours: ours as string, theirs: theirs as string, reason: 'peer' })
 }
 
 /** Estimates a message's encoded size, to decide when a frame is full. */

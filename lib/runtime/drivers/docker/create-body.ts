@@ -226,11 +226,11 @@ export interface ImageConfig {
 
 /** Converts an image's HEALTHCHECK. Its times are in nanoseconds, and 0 stands for the default. */
 export function imageHealthOf({ Healthcheck: check = {}, Shell }: ImageConfig): HealthCheck | undefined {
-  const [kind, ...words] = check.Test ?? []
+  const [kind, ...args] = check.Test ?? []
   if (kind !== 'CMD' && kind !== 'CMD-SHELL') return undefined
   const ms = (nanos: number): number => Math.ceil(nanos / 1e6)
   return {
-    command: kind === 'CMD' ? words : [...(Shell ?? ['/bin/sh', '-c']), ...words],
+    command: kind === 'CMD' ? args : [...(Shell ?? ['/bin/sh', '-c']), ...args],
     ...(check.Interval ? { intervalMs: ms(check.Interval) } : {}),
     ...(check.Timeout ? { timeoutMs: ms(check.Timeout) } : {}),
     ...(check.Retries ? { retries: check.Retries } : {}),

@@ -58,8 +58,8 @@ const successes = [200, 201, 204, 304]
 export function negotiate({ Version, ApiVersion, MinAPIVersion = '1.0' }: EngineVersion): string {
   if (minorOf(ApiVersion) >= oldestMinor)
     return `1.${Math.max(minorOf(MinAPIVersion), Math.min(minorOf(ApiVersion), newestMinor))}`
-  const words = `the ${driverPhrases.engineTooOld}: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'engine version', reason: 'unsupported' })
+  const message = `the ${driverPhrases.engineTooOld}: ${Version} has API ${ApiVersion}, and skein needs 1.${oldestMinor}; install Docker 20.10 or later`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'engine version', reason: 'unsupported' })
 }
 
 export function minorOf(api: string): number {
@@ -216,8 +216,8 @@ export class Engine {
     } catch (error) {
       if (signal?.aborted) throw error
       if (!over.signal.aborted) throw this.#explained(error)
-      const words = `the Docker engine at ${this.socket} ${driverPhrases.engineSlow}: no response within ${timeoutMs / 1000} s`
-      throw new SkeinError('ERR_SKEIN_TIMEOUT', words, { what: 'engine', timeoutMs })
+      const message = `the Docker engine at ${this.socket} ${driverPhrases.engineSlow}: no response within ${timeoutMs / 1000} s`
+      throw new SkeinError('ERR_SKEIN_TIMEOUT', message, { what: 'engine', timeoutMs })
     } finally {
       clearTimeout(timer)
       signal?.removeEventListener('abort', abort)
@@ -227,14 +227,14 @@ export class Engine {
   #explained(cause: unknown): Error {
     const statusCode = statusOf(cause)
     if (statusCode === forEngineOnly.status) {
-      const words = `${this.socket} is the socket of \`skein docker-socket\`, not of a Docker engine; name the engine's with --docker`
-      return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
+      const message = `${this.socket} is the socket of \`skein docker-socket\`, not of a Docker engine; name the engine's with --docker`
+      return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: this.socket }, { cause })
     }
     if (statusCode !== undefined) return Object.assign(new Error(messageOf(cause).trim()), { statusCode })
     const { code } = cause as NodeJS.ErrnoException
     const problem = code === 'EACCES' ? legacySocketDenied : `${driverPhrases.engineDown}; start it`
-    const words = `the Docker engine at ${this.socket} ${problem}`
-    return new SkeinError('ERR_SKEIN_UNREACHABLE', words, { address: this.socket }, { cause })
+    const message = `the Docker engine at ${this.socket} ${problem}`
+    return new SkeinError('ERR_SKEIN_UNREACHABLE', message, { address: this.socket }, { cause })
   }
 }
 

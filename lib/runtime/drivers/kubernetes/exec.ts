@@ -30,11 +30,11 @@ export async function execIn(
   const { signal, input, terminal, onOutput, onDelay, isProbe } = options
   signal.throwIfAborted()
   const flags = { container, stdin: `${!!(input ?? terminal)}`, stdout: 'true', stderr: `${!terminal}`, tty: `${!!terminal}` }
-  const words = wrapped(command, options).map((word): [string, string] => ['command', word])
+  const commandParams = wrapped(command, options).map((word): [string, string] => ['command', word])
   // The API server accepts version 5 before it dials the kubelet. With version 4, an open socket has reached the pod's node.
   const offered = isProbe ? protocols.slice(1) : protocols
   onDelay?.(`the API server or the kubelet of ${pod} does not respond in time`)
-  const socket = api.socket(`pods/${pod}/exec`, offered, { query: [...Object.entries(flags), ...words] })
+  const socket = api.socket(`pods/${pod}/exec`, offered, { query: [...Object.entries(flags), ...commandParams] })
   const closed = deferred<unknown>()
   let outcome = ''
   let written: Promise<unknown> = Promise.resolve()

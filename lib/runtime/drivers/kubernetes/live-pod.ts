@@ -48,12 +48,13 @@ const hopeless = /^(ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImage
 export function stateOf({ status = {} }: LivePod, container: string): PodState {
   const { waiting, running, terminated } = status.containerStatuses?.find(({ name }) => name === container)?.state ?? {}
   const disruption = disruptionOf(status)
-  if (terminated?.reason === 'StartError') return { is: 'refused', why: wordsOf(terminated) }
+  if (terminated?.reason === 'StartError') return { is: 'refused', why: describePodReason(terminated) }
   if (terminated !== undefined || status.phase === 'Failed') {
     const code = terminated?.exitCode ?? killedCode
     const cause = status.reason === undefined ? disruption : status
     // A job that exits with 0 on an eviction's signal has not done its work.
-    if (cause) return { is: 'ended', end: { code: code || killedCode, why: `Kubernetes terminated its pod: ${wordsOf(cause)}` } }
+    if (cause)
+      return { is: 'ended', end: { code: code || killedCode, why: `Kubernetes terminated its pod: ${describePodReason(cause)}` } }
     return {
       is: 'ended',
       end: terminated?.reason === 'OOMKilled' ? { code, why: `${driverPhrases.outOfMemory} and was killed` } : { code },
@@ -62,21 +63,21 @@ export function stateOf({ status = {} }: LivePod, container: string): PodState {
   if (running !== undefined && status.podIP !== undefined) return { is: 'running' }
   // A node limits its own pulls a second, which many new replicas exceed.
   if (waiting && hopeless.test(waiting.reason ?? '') && !waiting.message?.includes('QPS exceeded'))
-    return { is: 'refused', why: wordsOf(waiting) }
+    return { is: 'refused', why: describePodReason(waiting) }
   const cause = status.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False') ?? waiting
-  return { is: 'waiting', why: cause?.message === undefined ? undefined : wordsOf(cause) }
+  return { is: 'waiting', why: cause?.message === undefined ? undefined : describePodReason(cause) }
 }
 
 /** Why Kubernetes deletes the pod for a drain, a preemption or a lost node. The kubelet's own evictions may be the task's fault. */
 export function evictionOf({ status = {} }: LivePod): string | undefined {
   const disruption = disruptionOf(status)
-  return disruption && disruption.reason !== 'TerminationByKubelet' ? wordsOf(disruption) : undefined
+  return disruption && disruption.reason !== 'TerminationByKubelet' ? describePodReason(disruption) : undefined
 }
 
 function disruptionOf({ conditions }: NonNullable<LivePod['status']>): Reason | undefined {
   return conditions?.find(({ type, status }) => type === 'DisruptionTarget' && status === 'True')
 }
 
-export function wordsOf({ reason, message }: Reason): string {
+export function describePodReason({ reason, message }: Reason): string {
   return [reason, message].filter(Boolean).join(': ')
 }

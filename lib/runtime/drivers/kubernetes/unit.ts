@@ -10,7 +10,7 @@ import { blamed } from '../probe-failure.js'
 import type { TaskLog } from '../task-log.js'
 import { type Api, isPassing } from './api.js'
 import { type Container, execIn } from './exec.js'
-import { evictionOf, killedCode, type LivePod, stateOf, wordsOf } from './live-pod.js'
+import { describePodReason, evictionOf, killedCode, type LivePod, stateOf } from './live-pod.js'
 import { copyLog } from './log-copy.js'
 
 export interface PodParts {
@@ -177,7 +177,7 @@ export class PodUnit implements Unit {
       // Without events, the pod's own status remains as the reason.
       const list = await api.call<{ items: object[] }>('GET', 'events', { query }).catch(() => undefined)
       const last = list?.items.at(-1)
-      if (last !== undefined && isWaiting()) this.#waits(wordsOf(last))
+      if (last !== undefined && isWaiting()) this.#waits(describePodReason(last))
     }
   }
 

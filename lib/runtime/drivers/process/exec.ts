@@ -53,8 +53,8 @@ export async function execBeside(
   }
 }
 
-export function execRefusal(words: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'exec', reason: 'task-access-failed' }, options)
+export function execRefusal(message: string, options?: ErrorOptions): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'exec', reason: 'task-access-failed' }, options)
 }
 
 export async function* bytesOf(

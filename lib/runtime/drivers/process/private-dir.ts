@@ -28,8 +28,8 @@ export function makePrivate(dir: string): boolean {
   } catch (error) {
     if (!isOurs(dir)) {
       const advice = isReadOnly(error) ? '; give the container a tmpfs there (docker run --tmpfs /tmp)' : ''
-      const words = `${dir}: no private directory could be made there for secrets and configs: ${messageOf(error)}${advice}`
-      throw new Error(words, { cause: error })
+      const message = `${dir}: no private directory could be made there for secrets and configs: ${messageOf(error)}${advice}`
+      throw new Error(message, { cause: error })
     }
     return false
   }

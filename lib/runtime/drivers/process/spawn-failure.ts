@@ -6,13 +6,13 @@ import { type ReadyCommand, tooLongFor } from './command.js'
 /** Keeps the error's `code`. */
 export function explained(error: unknown, command: ReadyCommand, env: Readonly<Record<string, string>>): unknown {
   if (!isError(error) || !('code' in error)) return error
-  const words = wordsFor(String(error.code), command, env)
-  return words === undefined
+  const message = messageFor(String(error.code), command, env)
+  return message === undefined
     ? error
-    : Object.assign(new Error(`${words} (${error.code})`, { cause: error }), { code: error.code })
+    : Object.assign(new Error(`${message} (${error.code})`, { cause: error }), { code: error.code })
 }
 
-function wordsFor(
+function messageFor(
   code: string,
   { file, name, args, workingDir }: ReadyCommand,
   env: Readonly<Record<string, string>>,

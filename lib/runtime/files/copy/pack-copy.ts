@@ -52,8 +52,8 @@ async function* contentOf(file: Buffer, sizeBytes: number): AsyncGenerator<Uint8
     yield chunk
   }
   if (readBytes < sizeBytes) {
-    const words = `${file} changed while it was read; stop the program that writes there`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'files', reason: 'changed' })
+    const message = `${file} changed while it was read; stop the program that writes there`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'files', reason: 'changed' })
   }
   yield paddingOf(sizeBytes)
 }

@@ -11,7 +11,7 @@ export interface Attributes {
 
 /** With /dev/null as its archive, tar reads no content. */
 const listing = ['-cvvvf', '/dev/null', '--absolute-names', '--acls', '--xattrs', '--hard-dereference', '--one-file-system']
-const plainWords = ['--numeric-owner', '--quoting-style=c']
+const plainFlags = ['--numeric-owner', '--quoting-style=c']
 const escapes: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }
 export const namedMax = 3
 
@@ -62,7 +62,7 @@ function bitsOf(entry: string): number {
 /** No lines on a host without GNU tar. Files that vanish meanwhile make tar fail, so its exit code means nothing. */
 function linesOf(real: string): AsyncIterable<string> {
   const env = { PATH: process.env.PATH, LC_ALL: 'C' }
-  const tar = spawn('tar', [...listing, ...plainWords, '--no-unquote', real], { env, stdio: ['ignore', 'pipe', 'ignore'] })
+  const tar = spawn('tar', [...listing, ...plainFlags, '--no-unquote', real], { env, stdio: ['ignore', 'pipe', 'ignore'] })
   tar.on('error', () => {}) // its output ends too
   return createInterface({ input: tar.stdout })
 }

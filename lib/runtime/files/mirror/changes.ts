@@ -71,7 +71,7 @@ export class Refusal extends Error {
   override readonly name = 'Refusal'
 }
 
-export const rivalImportWords = 'another import into this volume has begun meanwhile; run one at a time'
+export const concurrentImportMessage = 'another import into this volume has begun meanwhile; run one at a time'
 
 const headBytes = 12
 /** The largest frame is the map of a file with very many holes. */

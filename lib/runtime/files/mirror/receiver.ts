@@ -5,12 +5,12 @@ import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import {
   type Change,
+  concurrentImportMessage,
   type Entry,
   isAtOrBelow,
   mirrorBlockBytes,
   parentOf,
   Refusal,
-  rivalImportWords,
   shownPath,
 } from './changes.js'
 import { Disk, lstatIn, removeTree } from './disk.js'
@@ -73,7 +73,7 @@ export class Receiver {
         else if (change.type === 'data') writtenBytes += this.#write(change.at, change.bytes)
         else if (change.type === 'remove') this.#remove(change.path)
         else if (change.type === 'end') end = change
-        else if (change.type === 'key' && change.key !== (this.#key ?? change.key)) throw new Refusal(rivalImportWords)
+        else if (change.type === 'key' && change.key !== (this.#key ?? change.key)) throw new Refusal(concurrentImportMessage)
         else if (change.type === 'warning') yield change
         else if (change.type === 'progress') {
           if (isFirst) this.#disk.demand(change.totalBytes - this.#heldBytes)

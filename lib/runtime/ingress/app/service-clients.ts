@@ -68,8 +68,8 @@ export class ServiceClients implements Omit<Endpoints, 'list' | 'watch'> {
         ref: name,
       })
     if (typeof port !== 'number' && portByName(service, port) === undefined) {
-      const words = `service ${name} declares no TCP port${port === undefined ? '' : ` named ${port}`}; give the port's number`
-      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'port' })
+      const message = `service ${name} declares no TCP port${port === undefined ? '' : ` named ${port}`}; give the port's number`
+      throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'port' })
     }
     return { host: '127.0.0.1', port: await this.#deps.openAddress({ service: service.name, portName: port }) }
   }

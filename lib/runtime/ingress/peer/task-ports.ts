@@ -97,9 +97,9 @@ async function probe(claim: PortClaim): Promise<unknown> {
 }
 
 export function portInUse(
-  words: string,
+  message: string,
   port: number,
   reason: PortInUseReason = 'address-taken',
 ): SkeinError<'ERR_SKEIN_PORT_IN_USE'> {
-  return new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address: `:${port}`, reason })
+  return new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address: `:${port}`, reason })
 }

@@ -28,8 +28,8 @@ function viewOf(voters: string, learners: string, floor: number | undefined, has
     hasDied: false,
     missedPromotion: false,
   }
-  const managers = [...v, ...l].map((words, at): Attendee => {
-    const own = words.split('+').map((word) => traits[word as keyof typeof traits])
+  const managers = [...v, ...l].map((text, at): Attendee => {
+    const own = text.split('+').map((word) => traits[word as keyof typeof traits])
     return Object.assign({ node: `n${at + 1}`, raftId: at + 1, ...healthy, silence: 'short', successors: [] }, ...own)
   })
   const ids = managers.map(({ raftId }) => raftId)

@@ -294,7 +294,7 @@ t.test('a request that fails without a 5xx status is an error too', async (t) =>
 
 t.test('a canary or a ready check that cannot work is refused', async (t) => {
   const task = { command: ['x'] }
-  for (const [spec, words] of [
+  for (const [spec, message] of [
     [{ update: { canary: { percent: 10 } } }, /update.canary.percent.*has no route/],
     [{ routes, update: { canary: { percent: 101 } } }, /from 0 to 100/],
     [{ update: { canary: { promote: 'soon' } } }, /"manual" or milliseconds/],
@@ -305,7 +305,7 @@ t.test('a canary or a ready check that cannot work is refused', async (t) => {
     [{ task: { ...task, ready: { tcp: {} } } }, /task.ready.tcp.port/],
     [{ task: { ...task, ready: { command: ['x'] } }, mode: { job: {} } }, /task.ready: a job/],
   ] as const)
-    t.throws(() => resolveServiceSpec({ name: 'web', task, ...spec }), words)
+    t.throws(() => resolveServiceSpec({ name: 'web', task, ...spec }), message)
 })
 
 t.test('a stop-first canary with the fix replaces the slot that a broken version holds down', async (t) => {

@@ -103,12 +103,12 @@ t.test('a wrong key is no damage, and a newer format or level is refused by name
   await t.rejects(verifyRun(target, { key: { ...key, key: Buffer.alloc(32) } }), { code: 'ERR_SKEIN_LOCKED' })
   const line = String(target.objects.get(name))
   const ofLaterLevel = headLine({ ...(headIn(line, '') as RunHead), level: 99, release: '9.0.0' })
-  for (const [head, words] of [
+  for (const [head, message] of [
     [line.replace('run 2', 'run 3'), /a newer release wrote/],
     [ofLaterLevel, /skein 9\.0\.0 wrote/],
   ] as const) {
     target.objects.set(name, Buffer.from(head))
-    await t.rejects(verifyRun(target, { key }), words)
+    await t.rejects(verifyRun(target, { key }), message)
   }
   t.same(await statesOf(target), ['complete'])
 })

@@ -6,7 +6,7 @@ import { plainTask } from '../../../../lib/lab/testing/plain-task.js'
 import { networksOfClusterMax } from '../../../../lib/model/traffic/network.js'
 import { formatSubnet, freeSubnet, parseSubnet, type Subnet } from '../../../../lib/model/traffic/subnet.js'
 import { imageHealthOf } from '../../../../lib/runtime/drivers/docker/create-body.js'
-import { transferFailureWords } from '../../../../lib/runtime/drivers/docker/images/image-pull.js'
+import { transferFailureMessage } from '../../../../lib/runtime/drivers/docker/images/image-pull.js'
 import { defaultPools, routedSubnets, subnetSize } from '../../../../lib/runtime/drivers/docker/network/subnets.js'
 import { frames, logLinesOf, stampedLines } from '../../../../lib/runtime/drivers/docker/output.js'
 import { PayloadFiles } from '../../../../lib/runtime/drivers/docker/payload-files.js'
@@ -99,8 +99,8 @@ t.test('wrong options are refused by name', async (t) => {
 
 t.test("the refusals of containerd's store get their advice, and show no password", async (t) => {
   const login = { username: 'robot', password: 'the-password' }
-  const denied = transferFailureWords(new Error('error from registry: denied the-password'), 'ghcr.io', login)
+  const denied = transferFailureMessage(new Error('error from registry: denied the-password'), 'ghcr.io', login)
   t.match(denied, /^access denied by ghcr.io .*skein registry login.*\(error from registry: denied \*\*\*\)$/)
   for (const text of ['error from registry: You have reached your unauthenticated pull rate limit.', 'toomanyrequests: wait'])
-    t.match(transferFailureWords(new Error(text), 'docker.io', undefined), /^the rate limit .*skein registry login docker.io/)
+    t.match(transferFailureMessage(new Error(text), 'docker.io', undefined), /^the rate limit .*skein registry login docker.io/)
 })

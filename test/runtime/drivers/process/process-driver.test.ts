@@ -49,8 +49,8 @@ t.test('on disk', (t) => {
 t.test('the error for a missing command says where it was searched for', async (t) => {
   const dir = t.testdir({ 'plain.txt': 'no program', folder: {} })
   const driver = processDriver()
-  const refuses = async (spec: Partial<Assigned['spec']>, words: string): Promise<void> => {
-    await t.rejects(driver.prepare(task(spec), never), { code: 'ERR_SKEIN_TASK_REJECTED', message: words }, words)
+  const refuses = async (spec: Partial<Assigned['spec']>, message: string): Promise<void> => {
+    await t.rejects(driver.prepare(task(spec), never), { code: 'ERR_SKEIN_TASK_REJECTED', message }, message)
   }
   await refuses({ command: ['foo-nowhere'] }, 'command "foo-nowhere" not found on PATH')
   await refuses({ command: ['sh'], env: { PATH: dir } }, 'command "sh" not found on PATH')

@@ -172,8 +172,8 @@ function* nodeNotices(answers: readonly Answer[], extent: 'name-nodes' | 'cuts-o
     if (cut === 'late')
       yield noticeLine('cut', name, `${name} ran out of time before it had read all lines; narrow --since and --until`)
     if (failure === undefined || extent === 'cuts-only') continue
-    const words = isOlder ? 'runs an earlier release, which cannot search; upgrade it' : `did not respond: ${failure}`
-    yield noticeLine('unanswered', name, `${name} ${words}`)
+    const text = isOlder ? 'runs an earlier release, which cannot search; upgrade it' : `did not respond: ${failure}`
+    yield noticeLine('unanswered', name, `${name} ${text}`)
   }
 }
 

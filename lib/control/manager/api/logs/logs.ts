@@ -24,12 +24,12 @@ export async function* logs(deps: ControlDeps, asked: Params<'logs'>, context: S
   const { store, clock, agentLogs: open } = deps
   const isKept = levelOf(store.view().cluster) >= 5
   if (request.head !== undefined && levelOf(store.view().cluster) < 6) {
-    const words = 'reading logs forward (head) needs feature level 6; see skein level show'
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = 'reading logs forward (head) needs feature level 6; see skein level show'
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   if (!isKept && (request.access || isSearch(request))) {
-    const words = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level 5; see skein level show`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'level', reason: 'upgrade-required' })
+    const message = `${request.access ? 'access logs need' : 'a search of logs (grep, until) needs'} feature level 5; see skein level show`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'level', reason: 'upgrade-required' })
   }
   refuseConflicts(request)
   if (request.access) {

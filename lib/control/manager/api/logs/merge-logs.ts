@@ -149,13 +149,13 @@ export function unavailableLine(task: string, node: string, why: string): LogLin
   return { stream: 'stderr', at: new Date(), text: `[skein] the lines of ${task} on ${node} are unavailable: ${why}`, task, node }
 }
 
-export function noticeLine(notice: LogLine['notice'] & string, node: string, words: string): LogLine {
-  return { stream: 'stderr', at: new Date(), text: `[skein] ${words}`, task: '', node, notice }
+export function noticeLine(notice: LogLine['notice'] & string, node: string, message: string): LogLine {
+  return { stream: 'stderr', at: new Date(), text: `[skein] ${message}`, task: '', node, notice }
 }
 
 export function cutLine({ head }: LogRequest): LogLine {
-  const words = head === undefined ? 'newest lines; --until shows earlier' : 'oldest lines; --since shows later'
-  return noticeLine('cut', '', `the response was cut to its ${words} ones`)
+  const text = head === undefined ? 'newest lines; --until shows earlier' : 'oldest lines; --since shows later'
+  return noticeLine('cut', '', `the response was cut to its ${text} ones`)
 }
 
 export function tailedLine({ head, tail }: LogRequest): LogLine {

@@ -59,11 +59,11 @@ export function readReady(field: Field, findings: Findings): ReadyCheck | undefi
 function readTest(field: Field, findings: Findings): readonly string[] | 'none' | undefined {
   const { source } = field
   if (source.kind === 'scalar') return ['/bin/sh', '-c', source.text]
-  const [kind, ...words] = listOf((item) => readScalar(item, findings) ?? '')(field, findings) ?? []
+  const [kind, ...args] = listOf((item) => readScalar(item, findings) ?? '')(field, findings) ?? []
   if (kind === undefined) return undefined
   if (kind === 'NONE') return 'none'
-  if (kind === 'CMD' && words.length > 0) return words
-  if (kind === 'CMD-SHELL' && words.length > 0) return ['/bin/sh', '-c', ...words]
+  if (kind === 'CMD' && args.length > 0) return args
+  if (kind === 'CMD-SHELL' && args.length > 0) return ['/bin/sh', '-c', ...args]
   return wrong(field, 'a command line, ["CMD", …], ["CMD-SHELL", "…"] or ["NONE"]', findings)
 }
 

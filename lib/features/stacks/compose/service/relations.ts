@@ -107,8 +107,8 @@ function placementOf(
   if (placement === undefined) return {}
   const named = (keys: readonly string[] | undefined, at: string) =>
     keys?.map((key) => {
-      const words = `this deploy has no service ${key}, so it is read as a full name in the cluster`
-      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), words, findings)
+      const message = `this deploy has no service ${key}, so it is read as a full name in the cluster`
+      if (!names.has(key)) warn(fieldAt(field, 'deploy', 'placement', at), message, findings)
       return names.get(key) ?? key
     })
   const rules = { with: named(placement.with, 'x-skein-with'), apartFrom: named(placement.apartFrom, 'x-skein-apart-from') }

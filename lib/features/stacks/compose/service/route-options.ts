@@ -4,12 +4,12 @@ import { type Field, readCount, readDuration, readFlag, readMemory, readPairs, r
 import { type Findings, refuse } from '../notes.js'
 import { choiceOf, fieldAt, mapOf, oneOrListOf, type Reader } from '../readers.js'
 import { isNothing } from '../source/source.js'
-import { parseRate, rateWords } from '../values/rate.js'
+import { expectedRate, parseRate } from '../values/rate.js'
 
-const readWords = oneOrListOf(readText)
+const readTexts = oneOrListOf(readText)
 const readHeaders: Reader<unknown> = (field, findings) => readPairs(field, () => '', findings)
 const readRate: Reader<unknown> = (field, findings) =>
-  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, rateWords, findings)
+  (field.source.kind === 'scalar' && parseRate(field.source.text)) || wrong(field, expectedRate, findings)
 
 /** The keys whose field is not the key in camel case. */
 const fieldOfKey: Readonly<Record<string, string>> = {
@@ -27,14 +27,14 @@ export function routeOptionReaders(readSecret: Reader<string>) {
     return (field, findings) => (field.source.kind === 'scalar' ? short : section(keys))(field, findings)
   }
   return {
-    allow: readWords,
-    deny: readWords,
+    allow: readTexts,
+    deny: readTexts,
     redirect_to: readText,
     cors: section({
-      origins: readWords,
-      methods: readWords,
-      headers: readWords,
-      expose: readWords,
+      origins: readTexts,
+      methods: readTexts,
+      headers: readTexts,
+      expose: readTexts,
       credentials: readFlag,
       max_age: readDuration,
     }),
@@ -47,8 +47,8 @@ export function routeOptionReaders(readSecret: Reader<string>) {
     }),
     forward_auth: shortOr((field, findings) => named('url', readText(field, findings)), {
       url: readText,
-      request_headers: readWords,
-      response_headers: readWords,
+      request_headers: readTexts,
+      response_headers: readTexts,
     }),
     guard_prefix: readFlag,
     request_headers: readHeaders,
@@ -63,7 +63,7 @@ export function routeOptionReaders(readSecret: Reader<string>) {
     }),
     prefer_local: readFlag,
     assets: readText,
-    compress: shortOr(readFlag, { min_size: readMemory, types: readWords, except_types: readWords }),
+    compress: shortOr(readFlag, { min_size: readMemory, types: readTexts, except_types: readTexts }),
     timeouts: section({ response: readDuration, idle: readDuration }),
     http2: readFlag,
   }

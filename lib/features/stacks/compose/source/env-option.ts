@@ -20,11 +20,11 @@ export async function readEnvOption(file: string, read: ReadFile, parse: (text: 
 
 export function warningsOf({ variables }: EnvText): readonly EnvNote[] {
   return [...variables.values()].flatMap(({ name, line, unset }) =>
-    unset.map((each) => ({ line, why: `${name}: ${unsetWords(each)}` })),
+    unset.map((each) => ({ line, why: `${name}: ${unsetMessage(each)}` })),
   )
 }
 
 /** The usual cause is a password with a dollar sign in it. */
-function unsetWords(name: string): string {
+function unsetMessage(name: string): string {
   return `the variable ${name} is not set; the empty text was used. For a dollar sign write $$, or the value in single quotes`
 }

@@ -141,8 +141,8 @@ function textOf({ name, operator, word }: Exclude<Part, string>, lookUp: LookUp,
   }
 }
 
-function missing(name: string, state: string, words: string): string {
-  return `the variable ${name} is required and ${state}${words === '' ? '' : `: ${words}`}`
+function missing(name: string, state: string, detail: string): string {
+  return `the variable ${name} is required and ${state}${detail === '' ? '' : `: ${detail}`}`
 }
 
 function match(form: RegExp, text: string, at: number): string | undefined {

@@ -89,7 +89,7 @@ export class Variables {
       this.missed.add(name)
       const outcome =
         this.ifMissing === 'problems' ? `pass it in \`env\`, or give it a default, as \${${name}:-}` : 'the empty text was used'
-      const why = `the variable ${name} is not set; ${outcome}${this.#unreadableWords()}`
+      const why = `the variable ${name} is not set; ${outcome}${this.#unreadableHint()}`
       findings[this.ifMissing].push({ ...at, why })
     }
     for (const name of asked) {
@@ -138,7 +138,7 @@ export class Variables {
   }
 
   /** A hint at the first unparsable line of `.env`, which may have been meant to set the variable. */
-  #unreadableWords(): string {
+  #unreadableHint(): string {
     const [first] = this.#files?.flatMap(({ unreadable }) => unreadable) ?? []
     return first === undefined ? '' : `; line ${first.line} of .env sets none: ${first.why}`
   }

@@ -18,8 +18,8 @@ export function entrySettingsOf({ given, field }: FileService): readonly EntrySe
   const environment = Object.entries(given.environment ?? {})
     .filter(([name]) => name.startsWith('TRAEFIK_'))
     .map(([name, value]) => `${name.replace('TRAEFIK_', '--').replaceAll('_', '.')}=${value}`)
-  return Object.entries({ entrypoint: given.entrypoint, command: given.command, environment }).flatMap(([at, words = []]) =>
-    [...words.join(' ').toLowerCase().matchAll(flag)].map(([, entryPoint = '', key = '', value = '']) => ({
+  return Object.entries({ entrypoint: given.entrypoint, command: given.command, environment }).flatMap(([at, args = []]) =>
+    [...args.join(' ').toLowerCase().matchAll(flag)].map(([, entryPoint = '', key = '', value = '']) => ({
       entryPoint,
       key,
       value,

@@ -73,8 +73,8 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     const [uses, obstacle] = [labels.get(`${name}.middlewares`), used(name).find((each) => each.obstacle)?.obstacle]
     if (uses === undefined || obstacle === undefined) continue
     const { all } = merged(read(noFindings()))
-    const words = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
-    withhold(uses.place, words, { keys: all.map(routeKey), routes: all }, findings)
+    const message = `no routes are made, because ${obstacle}; write \`x-skein-routes\``
+    withhold(uses.place, message, { keys: all.map(routeKey), routes: all }, findings)
     return undefined
   }
   for (const [name, { place, value }] of labels)
@@ -91,8 +91,8 @@ export function traefikRoutes(service: FileService, middlewares: Middlewares, fi
     const covering = all.filter((route) => closed.some((guarded) => covers(route, guarded)))
     const keys = [...new Set([...routes, ...covering].map(routeKey))]
     for (const key of keys) withheld.add(key)
-    const words = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
-    withhold(restriction.place, words, { keys, routes: all }, findings)
+    const message = `${restriction.why}, so no route is made${keys.length > 0 ? ` for ${keys.join(', ')}` : ''}; write \`x-skein-routes\``
+    withhold(restriction.place, message, { keys, routes: all }, findings)
   }
   const open = all.filter((route) => !withheld.has(routeKey(route)))
   for (const router of routers) warnOfClearText(labels, router, open, findings)
@@ -297,8 +297,8 @@ function warnOfClearText(labels: Labels, { name, routes }: Router, open: readonl
   const hasCertificate = ({ host }: Route): boolean => open.some((other) => other.host === host && other.tls !== undefined)
   const clear = routes.find((route) => open.some((each) => routeKey(each) === routeKey(route)) && !hasCertificate(route))
   if (asks === undefined || clear === undefined) return
-  const words = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
-  warn(asks.place, words, findings)
+  const message = `${routeKey(clear)} is served over plain HTTP unless its host has a certificate; give \`tls\` in \`x-skein-routes\``
+  warn(asks.place, message, findings)
 }
 
 function wantedService(labels: Labels, router: string): string | undefined {

@@ -18,8 +18,8 @@ export function refuseLostRoutes(notes: readonly Note[], plan: DeployPlan<{ read
     return `${lost.join(', ')} is served now, and would lose its route because of ${path}. To keep it public, give that service \`x-skein-routes: ${list}\``
   })
   if (refusals.length === 0) return
-  const words = `${refusals.join('. ')}. To close a route, leave it out of that list, which may be empty; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'routes', reason: 'misconfigured' })
+  const message = `${refusals.join('. ')}. To close a route, leave it out of that list, which may be empty; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'routes', reason: 'misconfigured' })
 }
 
 function yamlOf({ host, path, port, stripPath, tls, ...options }: Route): string {

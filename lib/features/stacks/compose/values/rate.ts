@@ -2,7 +2,7 @@
 import type { RateLimit } from '../../../../model/traffic/route-options.js'
 import { parseDurationMs } from './duration.js'
 
-export const rateWords = 'a whole number of requests from 1, with an optional period, as 10, 10/s, 100/m or 500/15m'
+export const expectedRate = 'a whole number of requests from 1, with an optional period, as 10, 10/s, 100/m or 500/15m'
 
 const units: Readonly<Record<string, string>> = { sec: 's', second: 's', min: 'm', minute: 'm', hour: 'h' }
 

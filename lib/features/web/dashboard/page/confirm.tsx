@@ -5,7 +5,7 @@ import { Changes, useFirst } from './parts.js'
 import { type Proposal, useSite } from './site.js'
 import { useRead } from './use-cluster.js'
 
-const words = {
+const labels = {
   scale: ['Scale', 'Tasks are started or stopped to reach this number of replicas.'],
   restart: ['Restart', 'Every task is replaced, as in a rolling update.'],
   run: ['Run now', 'The job runs now, whatever its schedule. A run that is in progress is stopped first.'],
@@ -31,7 +31,7 @@ const words = {
 
 export function ActionButton(proposal: Proposal) {
   const { propose, isOld } = useSite()
-  const [label] = words[proposal.action.verb]
+  const [label] = labels[proposal.action.verb]
   return (
     <button
       type="button"
@@ -100,7 +100,7 @@ export function Confirm({ action, name, changes, onClose, onLeave }: Proposal & 
   const plan = useRead(action.verb === 'drain' ? 'drain' : 'stackRollback', planPath)
   const [lines, more] = useFirst(plan.answer ?? [], 8)
   const lacksPlan = planPath !== undefined && plan.answer === undefined
-  const [label, effect] = words[action.verb]
+  const [label, effect] = labels[action.verb]
   useLayoutEffect(() => {
     dialog.current?.showModal()
     count.current?.select()

@@ -48,12 +48,12 @@ export const alternatives: Readonly<Record<string, string>> = {
   'ps --filter, ps --status, ls --filter': 'use `--format json`, and filter the output with a tool such as jq',
 }
 
-const byWords = new Map(
+const byCommand = new Map(
   Object.entries(alternatives).flatMap(([keys, advice]) => keys.split(', ').map((key) => [key, advice] as const)),
 )
 
 /** @param verb The verb that has been read, if any. @param word The unknown verb or flag. */
 export function alternativeTo(verb: string | undefined, word: string): string | undefined {
-  const advice = byWords.get(`${verb} ${word}`) ?? byWords.get(word)
+  const advice = byCommand.get(`${verb} ${word}`) ?? byCommand.get(word)
   return advice && `skein compose has no ${word}${word === '--timeout' ? ' in seconds' : ''}; ${advice}`
 }

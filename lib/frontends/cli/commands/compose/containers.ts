@@ -36,12 +36,12 @@ export function addContainerCommands(compose: Command, act: Act): void {
     .action(act(copyOfService))
 }
 
-/** As in Compose, every word after the service belongs to the command. @param ttyWords What `-t` does. */
-export function addCommandOptions(command: Command, ttyWords: string): Command {
+/** As in Compose, every word after the service belongs to the command. @param ttyHelp What `-t` does. */
+export function addCommandOptions(command: Command, ttyHelp: string): Command {
   return command
     .passThroughOptions()
     .option('-i, --interactive', 'pass stdin to the command, which is the default')
-    .option('-t, --tty', ttyWords)
+    .option('-t, --tty', ttyHelp)
     .option('-T, --no-tty', 'do not allocate a TTY (default: allocate one if stdin and stdout are terminals)')
     .addOption(new Option('--no-TTY').implies({ tty: false }).hideHelp())
     .option('-u, --user <user>', 'run as this user or UID, optionally with :GROUP')
@@ -49,8 +49,8 @@ export function addCommandOptions(command: Command, ttyWords: string): Command {
     .option('-w, --workdir <dir>', 'working directory of the command')
 }
 
-export function commandIn(words: readonly string[]): readonly string[] {
-  return words[0] === '--' ? words.slice(1) : words
+export function commandIn(args: readonly string[]): readonly string[] {
+  return args[0] === '--' ? args.slice(1) : args
 }
 
 export function settingsOf({ deps }: Session, { env, user, workdir }: CommandFlags) {
@@ -103,6 +103,6 @@ async function runningIn(session: Session, ref: string): Promise<readonly [Task,
 function replicaOf(service: string, running: readonly Task[], index: number): Task {
   const task = running.find(({ slot }) => slot === index)
   if (task !== undefined) return task
-  const words = `${service} has no running replica ${index}; it has ${running.map(({ slot }) => slot).join(', ')}`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'task', ref: `${service}.${index}` })
+  const message = `${service} has no running replica ${index}; it has ${running.map(({ slot }) => slot).join(', ')}`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'task', ref: `${service}.${index}` })
 }

@@ -58,8 +58,8 @@ async function port(session: Session, ref: string, target: number, { index, prot
   const { selected, list } = await readContainers(session, [ref])
   const container = list.items.find(({ slot, isRunning }) => isRunning && slot === (index ?? slot))
   if (container === undefined) {
-    const words = `${ref} has no running container${index === undefined ? '' : ` with index ${index}`}; see skein compose ps --all`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'task', ref })
+    const message = `${ref} has no running container${index === undefined ? '' : ` with index ${index}`}; see skein compose ps --all`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'task', ref })
   }
   // Only the engine knows a port that it has chosen. As in Compose, IPv4 comes first.
   const ofEngine = container.ports.toSorted((a, b) => Number(isIPv6(a.address)) - Number(isIPv6(b.address)))

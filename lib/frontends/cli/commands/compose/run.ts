@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { type Act, addSharedOptions } from '../../command.js'
 import type { ExitCode } from '../../exit-codes.js'
 import { gathered } from '../../flags.js'
-import { wordsOf } from '../../service-spec/setting.js'
+import { parseCommandLine } from '../../service-spec/setting.js'
 import type { Session } from '../../session.js'
 import { withStreams } from '../services/command-streams.js'
 import { printRun } from '../services/service-run.js'
@@ -22,7 +22,7 @@ export function addRunCommand(compose: Command, act: Act): void {
     .description('run a one-off command in a new container of a service, and exit with its exit code')
     .option('--rm', 'has no effect; the container is always removed')
     .option('--no-deps', 'do not start the services that it depends on')
-    .option('--entrypoint <command>', "replace the image's entrypoint", (text) => (text === '' ? [] : wordsOf(text)))
+    .option('--entrypoint <command>', "replace the image's entrypoint", (text) => (text === '' ? [] : parseCommandLine(text)))
     .option('-v, --volume <[source:]target[:ro]>', 'mount a volume or a path; may be repeated', gathered)
     .action(act(run))
 }

@@ -10,7 +10,7 @@ import { noPassphrase, passphraseOf } from '../../passphrase.js'
 import { refuseTerminal, writeBytes } from '../../print/byte-output.js'
 import { printable } from '../../print/print.js'
 import { dataDir, passphraseIn, type Session } from '../../session.js'
-import { addOffSiteCommands, backUpTo, targetWords } from './backups.js'
+import { addOffSiteCommands, backUpTo, backupTargetHelp } from './backups.js'
 import { skipJobsFlag } from './rebuild.js'
 
 export function addBackupCommands(program: Command, act: Act): void {
@@ -21,7 +21,7 @@ export function addBackupCommands(program: Command, act: Act): void {
       .description(`back up the cluster state to an encrypted file, or the state and volumes to a URL; ${passphrase}`)
       .argument('[file]', 'output file, or - for stdout; an existing backup is replaced only when the new one is complete')
       .option('--images', 'include images stored in the cluster')
-      .option('--to <url>', `write an off-site backup, including images and all bound volumes, to ${targetWords}`)
+      .option('--to <url>', `write an off-site backup, including images and all bound volumes, to ${backupTargetHelp}`)
       .option('--pin', 'with --to: keep the backup until you unpin it; otherwise retention may delete it'),
   ).action(act(backup))
   addOffSiteCommands(program, act)
@@ -55,8 +55,8 @@ async function backup(
   const file = resolve(session.deps.cwd, given)
   const { writeBackup } = await import('../../../../features/backup/backup-file.js')
   const sizeBytes = await writeBackup(file, pieces)
-  const words = `✔ ${file}: ${memory(sizeBytes)}. Store the passphrase separately: you cannot restore the backup without it`
-  session.output.value({ file, sizeBytes }, words, file)
+  const message = `✔ ${file}: ${memory(sizeBytes)}. Store the passphrase separately: you cannot restore the backup without it`
+  session.output.value({ file, sizeBytes }, message, file)
   return exitCodes.done
 }
 

@@ -24,16 +24,16 @@ interface ScheduleFlags {
   readonly prune?: boolean
 }
 
-export const targetWords = 's3://bucket/prefix (using the AWS_* environment variables) or file:///path'
+export const backupTargetHelp = 's3://bucket/prefix (using the AWS_* environment variables) or file:///path'
 
 export function addOffSiteCommands(program: Command, act: Act): void {
   const backups = program
     .command('backups')
     .description('manage encrypted off-site backups of the cluster state and all bound volumes')
-  const add = (usage: string, words: string): Command => addSharedOptions(backups.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(backups.command(usage).description(description))
   const { cron, keep } = scheduleDefaults
   add('schedule', 'schedule automatic backups; reads the passphrase from SKEIN_PASSPHRASE or the first line of stdin')
-    .argument('[url]', `${targetWords}; omit it to show the current schedule`)
+    .argument('[url]', `${backupTargetHelp}; omit it to show the current schedule`)
     .option('--cron <expression>', `backup schedule as a cron expression (default "${cron}")`)
     .option('--timezone <zone>', 'time zone for the schedule and retention rules (default UTC)')
     .option('--keep-last <count>', `number of most recent backups to retain (default ${keep.last})`, count)
@@ -52,7 +52,7 @@ export function addOffSiteCommands(program: Command, act: Act): void {
   backups
     .command('verify')
     .description('read a whole backup and verify its integrity; requires the passphrase, but no cluster')
-    .argument('<url>', targetWords)
+    .argument('<url>', backupTargetHelp)
     .option('--run <name>', 'backup name from skein backups ls (default: the newest that includes all volumes)')
     .addOption(formatOption())
     .action(act(verify))

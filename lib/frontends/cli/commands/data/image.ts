@@ -10,7 +10,7 @@ import { removeEach } from '../remove-each.js'
 
 export function addImageCommands(program: Command, act: Act): void {
   const image = program.command('image').description('manage images stored in the cluster')
-  const add = (usage: string, words: string): Command => addSharedOptions(image.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(image.command(usage).description(description))
   add('push', 'upload an image from the local Docker engine to the cluster; only missing layers are uploaded')
     .argument('<image>', 'image name and tag, used both locally and in the cluster')
     .option('--docker <socket>', 'Docker socket (default: DOCKER_HOST, or a standard location)')

@@ -25,9 +25,9 @@ interface Payloads<Shown> {
 
 interface Noun<Shown> {
   readonly noun: string
-  readonly words: string
-  readonly listWords: string
-  readonly inspectWords: string
+  readonly description: string
+  readonly listHelp: string
+  readonly inspectHelp: string
   readonly of: (cluster: Cluster) => Payloads<Shown>
   /** Extra columns for this kind of payload. */
   readonly columns: readonly Column<Shown>[]
@@ -35,18 +35,18 @@ interface Noun<Shown> {
 
 const secretNoun: Noun<Secret> = {
   noun: 'secret',
-  words: 'manage secrets; only the tasks that use a secret can read it',
-  listWords: 'list secrets, without their values',
-  inspectWords: 'show details of a secret as JSON, without its value',
+  description: 'manage secrets; only the tasks that use a secret can read it',
+  listHelp: 'list secrets, without their values',
+  inspectHelp: 'show details of a secret as JSON, without its value',
   of: ({ secrets }) => secrets,
   columns: [],
 }
 
 const configNoun: Noun<Config> = {
   noun: 'config',
-  words: 'manage config files for services; every cluster operator can read them',
-  listWords: 'list configs',
-  inspectWords: 'show details of a config as JSON, including its data',
+  description: 'manage config files for services; every cluster operator can read them',
+  listHelp: 'list configs',
+  inspectHelp: 'show details of a config as JSON, including its data',
   of: ({ configs }) => configs,
   columns: [{ head: 'BYTES', text: ({ sizeBytes }) => String(sizeBytes) }],
 }
@@ -57,8 +57,8 @@ export function addPayloadCommands(program: Command, act: Act): void {
 }
 
 function addNoun<Shown extends Secret | Config>(program: Command, act: Act, noun: Noun<Shown>): void {
-  const command = program.command(noun.noun).description(noun.words)
-  const add = (usage: string, words: string): Command => addSharedOptions(command.command(usage).description(words))
+  const command = program.command(noun.noun).description(noun.description)
+  const add = (usage: string, description: string): Command => addSharedOptions(command.command(usage).description(description))
   // The value is never an argument, because it would appear in the shell history and the process list.
   add('create <name> [file]', `create a ${noun.noun} from a file, or from stdin if the file is - or omitted`)
     .option('--label <key=value>', `set a label on the ${noun.noun}; may be repeated`, pair)
@@ -67,10 +67,10 @@ function addNoun<Shown extends Secret | Config>(program: Command, act: Act, noun
         create(session, noun, { name, file, ...options }),
       ),
     )
-  add('ls', noun.listWords)
+  add('ls', noun.listHelp)
     .addOption(allNamespacesOption())
     .action(act((session: Session) => list(session, noun)))
-  add(`inspect <${noun.noun}>`, noun.inspectWords).action(act((session: Session, ref: string) => inspect(session, noun, ref)))
+  add(`inspect <${noun.noun}>`, noun.inspectHelp).action(act((session: Session, ref: string) => inspect(session, noun, ref)))
   add(`rm <${noun.noun}...>`, `remove unused ${noun.noun}s`).action(
     act((session: Session, refs: readonly string[]) => remove(session, noun, refs)),
   )
@@ -99,8 +99,8 @@ async function contentOf(session: Session, file: string): Promise<Uint8Array> {
   try {
     return await fileReader(session)(resolve(session.deps.cwd, file), readMaxBytes)
   } catch (error) {
-    const words = `file: ${file} cannot be read (${whyUnreadable(error)}); the value comes from a file, or with - from stdin`
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'file', got: file }, { cause: error })
+    const message = `file: ${file} cannot be read (${whyUnreadable(error)}); the value comes from a file, or with - from stdin`
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'file', got: file }, { cause: error })
   }
 }
 

@@ -108,7 +108,7 @@ async function start(session: Session, services: readonly string[]): Promise<Exi
 
 async function end(session: Session): Promise<ExitCode> {
   await (await session.cluster()).rebuild.endRehearsal(session.call)
-  const words = '✔ the test restore is finished; any off-site backup schedule stays paused until `skein backups resume`'
-  session.output.value({ isRehearsal: false }, words, [])
+  const message = '✔ the test restore is finished; any off-site backup schedule stays paused until `skein backups resume`'
+  session.output.value({ isRehearsal: false }, message, [])
   return exitCodes.done
 }

@@ -9,7 +9,7 @@ import type { Session } from '../../session.js'
 
 export function addRegistryCommands(program: Command, act: Act): void {
   const registry = program.command('registry').description('manage credentials for private image registries')
-  const add = (usage: string, words: string): Command => addSharedOptions(registry.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(registry.command(usage).description(description))
   const host = ['[registry]', 'registry host and port', 'docker.io'] as const
   add('login', 'log in to a registry, storing the credentials for all nodes')
     .argument(...host)
@@ -47,8 +47,8 @@ async function login(
 async function passwordOfStdin({ deps }: Session): Promise<string> {
   const password = deps.isTyped ? '' : decodeText(await deps.readStdin()).text.replace(/\r?\n$/, '')
   if (password !== '') return password
-  const words = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'password' })
+  const message = 'password: pipe it in, as in `skein registry login HOST -u NAME --password-stdin < token.txt`'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'password' })
 }
 
 async function logout(session: Session, registry: string): Promise<ExitCode> {

@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { isSkeinError, messageOf } from '../../../../base/errors.js'
 import { memory } from '../../../../base/text/size-text.js'
-import { undoWords } from '../../../../model/data/restore.js'
+import { undoHint } from '../../../../model/data/restore.js'
 import { pauseText } from '../../../../model/data/restore-point.js'
 import { ageText } from '../../../../model/data/transfer.js'
 import { bindCommand, isCalled, isRelative } from '../../../../model/data/volume.js'
@@ -25,8 +25,8 @@ import { targetAt } from './backups.js'
 import { withVolumeName } from './volume-name.js'
 
 export function addTransferCommands(volume: Command, act: Act): void {
-  const add = (usage: string, words: string, parent = volume): Command =>
-    addSharedOptions(parent.command(usage).description(words))
+  const add = (usage: string, description: string, parent = volume): Command =>
+    addSharedOptions(parent.command(usage).description(description))
   const detach = ['-d, --detach', 'exit immediately instead of waiting for completion'] as const
   const to = ['--to <node>', 'destination node'] as const
   const force = ['-f, --force', 'overwrite intact data; the old data is retained for a day if disk space allows'] as const
@@ -41,8 +41,8 @@ export function addTransferCommands(volume: Command, act: Act): void {
     .addOption(allNamespacesOption())
     .action(act(transfers))
   const snapshot = volume.command('snapshot').description('manage volume snapshots; a snapshot is a full copy of the data')
-  const withOlderName = (name: string, older: string, args: string, words: string): readonly Command[] => [
-    add(`${name} ${args}`, words, snapshot),
+  const withOlderName = (name: string, older: string, args: string, description: string): readonly Command[] => [
+    add(`${name} ${args}`, description, snapshot),
     add(`${older} ${args}`, `older name for skein volume snapshot ${name}`),
   ]
   for (const command of withOlderName(
@@ -112,7 +112,7 @@ interface Flags {
   readonly outsideLinks?: boolean
 }
 
-const doneWords = { move: 'moved to', return: 'back on', restore: 'restored on', copy: 'snapshot created on' } as const
+const doneLabels = { move: 'moved to', return: 'back on', restore: 'restored on', copy: 'snapshot created on' } as const
 
 async function follow(
   session: Session,
@@ -129,7 +129,7 @@ async function follow(
   const transfer = await wait()
   const { id, kind, to, phase, totalBytes } = transfer
   const names = transfer.volumes.join(', ')
-  const done = `✔ ${names}: ${doneWords[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
+  const done = `✔ ${names}: ${doneLabels[kind]} ${to}${totalBytes > 0 ? `, ${memory(totalBytes)}` : ''}${kind === 'copy' ? `, as ${id}` : ''}`
   session.output.value(
     transfer,
     phase === 'done' ? done : `the ${kind === 'copy' ? 'snapshot' : kind} of ${names} to ${to} is ${phase}`,
@@ -158,7 +158,7 @@ async function follow(
 function sayOfRestore({ output }: Session, { leg, reason, undo, untouched }: VolumeTransfer): void {
   if (reason !== '') output.say(reason)
   if (leg === 'revert') output.say('the earlier data will be put back; to abandon that and restore on another node, cancel again')
-  else if (undo !== undefined) output.say(undoWords(undo))
+  else if (undo !== undefined) output.say(undoHint(undo))
   if (untouched !== undefined) output.say(`not changed: ${untouched.join(', ')}; --all restores every volume in the snapshot`)
 }
 

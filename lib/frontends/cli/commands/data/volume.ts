@@ -12,7 +12,7 @@ import { addTransferCommands } from './volume-transfers.js'
 
 export function addVolumeCommands(program: Command, act: Act): void {
   const volume = program.command('volume').description('manage volumes and their snapshots')
-  const add = (usage: string, words: string): Command => addSharedOptions(volume.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(volume.command(usage).description(description))
   add('ls', 'list volumes')
     .option('--loose', "also list images' own VOLUMEs and anonymous volumes")
     .addOption(allNamespacesOption())

@@ -22,8 +22,8 @@ export function copyRequestOf(source: string, destination: string, platform = pr
   const [from, to] = [remoteIn(source, platform), remoteIn(destination, platform)]
   if (from !== undefined && to === undefined && destination !== '') return { direction: 'out', ...from, local: destination }
   if (to !== undefined && from === undefined && source !== '') return { direction: 'in', ...to, local: source }
-  const words = 'cp: expected one NAME:PATH and one local path; write a local path that has a colon as ./PATH'
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'source' })
+  const message = 'cp: expected one NAME:PATH and one local path; write a local path that has a colon as ./PATH'
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'source' })
 }
 
 function remoteIn(argument: string, platform: string): Pick<CopyRequest, 'ref' | 'remote'> | undefined {

@@ -10,7 +10,7 @@ import { type WaitOptions, waitFor } from './service-wait.js'
 
 export function addJobCommands(program: Command, act: Act): void {
   const job = program.command('job').description('manage jobs: services that run to completion, once or on a schedule')
-  const add = (usage: string, words: string): Command => addSharedOptions(job.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(job.command(usage).description(description))
   add('ls', 'list the jobs with their state, last success and next run').addOption(allNamespacesOption()).action(act(list))
   add('runs <job>', 'list recent runs of a job, newest first').action(act(listRuns))
   add('run <job>', 'run a job now, replacing any run in progress, and wait for the result')
@@ -89,8 +89,8 @@ async function runNow(session: Session, ref: string, options: WaitOptions & { re
   const service = await jobOf(session, ref)
   const { id, name, stopped, job } = service
   if (stopped) {
-    const words = `job ${name} is stopped; start it first with skein service start ${name}`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+    const message = `job ${name} is stopped; start it first with skein service start ${name}`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })
   }
   if (job?.state === 'running') {
     const startedAt = job.runs?.[0]?.startedAt
@@ -125,8 +125,8 @@ async function jobOf(session: Session, ref: string): Promise<Service> {
   return service
 }
 
-function lacks(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `service ${name} ${words}; skein job ls lists the jobs`, {
+function lacks(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `service ${name} ${message}; skein job ls lists the jobs`, {
     what: 'job',
     reason: 'not-applicable',
   })

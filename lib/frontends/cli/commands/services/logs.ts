@@ -55,8 +55,8 @@ export async function clusterForLogs(session: Session): Promise<Cluster> {
   return await session.cluster().catch((error: unknown) => {
     const kept = join(dataDir(session.deps, session.options), 'tasks', 'logs')
     if (!(error instanceof SkeinError) || session.signal.aborted || !existsSync(kept)) throw error
-    const words = `${error.message}; this node's own lines are text files in ${kept}, which \`grep -r\` can search`
-    throw new SkeinError(error.code, words, error.detail, { cause: error })
+    const message = `${error.message}; this node's own lines are text files in ${kept}, which \`grep -r\` can search`
+    throw new SkeinError(error.code, message, error.detail, { cause: error })
   })
 }
 
@@ -135,6 +135,6 @@ export function sinceOf({ since }: LogFlags, session: Session): Pick<LogOptions,
 function instantOf(option: string, text: string, { deps }: Session): Date {
   const at = instant(text, deps.clock.wallMs())
   if (at !== undefined) return at
-  const words = `--${option}: expected a duration such as 10m or a date such as 2026-01-31T12:00:00Z, got "${text}"`
-  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got: text })
+  const message = `--${option}: expected a duration such as 10m or a date such as 2026-01-31T12:00:00Z, got "${text}"`
+  throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option, got: text })
 }

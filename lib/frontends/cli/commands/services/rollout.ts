@@ -15,7 +15,7 @@ import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 
 export function addRolloutCommands(program: Command, act: Act): void {
   const rollout = program.command('rollout').description('manage rolling updates and canary deployments')
-  const add = (usage: string, words: string): Command => addSharedOptions(rollout.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(rollout.command(usage).description(description))
   add('status <service>', 'show the phase, progress, deadline and reason of a rollout')
     .option('--wait', 'wait for the rollout to finish, with the same exit codes as skein service update')
     .action(act(status))

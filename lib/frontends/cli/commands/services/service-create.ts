@@ -29,8 +29,8 @@ export interface SpecFlags extends OptionValues, WaitOptions {
 
 export async function createService(session: Session, command: readonly string[], options: SpecFlags): Promise<ExitCode> {
   if (command.length === 0 && options.image === undefined) {
-    const words = "missing required argument 'command'; write it after --, or give --image IMAGE"
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'command' })
+    const message = "missing required argument 'command'; write it after --, or give --image IMAGE"
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'command' })
   }
   const spec = await specFrom(session, command, options)
   const { services } = await session.cluster()

@@ -7,8 +7,8 @@ import type { Session } from '../../session.js'
 import { showWait, type WaitOptions, waitFor } from './service-wait.js'
 
 export function addServiceStopCommands(service: Command, act: Act): void {
-  const add = (usage: string, words: string): Command =>
-    addSharedOptions(service.command(usage).description(words)).option(
+  const add = (usage: string, description: string): Command =>
+    addSharedOptions(service.command(usage).description(description)).option(
       '-d, --detach',
       'exit immediately instead of waiting for completion',
     )

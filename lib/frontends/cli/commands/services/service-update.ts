@@ -38,8 +38,8 @@ export class UpdateCommand extends Command {
     return { operands: [service, ...(end < 0 ? [] : rest.slice(end + 1))], unknown }
   }
 
-  #refuse(words: string): never {
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `update: ${words}`, { option: 'name' })
+  #refuse(message: string): never {
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', `update: ${message}`, { option: 'name' })
   }
 }
 
@@ -51,12 +51,12 @@ export interface UpdateFlags extends SpecFlags {
   readonly ifVersion?: number
 }
 
-/** @param words The service and, where there is one, its new command; with `--name` the new command alone. */
-export async function updateService(session: Session, words: readonly string[], options: UpdateFlags): Promise<ExitCode> {
+/** @param args The service and, where there is one, its new command; with `--name` the new command alone. */
+export async function updateService(session: Session, args: readonly string[], options: UpdateFlags): Promise<ExitCode> {
   const { name } = options
   if (options.exitCode && !options.plan) throw invalid('--exit-code requires a plan; add --plan')
-  if (name !== undefined) return replaceSpec(session, words, { ...options, name })
-  const [ref, ...command] = words
+  if (name !== undefined) return replaceSpec(session, args, { ...options, name })
+  const [ref, ...command] = args
   if (ref === undefined) throw invalid('expected the service to change: skein service update SERVICE --flag …')
   return changeSettings(session, ref, command, options)
 }
@@ -203,6 +203,6 @@ async function printPlan(
   return exitCode ? planExitCode([plan]) : exitCodes.done
 }
 
-function invalid(words: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `update: ${words}`, { option: 'name' })
+function invalid(message: string): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', `update: ${message}`, { option: 'name' })
 }

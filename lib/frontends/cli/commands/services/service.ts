@@ -13,7 +13,7 @@ import { type Act, addSharedOptions, allNamespacesOption } from '../../command.j
 import { addCommandRunner } from '../../command-runner.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count, planVersion } from '../../flags.js'
-import { exitCodeWords } from '../../print/plan-text.js'
+import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
 import { shownCall } from '../../print/progress.js'
 import { notesOn } from '../../print/service-notes.js'
@@ -36,7 +36,7 @@ import { inSlotOrder, taskColumns } from './task.js'
 
 export function addServiceCommands(program: Command, act: Act, surroundings: FlagContext): void {
   const service = program.command('service').description('manage services')
-  const add = (usage: string, words: string): Command => addSharedOptions(service.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(service.command(usage).description(description))
   const create = service.command('create').description('create a service and wait until it is running')
   create.argument('[command...]', 'command to run, after --; with --image, the arguments for the entrypoint')
   addSharedOptions(
@@ -61,7 +61,7 @@ export function addServiceCommands(program: Command, act: Act, surroundings: Fla
   addChangeOptions(update, surroundings)
     .option('--force', 'replace all tasks even if nothing has changed')
     .option('--plan', 'show the planned changes without applying them (dry run)')
-    .option('--exit-code', `with --plan: ${exitCodeWords}`)
+    .option('--exit-code', `with --plan: ${planExitCodeHelp}`)
     .option('--if-version <version>', 'fail if the service has changed since the plan that printed this version', planVersion)
   addSharedOptions(update.option('-d, --detach', 'exit immediately instead of waiting for the service to run'))
     .addHelpText('after', replaceHelp)

@@ -11,7 +11,7 @@ import { addTaskAccessCommands } from './task-access.js'
 
 export function addTaskCommands(program: Command, act: Act): void {
   const task = program.command('task').description('manage tasks: the containers and processes that run service replicas')
-  const add = (usage: string, words: string): Command => addSharedOptions(task.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(task.command(usage).description(description))
   add('ls', 'list tasks')
     .addOption(allNamespacesOption())
     .option('--service <service>', 'only list tasks of this service')

@@ -21,8 +21,8 @@ export async function confirm(
   )
   if (yes || lines.length === 0) return true
   if (!deps.isTyped) {
-    const words = 'there is no terminal to ask on; add --yes to deploy; nothing was changed'
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'yes' })
+    const message = 'there is no terminal to ask on; add --yes to deploy; nothing was changed'
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'yes' })
   }
   deps.stderr.write('Deploy? [y/N] ')
   return /^y(?:es)?$/i.test(new TextDecoder().decode(await deps.readStdin({ line: true })).trim())

@@ -89,8 +89,8 @@ async function fromCluster(session: Session, stack: string): Promise<Source> {
   for (const { name, stopped } of items) if (stopped) session.output.warn(`${name} is stopped, but Kubernetes will run it`)
   const running = items.map(({ spec }) => spec).filter((spec) => !isOneOff(spec))
   if (running.some(({ task, preDeploy }) => Object.values({ ...task.env, ...preDeploy?.env }).includes(hiddenValue))) {
-    const words = "this key may not read the values of variables; export with a deployer's key, or from the stack file with -c"
-    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option: 'compose-file' })
+    const message = "this key may not read the values of variables; export with a deployer's key, or from the stack file with -c"
+    throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'compose-file' })
   }
   const used = (kind: PayloadKind) => new Set(running.flatMap((spec) => namesUsed(spec, kind)))
   const stored = []

@@ -22,9 +22,9 @@ export interface FileFlags extends Wishes {
 }
 
 export function addFileOptions(command: Command, file: 'required' | 'found'): Command {
-  const words = `Compose file${file === 'found' ? ' (default compose.yaml)' : ''}, - for stdin; may be repeated: later files extend and override earlier ones`
+  const description = `Compose file${file === 'found' ? ' (default compose.yaml)' : ''}, - for stdin; may be repeated: later files extend and override earlier ones`
   return command
-    .addOption(new Option('-c, --compose-file <file>', words).argParser(gathered).makeOptionMandatory(file === 'required'))
+    .addOption(new Option('-c, --compose-file <file>', description).argParser(gathered).makeOptionMandatory(file === 'required'))
     .option('--env-file <file>', 'file of variables for the Compose file, overriding .env; may be repeated', gathered)
     .option('--profile <name>', 'enable a Compose profile; may be repeated', gathered)
     .option('--project-directory <dir>', 'directory for relative paths and .env (default: that of the first file)')

@@ -10,6 +10,6 @@ import { compare } from '../services/task.js'
 export async function servicesOf(session: Session, cluster: Cluster, stack: string): Promise<List<Service>> {
   const found = await cluster.services.list({ labels: { [stackLabel]: stack } }, session.call)
   if (found.items.length > 0) return { ...found, items: [...found.items].sort((a, b) => compare(a.name, b.name)) }
-  const words = `no stack "${stack}"; skein stack ls lists all stacks`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'stack', ref: stack })
+  const message = `no stack "${stack}"; skein stack ls lists all stacks`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'stack', ref: stack })
 }

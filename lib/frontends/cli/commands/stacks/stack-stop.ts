@@ -45,11 +45,11 @@ export async function changeServices(
   const result = await stacks[verb](stack, { ...call, onProgress, services, wait: !detach }).catch((error: unknown) => {
     throw failureWith(session, error, outcomes, { stack })
   })
-  const words = stopVerbs[verb]
+  const description = stopVerbs[verb]
   const lines = result.services.map(({ name, job }) => {
-    if (!result.changed.includes(name)) return `= ${name} ${words.same}`
+    if (!result.changed.includes(name)) return `= ${name} ${description.same}`
     const isSkippedJob = verb === 'restart' && job !== undefined && services.length === 0
-    const done = isSkippedJob ? stopVerbs.start.changed : words.changed
+    const done = isSkippedJob ? stopVerbs.start.changed : description.changed
     return detach ? `○ ${name} is being ${done}` : `✔ ${name} ${done}`
   })
   session.output.value(result, lines, result.changed)

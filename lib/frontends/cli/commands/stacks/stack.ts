@@ -4,7 +4,7 @@ import type { Task } from '../../../../protocol/contract/tasks.js'
 import { type Act, addSharedOptions, allNamespacesOption } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import { count, gathered, planVersion } from '../../flags.js'
-import { exitCodeWords } from '../../print/plan-text.js'
+import { planExitCodeHelp } from '../../print/plan-text.js'
 import type { Column } from '../../print/print.js'
 import type { Session } from '../../session.js'
 import { serviceColumns } from '../services/service.js'
@@ -22,7 +22,7 @@ import { addStackStopCommands } from './stack-stop.js'
 
 export function addStackCommands(program: Command, act: Act): void {
   const stack = program.command('stack').description('manage stacks: groups of services deployed from Compose files')
-  const add = (usage: string, words: string): Command => addSharedOptions(stack.command(usage).description(words))
+  const add = (usage: string, description: string): Command => addSharedOptions(stack.command(usage).description(description))
   const yes = ['-y, --yes', 'has no effect; only skein deploy prompts for confirmation'] as const
   const named = add('deploy <stack>', 'deploy or update a stack, and wait until its services are running')
   addDeployOptions(addFileOptions(named, 'required'))
@@ -47,7 +47,7 @@ export function addStackCommands(program: Command, act: Act): void {
     .option('--routed', 'plan a deploy with --routed')
     .option('--start', 'plan a deploy with --start')
     .option('--share-volumes', 'plan a deploy with --share-volumes')
-    .option('--exit-code', exitCodeWords)
+    .option('--exit-code', planExitCodeHelp)
     .action(act(planStack))
   addFileOptions(add('export [stack]', 'export a Compose file or a running stack as Kubernetes manifests (preview)'), 'found')
     .requiredOption('--kubernetes', 'export in Kubernetes format')
@@ -68,7 +68,7 @@ export function addStackCommands(program: Command, act: Act): void {
     )
     .addOption(startOption())
     .option('--plan', 'show the planned changes without applying them (dry run)')
-    .addOption(new Option('--exit-code', `like --plan, and ${exitCodeWords}`).implies({ plan: true }))
+    .addOption(new Option('--exit-code', `like --plan, and ${planExitCodeHelp}`).implies({ plan: true }))
     .option('--if-version <version>', 'fail if the stack has changed since the plan that printed this version', planVersion)
     .option('-d, --detach', 'exit immediately instead of waiting for the services to run')
     .option(...yes)
@@ -109,8 +109,8 @@ function startOption(): Option {
 }
 
 function pullOption(): Option {
-  const words = 'missing keeps the images that services run; always resolves tags again, without a warning'
-  return new Option('--pull <policy>', words).choices(['always', 'missing'])
+  const description = 'missing keeps the images that services run; always resolves tags again, without a warning'
+  return new Option('--pull <policy>', description).choices(['always', 'missing'])
 }
 
 function modeOption(): Option {

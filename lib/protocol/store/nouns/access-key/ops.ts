@@ -34,13 +34,13 @@ export const accessKeyOps = {
     const [id, namespace] = [idOfKey(fingerprint), namespaceOf(op)]
     checkNamespace(tables, namespace)
     if ((tables.accessKeyByName(name, namespace) ?? tables.accessKey(id) ?? tables.revokedKey(id)) !== undefined) {
-      const words = `access key ${name} exists already in namespace ${namespace}; revoke it first, or choose another name`
-      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'access key', name })
+      const message = `access key ${name} exists already in namespace ${namespace}; revoke it first, or choose another name`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'access key', name })
     }
     refuseOverQuota(tables, namespace, 'accessKeys', { subject: `access key ${name}`, more: 1 })
     if (tables.accessKeyCount() >= accessKeysMax) {
-      const words = `access key ${name}: the cluster has ${accessKeysMax} already, as many as it may; its admin can revoke unused ones`
-      throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'access keys', size: accessKeysMax + 1, limit: accessKeysMax })
+      const message = `access key ${name}: the cluster has ${accessKeysMax} already, as many as it may; its admin can revoke unused ones`
+      throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'access keys', size: accessKeysMax + 1, limit: accessKeysMax })
     }
     const limits = {
       ...inNamespace(namespace),

@@ -28,13 +28,13 @@ export function keysCreatedBy(view: Pick<View, 'accessKeys'>, key: AccessKey, wa
 
 export function unknownKey(): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
   const why = 'it was revoked long ago, or made after the backup that the cluster was restored from'
-  const words = `this access key is unknown: ${why}; an admin can make another with skein access create`
-  return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', words, { reason: 'unknown' })
+  const message = `this access key is unknown: ${why}; an admin can make another with skein access create`
+  return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', message, { reason: 'unknown' })
 }
 
 function ended(reason: 'expired' | 'revoked', key: KeyHolder, atMs = 0): SkeinError<'ERR_SKEIN_BAD_ACCESS_KEY'> {
   const admin = key.namespace === undefined ? "the cluster's admin" : `an admin of namespace ${key.namespace}`
   const fact = `${reason === 'revoked' ? 'was revoked' : 'expired'} at ${new Date(atMs).toISOString()}`
-  const words = `access ${labelOfKey(key)} ${fact}; ${admin} can make another with skein access create`
-  return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', words, { reason })
+  const message = `access ${labelOfKey(key)} ${fact}; ${admin} can make another with skein access create`
+  return new SkeinError('ERR_SKEIN_BAD_ACCESS_KEY', message, { reason })
 }

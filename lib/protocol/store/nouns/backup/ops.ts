@@ -57,6 +57,6 @@ export const backupOps = {
 }
 
 export function noSchedule(): SkeinError {
-  const words = "no backup is scheduled; the cluster's admin can schedule one with skein backups schedule URL"
-  return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'schedule', ref: key })
+  const message = "no backup is scheduled; the cluster's admin can schedule one with skein backups schedule URL"
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'schedule', ref: key })
 }

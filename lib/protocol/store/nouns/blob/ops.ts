@@ -117,10 +117,10 @@ export function forgetBlobsIn(draft: Draft, namespace: string): void {
     draft.write({ kind: 'imageTag', key: blobKey(namespace, name), record: undefined })
 }
 
-/** The words are the same if another namespace has the blob. */
+/** The message is the same if another namespace has the blob. */
 export function missingBlob(digest: string): SkeinError<'ERR_SKEIN_NOT_FOUND'> {
-  const words = `blob ${shortDigest(digest)}: it was not sent to this namespace, or was collected since; deploy or push again`
-  return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'blob', ref: digest })
+  const message = `blob ${shortDigest(digest)}: it was not sent to this namespace, or was collected since; deploy or push again`
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'blob', ref: digest })
 }
 
 function storedBlob({ tables }: Draft, digest: string, namespace: string | undefined): StoredBlob {
@@ -136,6 +136,6 @@ function write(draft: Draft, blob: StoredBlob): void {
 }
 
 function tooMany(what: string, limit: number): SkeinError {
-  const words = `the cluster stores ${limit} ${what} already, as many as it may; remove unused services and images`
-  return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: limit + 1, limit })
+  const message = `the cluster stores ${limit} ${what} already, as many as it may; remove unused services and images`
+  return new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what, size: limit + 1, limit })
 }

@@ -51,10 +51,10 @@ export function pausedSinceRestore(view: View): ReadonlySet<string | undefined> 
 }
 
 /** Names the images and files for people, each once. */
-export function wordsOfUses(uses: readonly BlobUse[]): readonly string[] {
-  const words = uses.map(({ blob: { digest, namespace }, image, service }) => {
+export function describeBlobUses(uses: readonly BlobUse[]): readonly string[] {
+  const names = uses.map(({ blob: { digest, namespace }, image, service }) => {
     const what = image === undefined ? `files ${shortDigest(digest)}` : `image ${image}`
     return `${what}${service === undefined ? '' : ` of service ${service}`}${namespace === undefined ? '' : ` in namespace ${namespace}`}`
   })
-  return [...new Set(words)].sort()
+  return [...new Set(names)].sort()
 }

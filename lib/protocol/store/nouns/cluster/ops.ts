@@ -41,8 +41,8 @@ export const clusterOps = {
   'cluster.found': operation({ level: 1, fields: { id: string, access, settings } }, (draft, { id, access, settings }) => {
     const { cluster } = draft.tables
     if (cluster !== undefined) {
-      const words = `the cluster is founded already, as ${cluster.id}; join it instead`
-      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'cluster', name: cluster.id })
+      const message = `the cluster is founded already, as ${cluster.id}; join it instead`
+      throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'cluster', name: cluster.id })
     }
     const record = {
       id,
@@ -94,8 +94,8 @@ export const clusterOps = {
         reason: 'starting',
       })
     if (cluster.version !== ifVersion) {
-      const words = `the cluster’s record changed since version ${ifVersion}, now at ${cluster.version}; read it again`
-      throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+      const message = `the cluster’s record changed since version ${ifVersion}, now at ${cluster.version}; read it again`
+      throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, {
         expected: ifVersion,
         current: { id: cluster.id, version: cluster.version },
       })

@@ -2,7 +2,7 @@
 
 import { isLost } from '../../../../model/data/rebuild.js'
 import { isWithin } from '../../../../model/data/transfer.js'
-import { dataWords, keyOf, sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
+import { describeData, keyOf, sourceOf, type VolumeBinding } from '../../../../model/data/volume.js'
 import { isOneOff, preDeployLabels } from '../../../../model/spec/one-off.js'
 import type { Service } from '../../../../model/spec/service.js'
 import type { View } from '../../view.js'
@@ -42,7 +42,7 @@ export function rebuildHold(view: View, task: SlotRef): string | undefined {
   if (isPausedForRehearsal(view, service))
     return `is paused for the rehearsal; start it with \`skein rehearsal start ${service.spec.name}\``
   const lost = lostBindings(view).length === 0 ? undefined : lostDataOf(view, task)
-  return lost && `waits for its ${dataWords(lost.name)} to return from the backup`
+  return lost && `waits for its ${describeData(lost.name)} to return from the backup`
 }
 
 /** A mount without a binding, such as a global service's, would show an empty directory or take the name of the volume. */

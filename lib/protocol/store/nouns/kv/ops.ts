@@ -53,8 +53,8 @@ export const kvOps = {
       const was = found !== undefined && isExpired(found, draft) ? undefined : found
       const sum = (was === undefined ? 0 : counterOf(was)) + by
       if (!Number.isSafeInteger(sum)) {
-        const words = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'counter', reason: 'wrong-value' })
+        const message = `key ${key}: its value and the sum must be whole decimal numbers within ±${Number.MAX_SAFE_INTEGER}; put such a number, or delete the key`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'counter', reason: 'wrong-value' })
       }
       const value = new TextEncoder().encode(String(sum))
       putKey(draft, { ...place, value })
@@ -114,8 +114,8 @@ function checkLease(draft: Draft, { key, namespace }: KeyValue, lease: string): 
   leaseOf(draft, lease, namespace)
   const [size, limit] = [draft.tables.keyLifetimes.countOf(lease) + 1, ephemeralKeysMax]
   if (size <= limit) return
-  const words = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'ephemeral keys', size, limit })
+  const message = `key ${key}: at most ${limit} ephemeral keys for one peer or client; delete some, or use ttlMs`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'ephemeral keys', size, limit })
 }
 
 function isExpired({ expiresAtMs }: KeyValue, { atMs }: Draft): boolean {
@@ -130,13 +130,13 @@ function counterOf({ value }: KeyValue): number {
 
 function checkVersion(key: string, version: number | undefined, expected: number | 'absent'): void {
   if (expected === (version ?? 'absent')) return
-  const words = `expected ${describeVersion(expected)}, but it is ${describeVersion(version ?? 'absent')}`
-  throw conflict(key, version, expected === 'absent' ? 0 : expected, words)
+  const message = `expected ${describeVersion(expected)}, but it is ${describeVersion(version ?? 'absent')}`
+  throw conflict(key, version, expected === 'absent' ? 0 : expected, message)
 }
 
-function conflict(key: string, version: number | undefined, expected: number, words: string): SkeinError {
+function conflict(key: string, version: number | undefined, expected: number, message: string): SkeinError {
   const current = version === undefined ? undefined : { id: key, version }
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', `key ${key}: ${words}; read it again`, { expected, current })
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', `key ${key}: ${message}; read it again`, { expected, current })
 }
 
 function describeVersion(version: number | 'absent'): string {

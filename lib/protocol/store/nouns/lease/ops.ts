@@ -87,12 +87,12 @@ export const leaseOps = {
       if (leases.claim(keyIn(namespace, ticket)) !== undefined) return
       const [holder] = leases.queue(keyIn(namespace, name))
       if (holder !== undefined && holder.kind !== kind) {
-        const words = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
-        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: holder.kind, name })
+        const message = `${kind} ${name}: a ${holder.kind} has this name; give one of them another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: holder.kind, name })
       }
       if (holder !== undefined && ifFree) {
-        const words = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'held', reason: 'held' })
+        const message = `${kind} ${name}: held by ${draft.tables.node(holder.node)?.name ?? holder.node}; raise waitMs to wait for it`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'held', reason: 'held' })
       }
       refuseWhenFull(draft, namespace, 'claim', `${kind} ${name}`, 'release locks that are no longer needed')
       const claim = {
@@ -189,8 +189,8 @@ function refuseWhenFull(
   }
   const limit = rowsMax[kind]
   if (tables.leases.count(kind) < limit) return
-  const words = `${asker}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${kind}s`, size: limit + 1, limit })
+  const message = `${asker}: the cluster has reached its limit of ${limit} ${kind}s; ${remedy}`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: `${kind}s`, size: limit + 1, limit })
 }
 
 type Untimed<Op> = Op extends { readonly wallMs: number } ? Omit<Op, 'wallMs'> : never

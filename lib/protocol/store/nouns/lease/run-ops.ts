@@ -32,8 +32,8 @@ export const runOps = {
   'run.request': operationInNamespace({ level: 5, fields: { wallMs: number, name: string } }, (draft, op) => {
     const [holder] = draft.tables.leases.queue(nameKey(op))
     if (holder?.kind !== 'schedule') {
-      const words = `schedule ${op.name}: no process offers a schedule with this name; see skein duty ls`
-      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'schedule', ref: op.name })
+      const message = `schedule ${op.name}: no process offers a schedule with this name; see skein duty ls`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'schedule', ref: op.name })
     }
     write(draft, { requestedMs: Math.floor(op.wallMs), ...dutyOf(draft, holder) })
   }),
@@ -121,8 +121,8 @@ export function closeSchedules(draft: Draft): void {
 
 function makeRoom(draft: Draft, asker: string): void {
   if (forgetIdleDuty(draft, draft.tables.leases.dutiesIn(defaultNamespace))) return
-  const words = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
+  const message = `${asker}: the cluster has reached its limit of ${dutiesMax} singletons and schedules; combine some of them`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'duties', size: dutiesMax + 1, limit: dutiesMax })
 }
 
 /** The quota limits the claimed duties. History fills the rest of it, and makes room. */

@@ -41,8 +41,8 @@ export const machineOps = {
       if (namespace !== undefined)
         checkRoom(tables, namespace, 'machines', counts, { subject: `machine ${plainName(name)}`, more: 1 })
       else if (size > machinesMax) {
-        const words = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
-        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'machines', size, limit: machinesMax })
+        const message = `machine ${plainName(name)}: a cluster holds at most ${machinesMax} machines; free one with machines.remove`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'machines', size, limit: machinesMax })
       }
       const tail = { firstPage: 0, endPage: 0, tailCommands: 0, tailBytes: 0 }
       write(draft, {
@@ -152,8 +152,8 @@ export function refuseFullTail({ name, tailBytes }: Machine, data: Uint8Array, w
     return new SkeinError('ERR_SKEIN_BUSY', `machine ${plainName(name)}: ${full}; try again after the next one`, {
       limit: 'machine tail',
     })
-  const words = `${full}, and no new one can be taken: ${why}`
-  return new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
+  const message = `${full}, and no new one can be taken: ${why}`
+  return new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'commands since the checkpoint', size, limit: tailBytesMax })
 }
 
 /** Checkpoints are never refused, because only they can shrink a tail or change a version. */
@@ -171,8 +171,8 @@ function versioned(version: number | undefined): { readonly version?: number } {
 function machineOf({ tables }: Draft, name: string): Machine {
   const machine = tables.machines.get(name)
   if (machine !== undefined) return machine
-  const words = `machine ${plainName(name)}: the cluster holds no state under this name; see machines.list`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'machine', ref: plainName(name) })
+  const message = `machine ${plainName(name)}: the cluster holds no state under this name; see machines.list`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'machine', ref: plainName(name) })
 }
 
 function write(draft: Draft, record: Machine): void {
@@ -203,8 +203,8 @@ function bytesOf(page: Page): number {
   return page.reduce((sum, { data }) => sum + data.length + commandExtraBytes, 0)
 }
 
-function outOfStep(name: string, words: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${words}`, {
+function outOfStep(name: string, message: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
+  return new SkeinError('ERR_SKEIN_PRECONDITION', `machine ${plainName(name)}: ${message}`, {
     what: 'machine',
     reason: 'machine-not-ready',
   })

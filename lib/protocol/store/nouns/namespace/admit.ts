@@ -122,7 +122,7 @@ export function refuseSurge(view: View, namespace: string, subject: string, held
     const [limit, used, more] = [quotaOf(view, namespace, quota), inUnit(quota, held[quota]), inUnit(quota, growth[quota])]
     if (limit === undefined || more <= 0 || inUnit(quota, held[quota] + growth[quota]) <= surgeFactor * limit) continue
     const [has, adds, most] = [used, more, limit].map((amount) => amountText(quota, amount))
-    const words = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`
-    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota, limit, used, more, subject })
+    const message = `${subject}: with its unfinished rollouts, namespace ${namespace} uses ${has} and would need ${adds} more, over twice its quota ${quota} of ${most}; finish them, remove the services that a deploy has left behind, or ask the cluster's admin`
+    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', message, { namespace, quota, limit, used, more, subject })
   }
 }

@@ -25,8 +25,8 @@ export function changeSettings(draft: Draft, next: Namespace): void {
     const { used: usedBefore = 0, limit: limitBefore = Number.POSITIVE_INFINITY } = before[quota]
     if (used <= limit || (limit >= limitBefore && used <= usedBefore)) continue
     const [has, most] = [used, limit].map((amount) => amountText(quota, amount))
-    const words = `namespace ${namespace}: the quota ${quota} of ${most} would be below its use of ${has}; choose at least that, or let its deployers use less first`
-    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, {
+    const message = `namespace ${namespace}: the quota ${quota} of ${most} would be below its use of ${has}; choose at least that, or let its deployers use less first`
+    throw new SkeinError('ERR_SKEIN_OVER_QUOTA', message, {
       namespace,
       quota,
       limit,
@@ -40,8 +40,8 @@ export function changeSettings(draft: Draft, next: Namespace): void {
 /** No service is stopped by a change of its namespace. So a group, host or port is taken back only when nothing uses it. */
 function refuseTakingBack(view: View, next: Namespace): void {
   const refuse = (user: string, what: string): never => {
-    const words = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace uses it', holder: user, reason: 'in-use' })
+    const message = `namespace ${next.name}: ${user} still uses ${what}; change or remove that first, and let its rollout end`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace uses it', holder: user, reason: 'in-use' })
   }
   const refuseClosed = (user: string, groups: readonly string[] = []): void => {
     for (const group of groups) if (!isAllowed(group, next.allow)) refuse(user, `the group ${group}`)

@@ -15,14 +15,14 @@ export function grantedPorts(view: Pick<View, 'namespaces'>): readonly PortRange
   return [...view.namespaces()].flatMap(({ ports }) => portRanges(ports))
 }
 
-/** For a service of `default`. Its viewers read these words, so they name no namespace. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
+/** For a service of `default`. Its viewers read this error, so it names no namespace. @throws {SkeinError} ERR_SKEIN_PORT_IN_USE */
 export function refuseOthersGrants(view: View, spec: ResolvedServiceSpec): void {
   if (spec.ports === undefined) return
   for (const namespace of view.namespaces()) {
     const [address] = grantsUsedBy(namespace, spec)
     if (address === undefined) continue
-    const words = `service ${spec.name}: ${address} is given to a namespace (skein namespace ls); choose another, or the cluster's admin takes it back`
-    throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: reasonOf(address) })
+    const message = `service ${spec.name}: ${address} is given to a namespace (skein namespace ls); choose another, or the cluster's admin takes it back`
+    throw new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: reasonOf(address) })
   }
 }
 

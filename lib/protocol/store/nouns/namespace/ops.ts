@@ -33,12 +33,16 @@ export const namespaceOps = {
       const { tables, atMs, version } = draft
       if (name === defaultNamespace || tables.namespace(name) !== undefined || tables.network(id) !== undefined) {
         const state = tables.namespace(name)?.isPurging ? 'is still being removed; wait for that' : 'exists already; use it'
-        const words = `namespace ${name} ${state}, or choose another name`
-        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'namespace', name })
+        const message = `namespace ${name} ${state}, or choose another name`
+        throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'namespace', name })
       }
       if (tables.namespaceCount() >= namespacesMax) {
-        const words = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
-        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'namespaces', size: namespacesMax + 1, limit: namespacesMax })
+        const message = `namespace ${name}: the cluster has ${namespacesMax} already, as many as it may; remove unused ones`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, {
+          what: 'namespaces',
+          size: namespacesMax + 1,
+          limit: namespacesMax,
+        })
       }
       const head = { id, createdAtMs: atMs, updatedAtMs: atMs, version }
       draft.write({ kind: 'namespace', key: name, record: { ...head, name, labels: mergeLabels({}, op.labels) } })
@@ -53,8 +57,8 @@ export const namespaceOps = {
     (draft, op) => {
       const was = findNamespace(draft.tables, op.name)
       if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
-        const words = `namespace ${op.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
-        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: op.ifVersion, current: { version: was.version } })
+        const message = `namespace ${op.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected: op.ifVersion, current: { version: was.version } })
       }
       const record = { ...was, labels: mergeLabels(was.labels, op.labels), updatedAtMs: draft.atMs, version: draft.version }
       changeSettings(draft, withSettings(record, op.settings ?? {}))
@@ -108,6 +112,6 @@ function refuseContents(view: View, name: string): void {
   const wait = 'wait until the tasks have stopped; if their node is down, bring it back or give it up with skein node rm --force'
   const isStopping = held.some(([sort]) => sort === stillStopping)
   const remedy = !isStopping ? `${remove} those` : held.length === 1 ? wait : `${wait}; ${remove} the rest`
-  const words = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'namespace is not empty', reason: 'not-empty' })
+  const message = `namespace ${name} is not empty (${lists.join('; ')}); ${remedy}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'namespace is not empty', reason: 'not-empty' })
 }

@@ -24,15 +24,15 @@ import { namespaceOfData } from '../volume/queries.js'
 export function findNamespace(view: Pick<View, 'namespace'>, name: string): Namespace {
   const found = view.namespace(name)
   if (found !== undefined) return found
-  const words = `namespace ${name}: there is none; the cluster's admin creates it with skein namespace create ${name}`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'namespace', ref: name })
+  const message = `namespace ${name}: there is none; the cluster's admin creates it with skein namespace create ${name}`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: name })
 }
 
 /** Every operation that creates something checks this, because the namespace may have been removed since the call began. */
 export function checkNamespace(view: Pick<View, 'namespace'>, namespace: string | undefined): void {
   if (namespace === undefined || namespace === defaultNamespace || !findNamespace(view, namespace).isPurging) return
-  const words = `namespace ${namespace} is being removed, and takes nothing new`
-  throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'namespace', ref: namespace })
+  const message = `namespace ${namespace} is being removed, and takes nothing new`
+  throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'namespace', ref: namespace })
 }
 
 /** What acts for the namespace in an engine. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */

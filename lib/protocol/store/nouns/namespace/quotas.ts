@@ -126,8 +126,8 @@ export function refuseOverQuota(view: View, namespace: string | undefined, name:
   const [has, adds, most] = [used, more, limit].map((amount) => amountText(name, amount))
   const spent =
     reclaims(view) && quotas[name].reclaims === oldReleases ? ', even without its old releases (the last good release stays)' : ''
-  const words = `${subject}: over the quota ${name} of namespace ${namespace}, which uses ${has} of ${most} and would need ${adds} more${spent}; use less, or ask the cluster's admin for skein namespace update ${namespace} --quota ${name}=…`
-  throw new SkeinError('ERR_SKEIN_OVER_QUOTA', words, { namespace, quota: name, limit, used, more, subject })
+  const message = `${subject}: over the quota ${name} of namespace ${namespace}, which uses ${has} of ${most} and would need ${adds} more${spent}; use less, or ask the cluster's admin for skein namespace update ${namespace} --quota ${name}=…`
+  throw new SkeinError('ERR_SKEIN_OVER_QUOTA', message, { namespace, quota: name, limit, used, more, subject })
 }
 
 export function fitsQuota(view: View, namespace: string | undefined, name: QuotaName, more: number): boolean {

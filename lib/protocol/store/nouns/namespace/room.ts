@@ -26,7 +26,7 @@ export function checkRoom(view: View, namespace: string, name: keyof typeof tena
   refuseOverQuota(view, namespace, name, growth)
   const limit = tenantsMax[name]
   if (growth.more <= 0 || tally.ofTenants + growth.more <= limit) return
-  const words = `${growth.subject}: all namespaces together have reached the limit of ${amountText(name, limit)} on ${name}; use less, or ask the cluster's admin to make room`
+  const message = `${growth.subject}: all namespaces together have reached the limit of ${amountText(name, limit)} on ${name}; use less, or ask the cluster's admin to make room`
   // The real size would tell of other namespaces.
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: `${name} of all namespaces`, size: limit + 1, limit })
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: `${name} of all namespaces`, size: limit + 1, limit })
 }

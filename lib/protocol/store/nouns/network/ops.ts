@@ -54,8 +54,8 @@ export const networkOps = {
       }
       const size = tables.networkCount()
       if (size >= networksOfClusterMax) {
-        const words = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`
-        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'networks', size: size + 1, limit: networksOfClusterMax })
+        const message = `network ${name}: the cluster has ${size} already, as many as it may; remove those that no service uses`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'networks', size: size + 1, limit: networksOfClusterMax })
       }
       const record: Network = {
         id,
@@ -77,8 +77,8 @@ export const networkOps = {
   'network.remove': operation({ level: 1, fields: { id: string } }, (draft, { id }) => {
     const network = draft.tables.network(id) ?? missing('network', id)
     if (network.name === defaultNetwork.name) {
-      const words = 'network default cannot be removed: services that name no network belong to it'
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'network is the default', reason: 'not-applicable' })
+      const message = 'network default cannot be removed: services that name no network belong to it'
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'network is the default', reason: 'not-applicable' })
     }
     refuseUsed(draft.tables, 'network', network)
     draft.write({ kind: 'network', key: id, record: undefined })
@@ -89,8 +89,8 @@ export const networkOps = {
 /** @throws {SkeinError} ERR_SKEIN_ALREADY_EXISTS */
 export function refuseTakenName(view: View, name: string, namespace: string | undefined): void {
   if (view.networkByName(name, namespace) === undefined) return
-  const words = `network ${name} exists already; use it, or choose another name`
-  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'network', name })
+  const message = `network ${name} exists already; use it, or choose another name`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'network', name })
 }
 
 function needOfEngine({ engine }: { readonly engine?: EngineNetwork }): Need | undefined {

@@ -103,8 +103,8 @@ export const nodeOps = {
       makeRoom(draft)
       const size = draft.tables.nodeCount()
       if (size >= nodesMax) {
-        const words = `node ${name}: the cluster has ${size} nodes already, as many as it may; remove those that are gone or that you do not know`
-        throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'nodes', size: size + 1, limit: nodesMax })
+        const message = `node ${name}: the cluster has ${size} nodes already, as many as it may; remove those that are gone or that you do not know`
+        throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'nodes', size: size + 1, limit: nodesMax })
       }
       writeWithinBound(draft, record)
       // The node has got the old node's labels. A later node of this name starts without them.
@@ -131,8 +131,8 @@ export const nodeOps = {
     (draft, op) => {
       const was = nodeOf(draft, op.id)
       if (op.ifVersion !== undefined && op.ifVersion !== was.version) {
-        const words = `node ${was.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
-        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+        const message = `node ${was.name}: changed since version ${op.ifVersion}, now at ${was.version}; read it again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, {
           expected: op.ifVersion,
           current: { id: was.id, version: was.version },
         })
@@ -245,8 +245,8 @@ function writeWithinBound(draft: Draft, record: Node): void {
   draft.write({ kind: 'node', key: record.id, record })
   if (!isOvergrown(tables, wasBytes)) return
   const size = tables.nodesBytes
-  const words = `node ${record.name}: names, addresses, labels and descriptions of all nodes would be ${size} bytes, at most ${nodesBytesMax}; remove nodes that you do not need, or labels`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'all nodes together', size, limit: nodesBytesMax })
+  const message = `node ${record.name}: names, addresses, labels and descriptions of all nodes would be ${size} bytes, at most ${nodesBytesMax}; remove nodes that you do not need, or labels`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'all nodes together', size, limit: nodesBytesMax })
 }
 
 /** A change that does not grow the node records is allowed even above the limit. */
@@ -264,8 +264,8 @@ function refuseAmbiguous(draft: Draft, id: string, name: string): void {
     beginnings.map((each) => draft.tables.nodeByName(each)).find((each) => each !== undefined && each.id !== id) ??
     draft.tables.node(name)
   if (other === undefined || other.id === id) return
-  const words = `a node ${name} (${id}) could be taken for ${other.name} (${other.id}): give it another name, or start it with an empty directory`
-  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
+  const message = `a node ${name} (${id}) could be taken for ${other.name} (${other.id}): give it another name, or start it with an empty directory`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name })
 }
 
 /** A new node may take the name of an ephemeral worker that is down. The old record is then deleted. */
@@ -273,8 +273,8 @@ function inheritName(draft: Draft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined || !isEphemeralWorker(node)) return freeName(draft, name)
   if (node.state !== 'down') {
-    const words = `a node named ${name} (${node.id}, ${node.state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, {
+    const message = `a node named ${name} (${node.id}, ${node.state}) is not known to be gone; if it is, try again in half a minute; if not, give this one another name`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, {
       what: node.state === 'ready' ? heldName.alive : heldName.silent,
       reason: 'name-held',
     })
@@ -288,8 +288,8 @@ function inheritName(draft: Draft, name: string): string {
 function freeName(draft: Draft, name: string): string {
   const node = draft.tables.nodeByName(name)
   if (node === undefined) return name
-  const words = `a node named ${name} exists already (${node.id}, ${node.state}): give this one another name, or remove that one first`
-  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'node', name })
+  const message = `a node named ${name} exists already (${node.id}, ${node.state}): give this one another name, or remove that one first`
+  throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'node', name })
 }
 
 /** Ordered from least to most restrictive. */
@@ -305,8 +305,8 @@ function availabilityBy(by: string, was: Node, availability: Availability): Pick
   if (isOwn) return { availability, isOwnAvailability: availability === 'active' ? undefined : true }
   if (availabilities.indexOf(availability) >= availabilities.indexOf(was.availability))
     return { availability, isOwnAvailability: undefined }
-  const words = `node ${was.name}: its availability is ${was.availability} by an operator’s word, which a worker’s key does not take back; call this on a manager’s peer, or connect() with the manager’s join string`
-  throw new SkeinError('ERR_SKEIN_FORBIDDEN', words, { role: 'worker', verb: 'control.nodes.availability' })
+  const message = `node ${was.name}: its availability is ${was.availability} by an operator’s word, which a worker’s key does not take back; call this on a manager’s peer, or connect() with the manager’s join string`
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: 'worker', verb: 'control.nodes.availability' })
 }
 
 function removeNode(draft: Draft, { id }: { readonly id: string }): void {

@@ -18,8 +18,8 @@ export const roleOps = {
     const becoming = role === was.role ? undefined : role
     if (becoming === was.becoming) return
     if (becoming === 'worker' && ![...draft.tables.nodes()].some((other) => other.id !== id && staysManager(other))) {
-      const words = `node ${was.name} is the last manager: promote another node first, and wait until it votes`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'last manager', reason: 'quorum-at-risk' })
+      const message = `node ${was.name} is the last manager: promote another node first, and wait until it votes`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'last manager', reason: 'quorum-at-risk' })
     }
     draft.write({ kind: 'node', key: id, record: { ...was, becoming, version: draft.version } })
     changeCluster(draft, {})
@@ -35,8 +35,8 @@ export const roleOps = {
       const { removedRaftIds, demotedNodes } = clusterOf(draft)
       const isStranger = role === 'manager' ? removedRaftIds.includes(raftId) : was.raftId !== raftId
       if (was.becoming !== role || was.role === role || isStranger) {
-        const words = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'role', reason: 'changed' })
+        const message = `node ${was.name} is not to become a ${role} under raft id ${raftId} any more; look at it again`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'role', reason: 'changed' })
       }
       if (role === 'manager') {
         draft.write({ kind: 'node', key: id, record: { ...was, role, raftId, becoming: undefined } })

@@ -69,8 +69,8 @@ function newHead(
   if (tables.payload(kind, id) !== undefined)
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `${kind} id ${id} exists already`, { kind, name: id })
   if (tables.payloadByName(kind, checkPayloadName(name), namespace) !== undefined) {
-    const words = `${kind} ${name} exists already, and its value never changes; give the new value another name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind, name })
+    const message = `${kind} ${name} exists already, and its value never changes; give the new value another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind, name })
   }
   const [subject, more] = [`${kind} ${name}`, value.length + labelBytes(labels)]
   reclaimPayloads(draft, namespace, kind, more)

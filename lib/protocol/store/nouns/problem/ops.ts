@@ -43,8 +43,8 @@ export const problemOps = {
 }
 
 export function noWebhook(): SkeinError {
-  const words = "no webhook is set; the cluster's admin can set one with skein webhook set URL"
-  return new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'webhook', ref: webhookId })
+  const message = "no webhook is set; the cluster's admin can set one with skein webhook set URL"
+  return new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'webhook', ref: webhookId })
 }
 
 function forgetNotices(draft: Draft): void {

@@ -83,9 +83,9 @@ export function makeRoom(draft: Draft, namespace: string | undefined, queue: str
   }
   const isCount = inAll(draft.tables.queues.use.jobs) + more.jobs > jobsMax
   const [what, limit, most] = isCount ? ['jobs', jobsMax, `${jobsMax} jobs`] : ['bytes of jobs', jobsBytesMax, '256 MiB of jobs']
-  const words = `queue ${queue}: the cluster holds at most ${most}; add workers, or remove jobs with skein queue purge`
+  const message = `queue ${queue}: the cluster holds at most ${most}; add workers, or remove jobs with skein queue purge`
   // The real size would tell of other namespaces.
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what, size: limit + 1, limit })
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what, size: limit + 1, limit })
 }
 
 /** Call this before a queue's first record is written. @throws {SkeinError} ERR_SKEIN_OVER_QUOTA, ERR_SKEIN_TOO_LARGE */
@@ -95,8 +95,8 @@ export function admitQueue(draft: Draft, namespace: string | undefined, queue: s
   if (namespace !== undefined)
     checkRoom(view, namespace, 'queues', view.queues.use.queues, { subject: `queue ${queue}`, more: 1 })
   if (view.queues.use.queues.of(namespace) < queuesMax) return
-  const words = `queue ${queue}: a namespace has at most ${queuesMax} queues; purge unused ones, or use groups within one queue`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'queues', size: queuesMax + 1, limit: queuesMax })
+  const message = `queue ${queue}: a namespace has at most ${queuesMax} queues; purge unused ones, or use groups within one queue`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'queues', size: queuesMax + 1, limit: queuesMax })
 }
 
 /** A queue that has only completed jobs and no settings or schedules gives its place to a new queue. */

@@ -114,8 +114,8 @@ function write(draft: Draft, schedule: JobScheduleRecord): void {
 
 function admitSchedule({ tables }: Draft, namespace: string | undefined, queue: string): void {
   if (tables.queues.schedules.counts.of(namespace) < schedulesMax) return
-  const words = `queue ${queue}: a namespace has at most ${schedulesMax} schedules; remove unused ones with unschedule`
-  throw new SkeinError('ERR_SKEIN_TOO_LARGE', words, { what: 'schedules', size: schedulesMax + 1, limit: schedulesMax })
+  const message = `queue ${queue}: a namespace has at most ${schedulesMax} schedules; remove unused ones with unschedule`
+  throw new SkeinError('ERR_SKEIN_TOO_LARGE', message, { what: 'schedules', size: schedulesMax + 1, limit: schedulesMax })
 }
 
 /**

@@ -19,8 +19,8 @@ export const registryOps = {
   'registry.logout': operation({ level: 3, fields: { id: string } }, (draft, { id }) => {
     const { registry, namespace } = loginPlaceOf({ id })
     if (draft.tables.registry(registry, namespace) === undefined) {
-      const words = `registry ${registry}: ${namespace === undefined ? 'the cluster' : `namespace ${namespace}`} is not logged in there`
-      throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'registry', ref: registry })
+      const message = `registry ${registry}: ${namespace === undefined ? 'the cluster' : `namespace ${namespace}`} is not logged in there`
+      throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'registry', ref: registry })
     }
     draft.write({ kind: 'registry', key: id, record: undefined })
   }),

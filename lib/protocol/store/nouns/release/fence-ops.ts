@@ -103,8 +103,8 @@ function overtaken(loser: 'deploy' | 'removal', expected: number, fence: StackFe
     socket: "was deployed again, through Docker's socket",
     skein: `was deployed again, ${writer === place ? `as release ${release}` : 'without changes'}; see skein stack history ${stack}`,
   }[kind]
-  const words = `this ${loser} was overtaken by ${by}, and writes no more: stack ${stack} ${what}`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version }, overtakenBy: by })
+  const message = `this ${loser} was overtaken by ${by}, and writes no more: stack ${stack} ${what}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id: stack, version }, overtakenBy: by })
 }
 
 /** @throws {SkeinError} ERR_SKEIN_VERSION_CONFLICT if another deploy, earlier or later, has written after the version `since` */
@@ -120,8 +120,8 @@ export function displaced(view: View, of: OfStack): SkeinError {
   const [{ stack }, newest] = [of, view.releasesOf(of).at(-1)]
   const what =
     newest === undefined ? 'was removed' : `was deployed again, as release ${newest.number} by ${newest.by || 'another caller'}`
-  const words = `stack ${stack} ${what} meanwhile, so this deploy writes no more; see skein stack history ${stack}`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, {
+  const message = `stack ${stack} ${what} meanwhile, so this deploy writes no more; see skein stack history ${stack}`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, {
     expected: 0,
     current: { id: stack, version: newest?.version ?? 0 },
   })
@@ -139,8 +139,8 @@ export function forgetFences(draft: Draft, fences: readonly StackFence[]): void 
 /** A place beyond the log's end would overtake deploys that have yet to begin. */
 function refuseUnknownPlace({ version }: View, { stack, place }: Deploy): void {
   if (place <= version) return
-  const words = `stack ${stack}: this cluster gave no deploy the place ${place}; deploy again`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'place', reason: 'changed' })
+  const message = `stack ${stack}: this cluster gave no deploy the place ${place}; deploy again`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'place', reason: 'changed' })
 }
 
 function writeFence(

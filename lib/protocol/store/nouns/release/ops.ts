@@ -239,6 +239,6 @@ function stoppedWriting(draft: Draft, release: Release): Release {
 }
 
 export function changedMeanwhile({ stack, number, by, version }: Release, expected: number): SkeinError {
-  const words = `stack ${stack} is being changed by ${by || 'another deploy'} (release ${number}); try again; nothing was changed`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id: stack, version } })
+  const message = `stack ${stack} is being changed by ${by || 'another deploy'} (release ${number}); try again; nothing was changed`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id: stack, version } })
 }

@@ -11,8 +11,8 @@ import { count, fields, list, openFields, plain, text, texts } from '../../forms
 import { kindOfRow, noun } from '../../noun.js'
 import { userSpec } from '../service/forms.js'
 
-/** One of a few words, which apply has checked. */
-const word = <Word extends string>() => plain(string as Reader<Word>)
+/** One of a few fixed strings, which apply has checked. */
+const choice = <Choice extends string>() => plain(string as Reader<Choice>)
 
 const releaseForm = openFields<Release>({
   id: text,
@@ -20,14 +20,14 @@ const releaseForm = openFields<Release>({
   number: count,
   by: text,
   startedAtMs: plain(number),
-  stage: word(),
+  stage: choice(),
   stageAtMs: plain(number),
   version: count,
-  outcome: word(),
+  outcome: choice(),
   reason: text,
   services: list(fields({ name: text, id: text, specVersion: count, digest: text, sizeBytes: count })),
-  uses: list(fields({ kind: word(), name: text, id: text })),
-  changes: list(fields({ kind: word(), action: word(), name: text })),
+  uses: list(fields({ kind: choice(), name: text, id: text })),
+  changes: list(fields({ kind: choice(), action: choice(), name: text })),
   scaled: texts,
 })
 

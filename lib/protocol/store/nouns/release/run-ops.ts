@@ -100,15 +100,15 @@ function unsubmitted({ tables }: Draft, ref: Ref): Release {
 function atStep(draft: Draft, ref: Ref, at: number): Release & { readonly run: ReleaseRun } {
   const release = find(draft, ref)
   if (release?.run?.results.length === at) return { ...release, run: release.run }
-  const words = `the release of stack ${ref.stack} is no longer at step ${at}`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'step', reason: 'changed' })
+  const message = `the release of stack ${ref.stack} is no longer at step ${at}`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'step', reason: 'changed' })
 }
 
 /** A write that was on its way during the stop must not start the service again. The leader then fails the release. */
 function refuseAfterStop({ stoppedService, failure }: ReleaseRun): void {
   if (stoppedService === undefined || failure !== undefined) return
-  const words = `the deploy was cancelled, because ${stoppedService} was stopped`
-  throw new SkeinError('ERR_SKEIN_ABORTED', words, { what: 'stacks.deploy' })
+  const message = `the deploy was cancelled, because ${stoppedService} was stopped`
+  throw new SkeinError('ERR_SKEIN_ABORTED', message, { what: 'stacks.deploy' })
 }
 
 function withStaged(draft: Draft, release: Release, specs: readonly ServiceSpec[]): Release {

@@ -193,8 +193,8 @@ function addService(draft: Draft, id: string, spec: ServiceSpec, resolved: Resol
     throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', `service id ${id} exists already`, { kind: 'service', name: id })
   }
   if (draft.tables.serviceByName(spec.name, namespace) !== undefined) {
-    const words = `service ${spec.name} exists already; update it, or choose another name`
-    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'service', name: spec.name })
+    const message = `service ${spec.name} exists already; update it, or choose another name`
+    throw new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'service', name: spec.name })
   }
   const reusesContainers = modeOfService(spec) === 'compose' && levelOf(draft.tables.cluster) >= containerReuseLevel
   const record: Service = {
@@ -317,8 +317,8 @@ export function resolveIn(view: View, namespace: string | undefined, spec: unkno
     const found = kind === 'network' ? view.networkByName(name, namespace) : view.payloadByName(kind, name, namespace)
     if (found !== undefined) return found.id
     checkNamespace(view, namespace)
-    const words = `${kind} ${name}: there is none; create it before the service that uses it`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind, ref: name })
+    const message = `${kind} ${name}: there is none; create it before the service that uses it`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind, ref: name })
   }
   const found = resolveServiceSpec(spec, idOf, namespace)
   const tenant = namespace === undefined ? undefined : view.namespace(namespace)
@@ -326,13 +326,13 @@ export function resolveIn(view: View, namespace: string | undefined, spec: unkno
 }
 
 export function changedSince({ id, spec, version }: Service, expected: number): SkeinError<'ERR_SKEIN_VERSION_CONFLICT'> {
-  const words = `service ${spec.name}: changed since version ${expected}, now at ${version}; read it again`
-  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected, current: { id, version } })
+  const message = `service ${spec.name}: changed since version ${expected}, now at ${version}; read it again`
+  return new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected, current: { id, version } })
 }
 
 export function renamed({ spec }: Service, name: string): SkeinError<'ERR_SKEIN_PRECONDITION'> {
-  const words = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'rename', reason: 'not-applicable' })
+  const message = `service ${spec.name} cannot be renamed to ${name}; create a new one and remove this one`
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'rename', reason: 'not-applicable' })
 }
 
 function needOfHandover({ handover }: { readonly handover?: unknown }): Need | undefined {

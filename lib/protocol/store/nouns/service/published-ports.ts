@@ -87,8 +87,8 @@ function refuseTaken(
   const first = routes.sort((a, b) => others.indexOf(a.rival) - others.indexOf(b.rival))[0] ?? refused[0]
   if (first === undefined) return
   const { key: address, claim } = first.address
-  const words = `service ${spec.name}: ${claim ? 'port' : 'route'} ${address} is taken by service ${first.rival.service.spec.name}; choose another ${claim ? 'port' : 'host or path'}, or remove it there`
-  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', words, { address, reason: claim ? 'port-taken' : 'host-taken' })
+  const message = `service ${spec.name}: ${claim ? 'port' : 'route'} ${address} is taken by service ${first.rival.service.spec.name}; choose another ${claim ? 'port' : 'host or path'}, or remove it there`
+  throw new SkeinError('ERR_SKEIN_PORT_IN_USE', message, { address, reason: claim ? 'port-taken' : 'host-taken' })
 }
 
 function take(port: ResolvedPort, published: number, taken: Set<number>): ResolvedPort {

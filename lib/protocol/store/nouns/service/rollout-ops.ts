@@ -122,8 +122,8 @@ export const rolloutOps = {
         return
       }
       if (rollout === undefined || !(isUnderWay(rollout) || rollout.phase === 'paused')) {
-        const words = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
-        throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'no rollout', reason: 'no-rollout' })
+        const message = `service ${service.spec.name} has no rollout to ${action}: ${rollout === undefined ? 'it was never updated' : 'its last rollout has ended'}`
+        throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'no rollout', reason: 'no-rollout' })
       }
       const { isPausedByRequest, ...rest } = { ...withoutDeadline(rollout), phaseAtMs: draft.atMs }
       if (action === 'pause' && isUnderWay(rollout))

@@ -14,6 +14,6 @@ export function stopOf(view: Pick<View, 'service'>, { stopped, spec }: Service):
 /** @throws {SkeinError} ERR_SKEIN_PRECONDITION */
 export function refuseStopped({ stopped, spec: { name } }: Service): void {
   if (stopped === undefined) return
-  const words = `service ${name} is stopped; start it first with skein service start ${name}; nothing was changed`
-  throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stopped', reason: 'service-stopped', name })
+  const message = `service ${name} is stopped; start it first with skein service start ${name}; nothing was changed`
+  throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stopped', reason: 'service-stopped', name })
 }

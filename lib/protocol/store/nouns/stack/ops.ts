@@ -35,8 +35,8 @@ export const stackOps = {
       const was = stackNodeOf(tables, op)
       if (was?.node === op.from && tables.nodeByName(op.to) !== undefined && movingWith(tables, was).length === 0)
         return relocate(draft, was, op.to, op.has)
-      const words = `stack ${op.stack} has changed meanwhile; try again`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'stack', reason: 'changed' })
+      const message = `stack ${op.stack} has changed meanwhile; try again`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'stack', reason: 'changed' })
     },
   ),
   /** The node has these project files. Skipped if the stack has left that node. */

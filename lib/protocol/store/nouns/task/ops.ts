@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { array, integer, natural, number, object, oneOf, optional, string } from '../../../../base/wire/decode.js'
 import type { TaskObservation } from '../../../../model/command.js'
-import { dataWords } from '../../../../model/data/volume.js'
+import { describeData } from '../../../../model/data/volume.js'
 import { legacyTaskText } from '../../../../model/legacy-text/tasks.js'
 import { levelOf } from '../../../../model/level.js'
 import { readTaskReason } from '../../../../model/reasons/read-task.js'
@@ -57,8 +57,8 @@ export const taskOps = {
       if (stopOf(draft.tables, owner) !== undefined) return
       if (draft.tables.spec(service, specVersion) === undefined) {
         const current = draft.tables.service(service)?.specVersion
-        const words = `service ${service}: spec version ${specVersion} is no longer kept, now at ${current}; plan again`
-        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', words, { expected: specVersion, current })
+        const message = `service ${service}: spec version ${specVersion} is no longer kept, now at ${current}; plan again`
+        throw new SkeinError('ERR_SKEIN_VERSION_CONFLICT', message, { expected: specVersion, current })
       }
       let { nextHandle } = draft.tables.counters
       for (let slot = slotFrom; slot <= slotTo; slot++) {
@@ -103,7 +103,7 @@ export const taskOps = {
       if (node === undefined || node.state !== 'ready' || node.availability !== 'active') continue
       const [home] = homesOfTask(draft.tables, task)
       if (!canClaimAddresses(draft, task, node.id) || !claimVolumes(draft, task, node)) continue
-      const message = legacyTaskText({ code: 'placed', node: node.name, ...(home && { data: dataWords(home.volume) }) })
+      const message = legacyTaskText({ code: 'placed', node: node.name, ...(home && { data: describeData(home.volume) }) })
       observed(draft, claimAddresses(draft, task, node.id), { state: 'assigned', message }, node.id)
     }
   }),
@@ -191,6 +191,6 @@ function observed(draft: Draft, task: Task, update: Omit<TaskObservation, 'task'
   if (record.addresses !== undefined && isTerminal(record.observed)) releaseAddresses(draft, record)
 }
 
-function badOption(option: string, words: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
-  return new SkeinError('ERR_SKEIN_INVALID_OPTION', words, { option, got })
+function badOption(option: string, message: string, got: unknown): SkeinError<'ERR_SKEIN_INVALID_OPTION'> {
+  return new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option, got })
 }

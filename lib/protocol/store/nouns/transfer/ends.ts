@@ -3,7 +3,7 @@
 import { SkeinError } from '../../../../base/errors.js'
 import { isRunCopy } from '../../../../model/data/copy-volume.js'
 import { isActive, liesApart, type Spare, type Transfer } from '../../../../model/data/transfer.js'
-import { dataWords, shellName, sourceOf } from '../../../../model/data/volume.js'
+import { describeData, shellName, sourceOf } from '../../../../model/data/volume.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
 import type { Draft } from '../../draft.js'
 import type { View } from '../../view.js'
@@ -38,8 +38,8 @@ export function refuseBusy(view: View, names: readonly string[]): void {
 }
 
 export function busy({ kind, names: [name = ''], to }: Transfer): SkeinError {
-  const words = `a ${kind} of the ${dataWords(name)} to ${to.nodeName} is under way; wait for it, or run \`skein volume move ${shellName(name)} --cancel\``
-  return new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred', reason: 'in-progress' })
+  const message = `a ${kind} of the ${describeData(name)} to ${to.nodeName} is under way; wait for it, or run \`skein volume move ${shellName(name)} --cancel\``
+  return new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'in-progress' })
 }
 
 /** Ends what concerns the data's present place: a copy, and the wait of an earlier move. @throws {SkeinError} as `refuseBusy` */
@@ -71,12 +71,12 @@ export function beforeRebinding(draft: Draft, name: string, node?: string): void
   if (occupant === undefined) return
   if ('phase' in occupant) throw busy(occupant)
   if (occupant.isInPlace && !occupant.isDropped) {
-    const words = `the ${dataWords(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being transferred', reason: 'data-unavailable' })
+    const message = `the ${describeData(name)} on ${occupant.nodeName} is half restored; repeat the restore, or delete that with \`skein volume discard ${occupant.id}\``
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being transferred', reason: 'data-unavailable' })
   }
   if (occupant.isDropped && !liesApart(occupant)) {
-    const words = `the ${dataWords(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
-    throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'volume is being deleted', reason: 'data-unavailable' })
+    const message = `the ${describeData(name)} on ${occupant.nodeName} is incomplete or outdated, and is being deleted; choose another copy`
+    throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'volume is being deleted', reason: 'data-unavailable' })
   }
   draft.write({ kind: 'spare', key: occupant.id, record: undefined })
 }

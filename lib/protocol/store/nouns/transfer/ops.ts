@@ -14,7 +14,7 @@ import {
   type Transfer,
   type TransferPlan,
 } from '../../../../model/data/transfer.js'
-import { dataWords, isPath, sourceOf } from '../../../../model/data/volume.js'
+import { describeData, isPath, sourceOf } from '../../../../model/data/volume.js'
 import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { stackNodesLevel } from '../../../../model/stacks/stack-node.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -194,7 +194,7 @@ export const transferOps = {
       if (was === undefined ? sizeBytes !== undefined : was.isDropped || isInUse(tables, was)) throw superseded(id)
       const isInPlace = was === undefined ? isLost(tables.volume(name)) : was.isInPlace
       if (was === undefined && isInPlace) refuseTaken(tables, to, sourceOf(name))
-      else if (was === undefined) refuseOverQuota(tables, namespace, 'volumeCopies', { subject: dataWords(name), more: 1 })
+      else if (was === undefined) refuseOverQuota(tables, namespace, 'volumeCopies', { subject: describeData(name), more: 1 })
       const state = { sizeBytes: sizeBytes ?? 0, atMs, expiresAtMs: atMs + uploadKeptMs, isOpen: sizeBytes === undefined }
       writeSpare(draft, {
         id,
@@ -259,7 +259,7 @@ export function checkPlan(view: View, plan: TransferPlan): void {
     const namespace = namespaceOfData(view, name)
     const more = 1 - copiesDisplacedBy(view, plan).length
     refuseOverQuota(view, inNamespace(namespace)?.namespace, 'volumeCopies', {
-      subject: `a copy of the ${dataWords(name)}`,
+      subject: `a copy of the ${describeData(name)}`,
       more,
     })
   }
@@ -279,8 +279,8 @@ export function taken(
   remedy = 'remove or rename it there, or choose another node',
 ): SkeinError {
   const name = source.startsWith('/') ? `${source}@` : source
-  const words = `${nodeName} already has a ${dataWords(name)}; ${remedy}`
-  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', words, { kind: 'volume', name: dataWords(name).replace(/^\S+ /, '') })
+  const message = `${nodeName} already has a ${describeData(name)}; ${remedy}`
+  return new SkeinError('ERR_SKEIN_ALREADY_EXISTS', message, { kind: 'volume', name: describeData(name).replace(/^\S+ /, '') })
 }
 
 function boundOn(view: View, node: string, source: string, besides: readonly string[] = []): string | undefined {

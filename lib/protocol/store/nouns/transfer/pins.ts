@@ -14,8 +14,8 @@ export function pinCopy(draft: Draft, id: string, isPinned: boolean): void {
   const [spare, transfer] = [tables.spare(id), running.find((each) => each.id === id)]
   const pinned = transfer ?? (spare !== undefined && isKeptCopy(spare) ? spare : undefined)
   if (pinned === undefined) {
-    const words = `snapshot ${id}: there is none; only those of the kind copy in \`skein volume snapshot ls\` can be pinned`
-    throw new SkeinError('ERR_SKEIN_NOT_FOUND', words, { kind: 'copy', ref: id })
+    const message = `snapshot ${id}: there is none; only those of the kind copy in \`skein volume snapshot ls\` can be pinned`
+    throw new SkeinError('ERR_SKEIN_NOT_FOUND', message, { kind: 'copy', ref: id })
   }
   // A snapshot that is being taken has passed the quota on the condition that it displaces another.
   const affected = running.filter((each) => sharesName(each, pinned) && copiesDisplacedBy(tables, each).length > 0)

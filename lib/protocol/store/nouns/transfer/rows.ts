@@ -10,7 +10,7 @@ import {
   type Transfer,
   type TransferPart,
 } from '../../../../model/data/transfer.js'
-import { dataWords, unscopedData } from '../../../../model/data/volume.js'
+import { describeData, unscopedData } from '../../../../model/data/volume.js'
 import { unchanged } from '../../backup-rule.js'
 import { SortedTable } from '../../collections/sorted-table.js'
 import { count, fields, openFields, plain, text, texts } from '../../forms.js'
@@ -94,7 +94,7 @@ function eventsOf(was: Transfer | undefined, now: Transfer | undefined, note: No
   if (now === undefined || (was !== undefined && (isActive(now) || !isActive(was)))) return
   const { kind, names, from, to, phase, reason } = now
   const [name = ''] = names.map(unscopedData)
-  const others = names.length > 1 ? `, with the ${names.slice(1).map(dataWords).join(', ')}` : ''
+  const others = names.length > 1 ? `, with the ${names.slice(1).map(describeData).join(', ')}` : ''
   const pause = now.pausedMs ? `, after a pause of ${pauseText(now.pausedMs)}` : ''
   const way = `from ${from.nodeName} to ${to.nodeName}${others}${pause}`
   if (phase === 'failed') note('volume', kind === 'copy' ? 'uncopied' : 'failed', name, `${kind} ${way}: ${reason}`)

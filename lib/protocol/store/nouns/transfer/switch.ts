@@ -2,7 +2,7 @@
 
 import { SkeinError } from '../../../../base/errors.js'
 import { isWithin, outermostOf, type Spare, type Transfer } from '../../../../model/data/transfer.js'
-import { dataWords, sourceOf } from '../../../../model/data/volume.js'
+import { describeData, sourceOf } from '../../../../model/data/volume.js'
 import { pinsLevel } from '../../../../model/data/volume-backup.js'
 import { levelOf } from '../../../../model/level.js'
 import { inNamespace } from '../../../../model/tenants/namespace.js'
@@ -74,7 +74,7 @@ function obstacleTo({ tables }: Draft, transfer: Transfer): string | undefined {
     leftBehindBy(tables, transfer) ??
     leftBehindWithStack(tables, transfer) ??
     names.find((name) => (homeOf(tables, name)?.node ?? from.node) !== from.node)
-  return stray && `the ${dataWords(stray)} has changed`
+  return stray && `the ${describeData(stray)} has changed`
 }
 
 /** Records what stays on the nodes that lose the bindings. */

@@ -104,7 +104,7 @@ async function fetchImage(
   print(`pulling ${image}`)
   const host = {
     credentials: async () => logins[parseImage(image).registry],
-    progress: (_image: string, words: string) => print(`pulling ${image}: ${words}`),
+    progress: (_image: string, message: string) => print(`pulling ${image}: ${message}`),
   }
   try {
     await pull(engine, host, image, platform, signal)

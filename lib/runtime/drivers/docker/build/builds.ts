@@ -10,7 +10,7 @@ import type { EngineCalls } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
 import { askHelper, type CredentialHelpers } from '../images/credential-helpers.js'
 import { noteOf } from '../images/image-marks.js'
-import { transferFailureWords } from '../images/image-pull.js'
+import { transferFailureMessage } from '../images/image-pull.js'
 import { authHeader, eventsOf, failureOf, inspectImage, tagImage } from '../images/image-requests.js'
 import { type SavedImage, saveImage } from '../images/image-save.js'
 import { lendImage, lendTag } from '../images/tenant-images.js'
@@ -171,7 +171,7 @@ class Build {
         if (id === undefined) this.#print(status)
       }
     } catch (error) {
-      const why = transferFailureWords(error, registry, logins[registry])
+      const why = transferFailureMessage(error, registry, logins[registry])
       digest = pushed.map(readImage).find((each) => each?.registry === registry && each.repository === repository)?.digest
       if (digest === undefined || failureOf(error).type !== 'unreachable') throw new Error(`the push failed: ${why}`)
       this.#print(`warning: ${why}; the image is unchanged since its last push`)
@@ -219,8 +219,8 @@ export class Builds {
     if (this.#open.has(order.build)) return null
     const own = [...this.#open.keys()].filter((id) => id.startsWith(scopeOf(order))).length
     if (order.namespace !== undefined && own >= buildsOfTenantMax) {
-      const words = `namespace ${order.namespace} already runs ${own} builds on this node, as many as it may; try again later`
-      throw new SkeinError('ERR_SKEIN_PRECONDITION', words, { what: 'build', reason: 'build-limit' })
+      const message = `namespace ${order.namespace} already runs ${own} builds on this node, as many as it may; try again later`
+      throw new SkeinError('ERR_SKEIN_PRECONDITION', message, { what: 'build', reason: 'build-limit' })
     }
     if (this.#open.size >= buildsMax)
       throw new SkeinError('ERR_SKEIN_PRECONDITION', `${buildsMax} builds are running already; try again later`, {

@@ -59,7 +59,7 @@ async function fetchBase({ cluster, ledger }: TenantDeps, job: BuildJob, { image
       const pinned = await pinForTenant(engine, image, credentials, signal)
       const host = {
         credentials: async () => credentials,
-        progress: (_: string, words: string) => print(`pulling ${image}: ${words}`),
+        progress: (_: string, message: string) => print(`pulling ${image}: ${message}`),
       }
       await ledger.bring(engine, pinned, baseKeptMs, signal, () => pull(engine, host, pinned, platform, signal))
       found = await engine.read<Dockerode.ImageInspectInfo>(`/images/${pinned}/json`, { signal })

@@ -2,7 +2,7 @@
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { isWithin } from '../../../../model/data/transfer.js'
-import { dataWords, isPath } from '../../../../model/data/volume.js'
+import { describeData, isPath } from '../../../../model/data/volume.js'
 import { Refusal } from '../../../files/mirror/changes.js'
 import type { DataPlace } from '../../engine-data.js'
 import type { Engine } from '../engine.js'
@@ -17,7 +17,7 @@ export function volumeAt(source: string): string | undefined {
 /** The engine would create a missing volume for the mover, and its emptiness would be copied. @throws {Refusal} */
 export async function requireVolumes(engine: Engine, places: readonly DataPlace[]): Promise<void> {
   for (const name of new Set(places.flatMap(({ source }) => volumeAt(source) ?? [])))
-    if ((await findVolume(engine, name)) === undefined) throw new Refusal(`the ${dataWords(name)} is missing`)
+    if ((await findVolume(engine, name)) === undefined) throw new Refusal(`the ${describeData(name)} is missing`)
 }
 
 /** The volumes get the id as a label, by which a later pass and the deletion know them. @throws {Refusal} */
@@ -28,7 +28,7 @@ export async function createVolumes(engine: Engine, cluster: string, id: string,
     const body = { Name, Labels: { ...labels, [volumeLabel.cluster]: cluster, [volumeLabel.id]: id } }
     const volume = (await findVolume(engine, Name)) ?? (await engine.call<ListedVolume>('POST', '/volumes/create', { body }))
     if (!overwrites && volume.Labels?.[volumeLabel.id] !== id)
-      throw new Refusal(`it already has a ${dataWords(Name)}; remove it there, or choose another node`)
+      throw new Refusal(`it already has a ${describeData(Name)}; remove it there, or choose another node`)
   }
 }
 

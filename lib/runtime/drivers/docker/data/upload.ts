@@ -1,7 +1,7 @@
 /** The receiving end of an import. The changes come in pieces, each in a call of its own. */
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import { changesIn, rivalImportWords } from '../../../files/mirror/changes.js'
+import { changesIn, concurrentImportMessage } from '../../../files/mirror/changes.js'
 import type { DataCalls } from '../../engine-data.js'
 import { createVolumes } from './places.js'
 import { type DataSessionDeps, Session } from './session.js'
@@ -29,7 +29,7 @@ export class Upload extends Session {
   async #take(offset: number, data: Buffer): Promise<number | null> {
     if (offset < this.#offset) {
       if (offset + data.length === this.#offset && this.#lastPiece?.equals(data)) return null
-      throw new Error(rivalImportWords)
+      throw new Error(concurrentImportMessage)
     }
     if (offset > this.#offset) throw new Error('the upload was interrupted; repeat the command, which resumes the upload')
     this.#offset += data.length

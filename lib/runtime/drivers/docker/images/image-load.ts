@@ -17,7 +17,7 @@ export interface LoadJob {
   readonly digest: string
   /** The name to give the image. */
   readonly name: string
-  progress(words: string): void
+  progress(message: string): void
   readonly signal: AbortSignal
 }
 

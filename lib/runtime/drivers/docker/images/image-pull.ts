@@ -1,7 +1,7 @@
 /** Pulls one image and reports the progress. */
 
 import { anySignal } from '../../../../base/async/any-signal.js'
-import { type Credentials, parseImage, refusalWords } from '../../../../model/data/image.js'
+import { type Credentials, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
 import { driverPhrases } from '../../../../model/legacy-text/tasks.js'
 import type { EngineStoreHost } from '../../engine-store.js'
 import type { Engine } from '../engine.js'
@@ -34,7 +34,7 @@ export class PullProgress {
     return true
   }
 
-  get words(): string {
+  get message(): string {
     const megabytes = (field: 'total' | 'Downloading' | 'Extracting'): string =>
       ([...this.#layers.values()].reduce((sum, layer) => sum + layer[field], 0) / 1e6).toFixed(1)
     return `${megabytes('Downloading')} of ${megabytes('total')} MB downloaded, ${megabytes('Extracting')} MB unpacked`
@@ -66,20 +66,20 @@ export async function pull(
       watchdog.refresh()
       if (performance.now() < reportAtMs) continue
       reportAtMs = performance.now() + reportEveryMs
-      host.progress(image, progress.words)
+      host.progress(image, progress.message)
     }
   } catch (error) {
     if (stalled.signal.aborted) throw new Error(`the pull made no progress for ${stalledMs / 1000} s`)
-    throw new Error(transferFailureWords(error, registry, credentials))
+    throw new Error(transferFailureMessage(error, registry, credentials))
   } finally {
     clearTimeout(watchdog)
   }
 }
 
 /** Explains a failed pull or push. */
-export function transferFailureWords(error: unknown, registry: string, credentials: Credentials | undefined): string {
+export function transferFailureMessage(error: unknown, registry: string, credentials: Credentials | undefined): string {
   const { type, why } = failureOf(error, credentials)
   if (type === 'platform') return `${driverPhrases.wrongPlatform} for this node (${why})`
   if (type === 'disk') return `the engine's disk is full (${why})`
-  return type === 'other' ? why : refusalWords(registry, { type, why }, credentials)
+  return type === 'other' ? why : registryErrorMessage(registry, { type, why }, credentials)
 }

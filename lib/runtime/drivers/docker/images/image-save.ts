@@ -52,8 +52,8 @@ export async function saveImage(engine: Engine, name: string, parent: string, si
   } catch (cause) {
     await remove()
     if (!['ENOSPC', 'EDQUOT'].includes(String((cause as NodeJS.ErrnoException).code))) throw cause
-    const words = `the disk of ${parent} is full, and the image has to fit there during the upload; free some disk space`
-    throw new SkeinError('ERR_SKEIN_STORAGE', words, { file: parent }, { cause })
+    const message = `the disk of ${parent} is full, and the image has to fit there during the upload; free some disk space`
+    throw new SkeinError('ERR_SKEIN_STORAGE', message, { file: parent }, { cause })
   }
 }
 

@@ -222,7 +222,7 @@ export class DockerStore implements EngineStore {
       const present = await inspectImage(engine, name, signal)
       if (present !== undefined) return { name, info: present }
       if (blobs === undefined) throw new Error('only the driver of a peer can load an image that the cluster stores')
-      const progress = (words: string): void => this.#host.progress(pin.name, words, owner.namespace)
+      const progress = (message: string): void => this.#host.progress(pin.name, message, owner.namespace)
       const job = { engine, blobs, task, digest: pin.stored, name, progress, signal }
       await this.#ledger.bring(engine, name, untilCreatedMs, signal, () => loadImage(job))
       const info = await engine.read<Dockerode.ImageInspectInfo>(`/images/${name}/json`, { signal })
@@ -330,7 +330,7 @@ export class DockerStore implements EngineStore {
       const abandoned = new AbortController()
       const host = {
         credentials: () => this.#host.credentials(ofTask, abandoned.signal, namespace),
-        progress: (_image: string, words: string) => this.#host.progress(ofTask, words, namespace),
+        progress: (_image: string, message: string) => this.#host.progress(ofTask, message, namespace),
       }
       const work = () => pull(engine, host, image, platform, abandoned.signal)
       shared = { abandoned, waiting: 0, done: this.#ledger.bring(engine, image, untilCreatedMs, abandoned.signal, work) }

@@ -11,7 +11,13 @@ import { createSecureContext, rootCertificates, type SecureContext } from 'node:
 import { readStreamAtMost } from '../../../../base/async/read-stream.js'
 import { messageOf } from '../../../../base/errors.js'
 import { providerMessage } from '../../../../base/text/provider-message.js'
-import { type Credentials, digestForm, dockerHub, type ImageReference, refusalWords } from '../../../../model/data/image.js'
+import {
+  type Credentials,
+  digestForm,
+  dockerHub,
+  type ImageReference,
+  registryErrorMessage,
+} from '../../../../model/data/image.js'
 import type { RegistryAnswer } from '../../engine-store.js'
 import type { Variant } from './image-platform.js'
 
@@ -108,7 +114,7 @@ export async function* downloadLayers(
 ): AsyncGenerator<Layer & { readonly content: AsyncIterable<Buffer> }> {
   const { registry, repository } = reference
   const refuse = (refusal: Refusal): never => {
-    throw new Error(refusalWords(registry, refusal, access.credentials))
+    throw new Error(registryErrorMessage(registry, refusal, access.credentials))
   }
   const get = async (method: Method, path: string): Promise<Reply> => {
     const reply = await request(method, registry, path, access).catch((error: unknown) => refuse(unreachable(error, access)))

@@ -1,7 +1,7 @@
 /** Decides which of an engine's images a namespace may use. The tags of `scopedImage` record the decision. */
 
 import { anySignal } from '../../../../base/async/any-signal.js'
-import { type Credentials, dockerHub, parseImage, refusalWords } from '../../../../model/data/image.js'
+import { type Credentials, dockerHub, parseImage, registryErrorMessage } from '../../../../model/data/image.js'
 import { type Scoped, scopedImage } from '../../../../model/tenants/scope.js'
 import type { Engine } from '../engine.js'
 import { accessOf, askRegistry } from './image-lookup.js'
@@ -30,9 +30,11 @@ export async function pinForTenant(
   const answer = await (access === undefined
     ? askRegistry(engine, { image, ...(credentials && { credentials }) }, signal)
     : hashManifest(reference, access))
-  if (answer.type !== 'found') throw new Error(refusalWords(reference.registry, answer, credentials))
+  if (answer.type !== 'found') throw new Error(registryErrorMessage(reference.registry, answer, credentials))
   if ((reference.digest ?? answer.digest) !== answer.digest)
-    throw new Error(refusalWords(reference.registry, { type: 'missing', why: 'the manifest has another digest' }, credentials))
+    throw new Error(
+      registryErrorMessage(reference.registry, { type: 'missing', why: 'the manifest has another digest' }, credentials),
+    )
   return `${image.replace(/@.*/, '')}@${answer.digest}`
 }
 

@@ -22,13 +22,13 @@ export async function hostDns(): Promise<HostDns> {
 export function readHostDns(daemon: string, system: string, resolved: string): HostDns {
   const linesOf = (text: string, key: string): readonly string[][] =>
     text.split('\n').flatMap((line) => {
-      const [first, ...words] = line
+      const [first, ...fields] = line
         .replace(/[#;].*/, '')
         .trim()
         .split(/\s+/)
-      return first === key ? [words] : []
+      return first === key ? [fields] : []
     })
-  const serversIn = (text: string): readonly string[] => linesOf(text, 'nameserver').flatMap((words) => words.slice(0, 1))
+  const serversIn = (text: string): readonly string[] => linesOf(text, 'nameserver').flatMap((fields) => fields.slice(0, 1))
   const servers = (listIn(daemon, 'dns') ?? serversIn(system)).filter((each) => isIP(each) !== 0)
   const isStub = servers.length === 1 && servers[0] === stubAddress
   return {

@@ -37,8 +37,8 @@ export function parseListeners(table: string): readonly Listening[] {
 export function describeDeafPort(port: TaskPort, number: number, listening: readonly Listening[]): string {
   if (listening.some((each) => each.port === number && each.isLoopback))
     return `the app is bound to localhost (127.0.0.1:${number}) inside its container; make it listen on 0.0.0.0`
-  const words = `nobody listens on port ${number}`
+  const message = `nobody listens on port ${number}`
   if (listening.length > 0)
-    return `${words}; the container listens on ${[...new Set(listening.map((each) => each.port))].join(', ')}`
-  return port.target === undefined ? `${words}; the app must listen on the port in $${variableOf(port)}` : words
+    return `${message}; the container listens on ${[...new Set(listening.map((each) => each.port))].join(', ')}`
+  return port.target === undefined ? `${message}; the app must listen on the port in $${variableOf(port)}` : message
 }

@@ -390,7 +390,7 @@ export class Exchange implements Receiver {
   }
 
   #fail(status: keyof typeof failures, cause: string): void {
-    const [counter, words] = failures[status]
+    const [counter, message] = failures[status]
     const request = this.#request
     if (this.#isOver && status !== 504) return
     this.#isOver = true
@@ -399,8 +399,8 @@ export class Exchange implements Receiver {
     this.#deps.counters.add(counter)
     request.cause ??= cause
     request.isBrokenOff = request.isAnswered
-    if (request.isAnswered) request.breakOff(status, words)
-    else request.answer(status, { cause, body: `${words}\n`, headers: ['Connection', 'close'] })
+    if (request.isAnswered) request.breakOff(status, message)
+    else request.answer(status, { cause, body: `${message}\n`, headers: ['Connection', 'close'] })
   }
 
   #end(): void {

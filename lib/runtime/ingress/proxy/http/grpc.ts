@@ -28,6 +28,6 @@ export function grpcFailure(status: number, message: string): string[] {
 }
 
 /** A gRPC client follows no redirect, so its error names the target. */
-export function grpcWords(body: string | Buffer, location: string | undefined): string {
+export function grpcErrorMessage(body: string | Buffer, location: string | undefined): string {
   return location === undefined ? String(body) : `the route redirects to ${location}`
 }

@@ -3,7 +3,7 @@ import { STATUS_CODES } from 'node:http'
 import type { Transform } from 'node:stream'
 import type { Balance } from '../../../../model/traffic/port.js'
 import type { Downstream } from './downstream.js'
-import { grpcFailure, grpcWords, isGrpc } from './grpc.js'
+import { grpcErrorMessage, grpcFailure, isGrpc } from './grpc.js'
 import { headerOf, type Origin, requestIdOf, type Target } from './messages.js'
 
 export { headerOf }
@@ -125,8 +125,8 @@ export class RequestContext implements Outcome {
     if (this.isAnswered || this.isClosed) return
     const isCall = this.isGrpc && status >= 300
     const bytes = Buffer.from(isCall ? '' : body)
-    const words = isCall ? grpcWords(body, headerOf(headers, 'location')) : ''
-    const all = isCall ? ['Content-Type', 'application/grpc', ...grpcFailure(status, words)] : [...headers]
+    const message = isCall ? grpcErrorMessage(body, headerOf(headers, 'location')) : ''
+    const all = isCall ? ['Content-Type', 'application/grpc', ...grpcFailure(status, message)] : [...headers]
     if (headerOf(all, 'content-type') === undefined) all.push('Content-Type', 'text/plain; charset=utf-8')
     if (!isCall) setHeader(all, 'Content-Length', String(bytes.length))
     this.cause = cause
@@ -140,11 +140,11 @@ export class RequestContext implements Outcome {
     this.status = status
   }
 
-  /** Ends a response that has begun, so that the client sees a failure. A gRPC client gets the status and the words. */
-  breakOff(status: number, words: string): void {
+  /** Ends a response that has begun, so that the client sees a failure. A gRPC client gets the status and the message. */
+  breakOff(status: number, message: string): void {
     const { downstream } = this
-    this.cause ??= words
-    if (this.isGrpc && downstream.sink.writable && this.#through === undefined) this.end(grpcFailure(status, words))
+    this.cause ??= message
+    if (this.isGrpc && downstream.sink.writable && this.#through === undefined) this.end(grpcFailure(status, message))
     else downstream.breakOff()
   }
 

@@ -1,6 +1,6 @@
 /** One row of a log. Whatever a task wrote becomes text nodes only. */
 import { useMemo, useState } from 'preact/hooks'
-import { type Field, isInline, type JsonLine, jsonLine, levelWord } from '../../../../../model/tasks/log-text.js'
+import { type Field, isInline, type JsonLine, jsonLine, levelText } from '../../../../../model/tasks/log-text.js'
 import { markOf, toneOfLevel } from '../../log-view.js'
 import type { LogRow } from '../../protocol.js'
 import { hueOfTask } from '../../summary.js'
@@ -22,7 +22,7 @@ export function Line(props: { row: LogRow; look: LineLook; isTrace: boolean; isT
   return useMemo(() => {
     const { atMs, task, node, stream, text } = row
     const [name, at, json] = [look.nameOf(task), new Date(atMs).toISOString(), jsonLine(text)]
-    const tone = json?.level && toneOfLevel(levelWord(json.level))
+    const tone = json?.level && toneOfLevel(levelText(json.level))
     return (
       <div class={`line from-${stream} ${tone ?? ''} ${isTrace ? 'trace' : ''}`} aria-current={isTarget || undefined}>
         {!isTrace && (
@@ -56,7 +56,7 @@ function Json({ json: { level, message, fields }, text, look }: { json: JsonLine
     <>
       {level && (
         <a class="badge" href={searchFor(level)} title="Search for this level">
-          {levelWord(level).slice(0, 12)}
+          {levelText(level).slice(0, 12)}
         </a>
       )}
       <Text text={`${level ? ' ' : ''}${message}`} grep={grep} />

@@ -12,7 +12,7 @@ export function isReported({ kind }: Place): boolean {
   return !unreported.includes(kind)
 }
 
-export function placeWords({ kind, target, source }: Place): string {
+export function describeLocation({ kind, target, source }: Place): string {
   if (kind === 'anonymous' || kind === 'compose-anonymous') return `the anonymous volume at ${target}`
   return kind === 'process' || kind === 'unknown' || source.endsWith(` ${target}`) ? source : `${source} at ${target}`
 }
@@ -20,24 +20,24 @@ export function placeWords({ kind, target, source }: Place): string {
 const list = '`skein volume snapshot ls --retired` lists it'
 
 /** @param node The name of the node that has the data. */
-export function fateWords(place: Place, fate: Exclude<Fate, 'kept'>, node: string): string {
-  const what = placeWords(place)
-  const words: Record<typeof fate, string> = {
+export function dataOutcomeMessage(place: Place, fate: Exclude<Fate, 'kept'>, node: string): string {
+  const what = describeLocation(place)
+  const messages: Record<typeof fate, string> = {
     moved: `${what} moves off ${node} with its task`,
     waits: `${what} stays on ${node}, and its task waits for that node${waitAdvice(place)}`,
     named: `${what} stays on ${node}, and the next task starts without its data; ${place.data ? list : wayBackOf(place, node)}`,
     retired: `${what} is kept on ${node} for 7 days, unless it is empty or disk space is short; ${list}`,
     erased: `${what} on ${node} is deleted`,
   }
-  return words[fate]
+  return messages[fate]
 }
 
-export function idleJobWords(place: Place, node: string): string {
-  return `${placeWords(place)} stays on ${node}, and a later run of the job would need that node${waitAdvice(place)}`
+export function idleJobMessage(place: Place, node: string): string {
+  return `${describeLocation(place)} stays on ${node}, and a later run of the job would need that node${waitAdvice(place)}`
 }
 
-export function shortRetirementWords(place: Place, node: string): string {
-  return `${placeWords(place)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${list}`
+export function shortRetirementMessage(place: Place, node: string): string {
+  return `${describeLocation(place)} is kept on ${node} for one day at most, because it is larger than a tenth of its disk; ${list}`
 }
 
 function waitAdvice({ kind, data }: Place): string {
