@@ -264,7 +264,7 @@ t.test("in ingress, the proxy's process shares no code with the peer and the app
   t.strictSame(crossing, [])
 })
 
-t.test('no code tests the name of a verb', async (t) => {
+t.test('no code tests the name of a method', async (t) => {
   const test =
     /\b(?:verb|method)(?: [!=]== |\.(?:starts|ends)With\()'(?:control\.\w|[a-z]*\.|status|watch|logs|lease|backup|invite)/
   t.same(

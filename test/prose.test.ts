@@ -130,7 +130,7 @@ t.test('the indexes of examples/ and test/ list all that is there, and nothing e
   }
 })
 
-t.test('the verb that CONTRIBUTING.md shows stands in three files, as it is printed', async (t) => {
+t.test('the method that CONTRIBUTING.md shows stands in three files, as it is printed', async (t) => {
   const sources = readdirSync(`${root}/lib`, { recursive: true, encoding: 'utf8' }).filter((path) => /\.tsx?$/.test(path))
   const files = sources.filter((path) => read(`lib/${path}`).includes("'nodes.label'"))
   t.same(files.toSorted(), ['control/client/nodes.ts', 'control/manager/api/nodes.ts', 'protocol/contract/nodes.ts'])

@@ -9,10 +9,10 @@ import {
   type ControlCaller,
   type Params,
   type Result,
-  type StreamVerb,
+  type StreamMethod,
   traitsOf,
+  type UnaryMethod,
   unknownOutcome,
-  type Verb,
 } from '../protocol/contract/control.js'
 import type { Cursor } from '../protocol/contract/define.js'
 
@@ -43,7 +43,7 @@ export interface OwnCallerDeps {
 /** Makes calls on behalf of the node, even on a manager. A node may undo its own changes, but not an operator's. */
 export function inNameOf(node: () => string, caller: ControlCaller): ControlCaller {
   return {
-    call: (verb, params, head) => caller.call(verb, params, { ...head, by: node() }),
+    call: (method, params, head) => caller.call(method, params, { ...head, by: node() }),
     stream: (...request) => caller.stream(...request),
   }
 }
@@ -65,42 +65,42 @@ export class OwnCaller implements ControlCaller {
     return this.#deps.stopping
   }
 
-  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  async call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     const { manager, relay, clock, stopping } = this.#deps
     const own = manager()
-    const traits = traitsOf(verb)
-    if (own === undefined || (own.isCutOff && traits.stale !== 'always')) return await relay.call(verb, params, head)
+    const traits = traitsOf(method)
+    if (own === undefined || (own.isCutOff && traits.stale !== 'always')) return await relay.call(method, params, head)
     const endMs = clock.now() + head.deadlineMs
     try {
-      return await own.control.call(verb, params, head)
+      return await own.control.call(method, params, head)
     } catch (error) {
       // The outcome is unknown: this peer stopped being a manager before the leader answered.
       const isLost = isSkeinError(error, 'ERR_SKEIN_LINK_LOST')
       const mayGoOn =
         isLost || isSkeinError(error, 'ERR_SKEIN_STOPPED') || (isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') && own.isCutOff)
-      const failure = isLost && traits.effect === 'write' ? unknownOutcome(verb, head.requestId, error) : undefined
+      const failure = isLost && traits.effect === 'write' ? unknownOutcome(method, head.requestId, error) : undefined
       if (!mayGoOn || stopping.aborted || clock.now() >= endMs) throw failure ?? error
       try {
-        return await relay.call(verb, params, { ...head, deadlineMs: endMs - clock.now() })
+        return await relay.call(method, params, { ...head, deadlineMs: endMs - clock.now() })
       } catch (later) {
         throw failure !== undefined && isInconclusive(later) ? failure : later
       }
     }
   }
 
-  async *stream<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  async *stream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head?: StreamHead,
-  ): AsyncGenerator<Result<V>> {
-    const traits = traitsOf(verb)
+  ): AsyncGenerator<Result<M>> {
+    const traits = traitsOf(method)
     const cursor = traits.cursor?.(params)
-    const open: Open = (source, over) => source.stream(verb, (cursor?.request() ?? params) as Params<V>, over, head)
+    const open: Open = (source, over) => source.stream(method, (cursor?.request() ?? params) as Params<M>, over, head)
     const fromAny = traits.servedBy === 'manager' && cursor !== undefined
-    if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<Result<V>>
+    if (traits.cursor === undefined) yield* open(this.#source(), signal) as AsyncIterable<Result<M>>
     else
-      yield* (fromAny ? this.#fromBest(open, cursor, signal) : this.#fromLeader(open, cursor, signal)) as AsyncIterable<Result<V>>
+      yield* (fromAny ? this.#fromBest(open, cursor, signal) : this.#fromLeader(open, cursor, signal)) as AsyncIterable<Result<M>>
   }
 
   /** With a cursor, resumes after the leader that serves the stream is lost. */

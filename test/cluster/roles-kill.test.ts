@@ -28,9 +28,9 @@ t.test(
       await write(`without ${name} ${acknowledged.length}`)
       await fleet.start(fleet.peer(name))
     }
-    const changeRole = async (verb: 'promote' | 'demote', name: string): Promise<void> => {
-      await write(`${verb} ${name}`)
-      await eventually(`${verb} ${name}`, () => cluster.nodes[verb](name))
+    const changeRole = async (method: 'promote' | 'demote', name: string): Promise<void> => {
+      await write(`${method} ${name}`)
+      await eventually(`${method} ${name}`, () => cluster.nodes[method](name))
     }
 
     await changeRole('promote', 'w1')

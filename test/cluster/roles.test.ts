@@ -69,7 +69,7 @@ t.test(
 
     await m2.stop()
     await eventually('writes go on', () => worker.kv.put('colour', 'blue'))
-    await worker.nodes.label('w1', { zone: 'eu' }) // a manager may call operator verbs
+    await worker.nodes.label('w1', { zone: 'eu' }) // a manager may call operator methods
     t.ok(task.alive())
     await worker.stop()
     const back = await startPeer(t, { dir })
@@ -181,16 +181,16 @@ t.test('a demoted manager’s old key is good for nothing but a new certificate,
     { clock: systemClock, random: Math.random },
   )
   t.teardown(() => thief.stop())
-  const ask = async (peer: Peer, verb: string, params: unknown): Promise<unknown> => {
+  const ask = async (peer: Peer, method: string, params: unknown): Promise<unknown> => {
     const link = await thief.dial(peer.address, { purpose: 'bulk' })
-    return await link.call(verb, params, { deadlineMs: 5_000 }).finally(() => link.close('asked'))
+    return await link.call(method, params, { deadlineMs: 5_000 }).finally(() => link.close('asked'))
   }
   const envelope = { params: {}, requestId: 'r', deadlineMs: 1_000, forwarded: false }
   await eventually('before, it may', () => ask(asked, 'control.nodes.list', envelope))
   const held = await thief.dial(asked.address, { purpose: 'bulk' })
   await asked.nodes.demote(demoted.id)
-  const isRefused = (peer: Peer, verb: string, params: unknown) => async () => {
-    const refusal = await ask(peer, verb, params).catch((error: unknown) => error)
+  const isRefused = (peer: Peer, method: string, params: unknown) => async () => {
+    const refusal = await ask(peer, method, params).catch((error: unknown) => error)
     return isSkeinError(refusal, 'ERR_SKEIN_FORBIDDEN') && refusal.detail.role === 'demoted'
   }
   await eventually('managers refuse it', isRefused(asked, 'control.nodes.list', envelope))

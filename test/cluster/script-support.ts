@@ -56,7 +56,7 @@ export const deploy = { update_config: { monitor: '100ms' }, restart_policy: { c
 export const good = { command: 'sleep 1000', deploy }
 export const broken = { command: 'no-such-program', deploy }
 
-export function stack(verb: string, name: string, definitions: object) {
+export function stack(subcommand: string, name: string, definitions: object) {
   writeFileSync(join(files, `${name}.yaml`), JSON.stringify({ services: definitions }))
-  return json(`stack ${verb} -c ${name}.yaml ${name}`)
+  return json(`stack ${subcommand} -c ${name}.yaml ${name}`)
 }

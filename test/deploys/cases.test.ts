@@ -2,21 +2,21 @@ import { rejects } from 'node:assert'
 import t from 'tap'
 import { deferred } from '../../lib/base/async/deferred.js'
 import { SkeinError } from '../../lib/base/errors.js'
-import type { Verb } from '../../lib/protocol/contract/control.js'
+import type { UnaryMethod } from '../../lib/protocol/contract/control.js'
 import type { Stacks } from '../../lib/protocol/contract/stacks.js'
 import { type DeploySite, fileOf, onSite } from './site.js'
 
 const prune = { prune: true }
 
 /** Starts a deploy that prunes, and resolves when it is about to make the call. The returned function lets it finish. */
-function heldAt(site: DeploySite, at: Verb, file: ReturnType<typeof fileOf>, level?: number) {
+function heldAt(site: DeploySite, at: UnaryMethod, file: ReturnType<typeof fileOf>, level?: number) {
   return held(site, at, (stacks) => stacks.deploy(file, prune), level)
 }
 
-async function held<T>(site: DeploySite, at: Verb, run: (stacks: Stacks) => Promise<T>, level?: number) {
+async function held<T>(site: DeploySite, at: UnaryMethod, run: (stacks: Stacks) => Promise<T>, level?: number) {
   const [reached, go] = [deferred(), deferred()]
-  const { stacks } = site.client(async (verb) => {
-    if (verb !== at) return
+  const { stacks } = site.client(async (method) => {
+    if (method !== at) return
     reached.resolve()
     await go.promise
   }, level)
@@ -28,7 +28,7 @@ async function held<T>(site: DeploySite, at: Verb, run: (stacks: Stacks) => Prom
   }
 }
 
-const failing = (at: Verb, error: Error) => (verb: Verb) => verb === at && Promise.reject(error)
+const failing = (at: UnaryMethod, error: Error) => (method: UnaryMethod) => method === at && Promise.reject(error)
 
 t.test('a write, an unchanged success, an older client and a removal each overtake a deploy that builds', (t) =>
   onSite(1, async (site) => {

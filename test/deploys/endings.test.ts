@@ -31,12 +31,12 @@ for (const [version, running, names] of [
 t.test('a deploy reports a timeout only while it has changed nothing', (t) =>
   onSite(1, async (site) => {
     const failingAt = (slow: string) =>
-      site.client((verb) => {
-        if (verb === slow) throw new SkeinError('ERR_SKEIN_TIMEOUT', 'no response', { what: verb, timeoutMs: 1 })
+      site.client((method) => {
+        if (method === slow) throw new SkeinError('ERR_SKEIN_TIMEOUT', 'no response', { what: method, timeoutMs: 1 })
       }).stacks
     await t.rejects(failingAt('releases.begin').deploy(fileOf({ web: 'v1' })), { code: 'ERR_SKEIN_TIMEOUT' })
-    for (const [version, verb] of Object.entries({ v2: 'services.get', v3: 'releases.read' })) {
-      await t.rejects(failingAt(verb).deploy(fileOf({ web: version }), { deadlineMs: 5_000 }), {
+    for (const [version, method] of Object.entries({ v2: 'services.get', v3: 'releases.read' })) {
+      await t.rejects(failingAt(method).deploy(fileOf({ web: version }), { deadlineMs: 5_000 }), {
         code: 'ERR_SKEIN_NOT_CONVERGED',
       })
       await site.until(() => site.running().includes(`app_web:${version}`))

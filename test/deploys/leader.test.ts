@@ -14,7 +14,7 @@ function submit(site: DeploySite, versions: Record<string, string>): Promise<num
   return new Promise((resolve, reject) => {
     const onProgress = (event: StackEvent) => void (event.type === 'submitted' && resolve(event.release))
     site
-      .client((verb) => verb === 'releases.read' && forever)
+      .client((method) => method === 'releases.read' && forever)
       .stacks.deploy(fileOf(versions), { ...prune, onProgress })
       .catch(reject)
   })
@@ -142,7 +142,7 @@ t.test('a client that dies before its submission leaves a takeover to the runnin
     await site.until(async () => (await stacks.get('app')).services.length === 2)
     const file = fileOf({ db1: 'v1' })
     const text = JSON.stringify({ ...JSON.parse(file.text), secrets: { key: { content: 'x' } } })
-    void site.client((verb) => verb === 'releases.submit' && forever).stacks.deploy({ ...file, text }, prune)
+    void site.client((method) => method === 'releases.submit' && forever).stacks.deploy({ ...file, text }, prune)
     await site.until(async () => (await secrets.list()).items.length === 1)
     t.notOk(site.running().includes('app_db:v0'))
     await first

@@ -66,17 +66,17 @@ function start(site: DeploySite, name: string, versions: Versions, { isLast, say
   const o = { prune: isLast || random() < 0.7, wait: isLast || random() < 0.85 }
   let writesLeft = !isLast && random() < 0.3 ? 2 + below(random, 8) : Infinity
   const { stacks } = site.client(
-    async (verb) => {
-      const isWrite = traitsOf(verb).effect === 'write'
+    async (method) => {
+      const isWrite = traitsOf(method).effect === 'write'
       if (isWrite) writesLeft--
       if (writesLeft < 0) killed.resolve('killed')
       if (writesLeft < 0) await forever
       if (isWrite) await site.sleep(random() < 0.02 ? 12_000 : 200 * random() ** 3)
-      if (verb === 'builds.read') await site.sleep(6_000 * random())
-      if (isWrite) site.tell(`${name}: ${verb}`)
+      if (method === 'builds.read') await site.sleep(6_000 * random())
+      if (isWrite) site.tell(`${name}: ${method}`)
     },
     random() < 0.3 ? 6 : undefined,
-    (verb) => verb === 'releases.enter' && begun.resolve(),
+    (method) => method === 'releases.enter' && begun.resolve(),
   )
   site.tell(`${name}: ${JSON.stringify({ ...versions, ...o })}`)
   const ended = stacks.deploy(fileOf(versions), { ...o, ...(saysYes && yes) }).then(

@@ -6,7 +6,7 @@ import { messageOf } from '../../lib/base/errors.js'
 import { pause } from '../../lib/base/pause.js'
 import { seededRandom } from '../../lib/base/random.js'
 import { callerIn } from '../../lib/control/client/namespaces.js'
-import type { ControlCaller, Verb } from '../../lib/protocol/contract/control.js'
+import type { ControlCaller, UnaryMethod } from '../../lib/protocol/contract/control.js'
 import type { Assigned } from '../../lib/runtime/drivers/driver.js'
 import { isRunning } from '../drill/simulated/engine.js'
 import { clusterKeys, found } from '../drill/simulated/founding.js'
@@ -66,14 +66,18 @@ export class DeploySite extends Site {
    * @param level The feature level that the client sees. Below 7 it executes its releases itself, as older clients do.
    * @param answered Follows the answer to a call.
    */
-  client(before: (verb: Verb) => unknown = () => undefined, level?: number, answered: (verb: Verb) => void = () => {}) {
+  client(
+    before: (method: UnaryMethod) => unknown = () => undefined,
+    level?: number,
+    answered: (method: UnaryMethod) => void = () => {},
+  ) {
     const inner = callerIn('team', this.terminal.caller)
     const built = { build: 'b', node: 'n', nodeName: 'h1' }
-    const call: ControlCaller['call'] = async (verb, params, head) => {
-      await before(verb)
-      if (verb === 'status' && level !== undefined) return { ...(await inner.call('status', {}, head)), level } as never
-      if (!verb.startsWith('builds.')) return await inner.call(verb, params, head).finally(() => answered(verb))
-      return (verb === 'builds.read' ? { lines: [], next: 0, end: { digest: this.builtDigest } } : built) as never
+    const call: ControlCaller['call'] = async (method, params, head) => {
+      await before(method)
+      if (method === 'status' && level !== undefined) return { ...(await inner.call('status', {}, head)), level } as never
+      if (!method.startsWith('builds.')) return await inner.call(method, params, head).finally(() => answered(method))
+      return (method === 'builds.read' ? { lines: [], next: 0, end: { digest: this.builtDigest } } : built) as never
     }
     return clusterOver({ ...inner, call }, this.time.clock)
   }

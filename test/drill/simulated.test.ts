@@ -15,13 +15,13 @@ function textOf(steps: readonly Step[]): string {
   return steps.map(formatStep).join('; ')
 }
 
-/** Lets the leader give another answer to one verb. */
-function falsify<Answer>(t: Test, verb: string, change: (answer: Answer) => Answer): void {
+/** Lets the leader give another answer to one method. */
+function falsify<Answer>(t: Test, method: string, change: (answer: Answer) => Answer): void {
   const { carryOut } = ControlServer.prototype
   t.teardown(() => Object.assign(ControlServer.prototype, { carryOut }))
   ControlServer.prototype.carryOut = async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
     const answer = await carryOut.apply(this, call)
-    return call[0] === verb ? change(answer as Answer) : answer
+    return call[0] === method ? change(answer as Answer) : answer
   } as typeof carryOut
 }
 
@@ -155,7 +155,7 @@ t.test('a leader that replaces all slots at once breaks the promise of service',
   t.ok(await holdsForASeed(async (seed) => (await promiseBrokenBy('deploy good', seed)) === 'service', 1))
 })
 
-t.test('an error that escapes from a verb breaks the promise of rest', async (t) => {
+t.test('an error that escapes from a method breaks the promise of rest', async (t) => {
   falsify(t, 'nodes.get', () => JSON.parse('{'))
   t.equal(await promiseBrokenBy('drain h1 2s'), 'rest')
 })

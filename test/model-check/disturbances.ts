@@ -1,4 +1,4 @@
-/** The commands and faults that the search tries. A name is a verb and at most one argument, such as `lose n1`. */
+/** The commands and faults that the search tries. A name is an action and at most one argument, such as `lose n1`. */
 import {
   countOp,
   drainOps,
@@ -133,13 +133,13 @@ function commandsIn({ service, replicas, tables, scope: { shape } }: State): rea
 function nodeFaultsIn(s: State): readonly string[] {
   const nodes = [...s.tables.nodes()]
   return nodes.flatMap(({ id, name, availability }) => {
-    const verbs = s.isFaulty(id) ? ['back'] : []
+    const actions = s.isFaulty(id) ? ['back'] : []
     if (tasksOn(s, id).some(isMeantToRun)) {
       const hasOther = nodes.some((other) => other.id !== id && other.availability === 'active' && !s.isFaulty(other.id))
-      verbs.push('reboot')
-      if (hasOther && availability === 'active') verbs.push('drain')
-      if (!s.isFaulty(id)) verbs.push('shut-down', 'restart-engine', ...(hasOther ? ['lose', 'away'] : []))
+      actions.push('reboot')
+      if (hasOther && availability === 'active') actions.push('drain')
+      if (!s.isFaulty(id)) actions.push('shut-down', 'restart-engine', ...(hasOther ? ['lose', 'away'] : []))
     }
-    return verbs.map((verb) => `${verb} ${name}`)
+    return actions.map((action) => `${action} ${name}`)
   })
 }

@@ -62,17 +62,17 @@ export function search(stepper: Stepper, o: SearchOptions): { readonly states: n
   return { states: seen.size, findings: findings.sorted() }
 }
 
-/** Keeps the shortest history for each violation and set of verbs, unless fewer of those verbs lead to it too. */
+/** Keeps the shortest history for each violation and set of actions, unless fewer of those actions lead to it too. */
 class Findings {
   readonly #byKey = new Map<string, Finding & { readonly length: number }>()
 
   add(message: string, history: readonly (string | number)[]): void {
-    const verbs = history.flatMap((step) => (typeof step === 'string' ? step.split(' ', 1) : [])).sort()
+    const actions = history.flatMap((step) => (typeof step === 'string' ? step.split(' ', 1) : [])).sort()
     const keyOf = (some: readonly string[]): string => `${message} ${some.join()}`
-    if (verbs.some((_, at) => this.#byKey.has(keyOf(verbs.toSpliced(at, 1))))) return
+    if (actions.some((_, at) => this.#byKey.has(keyOf(actions.toSpliced(at, 1))))) return
     const length = history.reduce<number>((sum, step) => sum + (typeof step === 'string' ? stepsMax : step), 0)
-    if (length < (this.#byKey.get(keyOf(verbs))?.length ?? Number.POSITIVE_INFINITY))
-      this.#byKey.set(keyOf(verbs), { message, history: history.join(), length })
+    if (length < (this.#byKey.get(keyOf(actions))?.length ?? Number.POSITIVE_INFINITY))
+      this.#byKey.set(keyOf(actions), { message, history: history.join(), length })
   }
 
   sorted(): readonly Finding[] {

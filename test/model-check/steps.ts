@@ -31,11 +31,11 @@ export class Stepper {
   /** Returns false if the command is refused. */
   disturb(name: string): boolean {
     const s = this.state
-    const [verb, argument = ''] = name.split(' ')
+    const [action, argument = ''] = name.split(' ')
     s.set({ history: [...s.facts.history, name] })
     s.nowMs += 10
     try {
-      disturbances[verb as keyof typeof disturbances](s, s.tables.nodeByName(argument)?.id ?? argument)
+      disturbances[action as keyof typeof disturbances](s, s.tables.nodeByName(argument)?.id ?? argument)
     } catch (error) {
       if (error instanceof SkeinError || error instanceof Refusal) return false
       throw error

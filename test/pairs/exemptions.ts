@@ -1,7 +1,7 @@
-/** The writing verbs that no operation plays, by reason. */
-import type { Verb } from '../../lib/protocol/contract/control.js'
+/** The writing methods that no operation plays, by reason. */
+import type { UnaryMethod } from '../../lib/protocol/contract/control.js'
 
-export const exemptions: Readonly<Record<string, readonly Verb[]>> = {
+export const exemptions: Readonly<Record<string, readonly UnaryMethod[]>> = {
   'They change who may call, or who is informed, and no service.': [
     'access.create',
     'access.revoke',

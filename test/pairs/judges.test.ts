@@ -21,11 +21,11 @@ function replace<Owner, Key extends keyof Owner>(t: Test, owner: Owner, key: Key
   })
 }
 
-function refuseAfterwards(t: Test, verb: string): void {
+function refuseAfterwards(t: Test, method: string): void {
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
     const answer = await carryOut.apply(this, call)
-    if (call[0] === verb) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'not now', { what: verb })
+    if (call[0] === method) throw new SkeinError('ERR_SKEIN_PRECONDITION', 'not now', { what: method })
     return answer
   } as typeof carryOut)
 }
@@ -48,8 +48,8 @@ t.test("a refusal of a team's work breaks the promise of progress", async (t) =>
 t.test('an expected refusal that follows a write breaks the promise of settings', async (t) => {
   const { carryOut } = ControlServer.prototype
   replace(t, ControlServer.prototype, 'carryOut', async function (this: ControlServer, ...call: Parameters<typeof carryOut>) {
-    const [verb, , context] = call
-    if (verb === 'services.scale')
+    const [method, , context] = call
+    if (method === 'services.scale')
       await carryOut.call(this, 'services.restart', { ref: names.service }, { ...context, requestId: 'planted' })
     return await carryOut.apply(this, call)
   } as typeof carryOut)

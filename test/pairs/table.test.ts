@@ -1,5 +1,5 @@
 import t from 'tap'
-import { traitsOf, verbNames } from '../../lib/protocol/contract/control.js'
+import { methodNames, traitsOf } from '../../lib/protocol/contract/control.js'
 import { readArguments } from './arguments.js'
 import { type Case, formatCase, parseCases } from './case.js'
 import { allPairs, drawTriples } from './draw.js'
@@ -9,11 +9,11 @@ import { shrink } from './shrink.js'
 
 const chosen = (...flags: string[]): string[] => [...readArguments(flags, '.').cases].map(formatCase)
 
-t.test('each verb that writes is an operation or an exemption, and not both', async (t) => {
-  const played = new Set(Object.values(steps).flatMap(({ verbs }) => verbs))
+t.test('each method that writes is an operation or an exemption, and not both', async (t) => {
+  const played = new Set(Object.values(steps).flatMap(({ methods }) => methods))
   t.strictSame(
     [...played, ...Object.values(exemptions).flat()].sort(),
-    verbNames.filter((verb) => traitsOf(verb).effect === 'write').sort(),
+    methodNames.filter((method) => traitsOf(method).effect === 'write').sort(),
   )
 })
 

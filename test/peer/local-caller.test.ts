@@ -9,7 +9,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 /** A fake watch that reports the version it was resumed from, then stays idle until aborted. */
 function source(name: string, asked: string[], version: number): ControlCaller {
   return {
-    async *stream(_verb: 'watch', params: Params<'watch'>, signal: AbortSignal): AsyncGenerator<Result<'watch'>> {
+    async *stream(_method: 'watch', params: Params<'watch'>, signal: AbortSignal): AsyncGenerator<Result<'watch'>> {
       asked.push(`${name} from ${params.since ?? 'now'}`)
       yield { type: 'mark', version }
       await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
@@ -61,7 +61,7 @@ t.test('a call that its peer began as a manager ends as it would over a link', a
     const asked: string[] = []
     const answering = (answer: unknown): ControlCaller =>
       ({
-        call: async (_verb: string, _params: unknown, { requestId }: typeof head) => {
+        call: async (_method: string, _params: unknown, { requestId }: typeof head) => {
           asked.push(requestId)
           if (answer instanceof Error) throw answer
           return answer

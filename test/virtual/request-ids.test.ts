@@ -44,7 +44,7 @@ t.test('another namespace carries the request out', async (t) => {
   await t.rejects(shop.kv.increment('m', 1, call), reused)
 })
 
-t.test('methods that share a verb are different requests', async (t) => {
+t.test('public methods that share an RPC method are different requests', async (t) => {
   await client.nodes.pause('m2', { requestId: 'node' })
   await t.rejects(client.nodes.activate('m2', { requestId: 'node' }), reused)
   await createQueue(client, 'mail').add(0)

@@ -47,8 +47,8 @@ t.test('a stopped service can be scaled, restarted and run in, and takes no othe
     refusal,
   )
   await t.rejects(services.ensure(spec('web', 'serve v3')), refusal)
-  for (const verb of ['rollback', 'pauseRollout', 'promoteRollout', 'rebalance'] as const)
-    await t.rejects<unknown>(services[verb]('web'), refusal)
+  for (const method of ['rollback', 'pauseRollout', 'promoteRollout', 'rebalance'] as const)
+    await t.rejects<unknown>(services[method]('web'), refusal)
   t.match(await services.ensure(spec('web', 'serve v1')), { stopped: {} }, 'an app that starts does not undo the stop')
   await t.rejects(services.ensure(spec('web', 'serve v1'), waiting), refusal)
   await services.scale('web', 3, waiting)

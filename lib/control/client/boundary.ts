@@ -8,7 +8,7 @@ import { passWarnings, withoutRepeats } from '../../model/call-warnings.js'
 import type { WarningCode, WarningOptions } from '../../model/warning.js'
 import type { Replication } from '../../protocol/contract/apps/machines.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { AnyVerb, ControlCaller } from '../../protocol/contract/control.js'
+import type { AnyMethod, ControlCaller } from '../../protocol/contract/control.js'
 
 type Api = Cluster & Replication
 type Method = (...args: unknown[]) => unknown
@@ -31,7 +31,7 @@ const warningCodes: Readonly<Record<string, WarningCode>> = {
 } satisfies { [Name in keyof Api]?: WarningCode }
 
 /** Hot paths. Their results are numbers, or are decoded before the app sees them. */
-const uncopied: ReadonlySet<AnyVerb> = new Set<AnyVerb>([
+const uncopied: ReadonlySet<AnyMethod> = new Set<AnyMethod>([
   'cache.batch',
   'kv.delete',
   'kv.increment',
@@ -86,13 +86,13 @@ function wrapMethod(method: Method, code: WarningCode | undefined): Method {
 export function withCopiedResults(caller: ControlCaller): ControlCaller {
   return {
     ...(caller.stopping && { stopping: caller.stopping }),
-    call(verb, params, head) {
-      const result = caller.call(verb, params, head)
-      return uncopied.has(verb) ? result : result.then(copyResult, rethrowWithCopiedDetail)
+    call(method, params, head) {
+      const result = caller.call(method, params, head)
+      return uncopied.has(method) ? result : result.then(copyResult, rethrowWithCopiedDetail)
     },
-    stream(verb, params, signal, head) {
-      const items = caller.stream(verb, params, signal, head)
-      return uncopied.has(verb) ? items : copyEach(items)
+    stream(method, params, signal, head) {
+      const items = caller.stream(method, params, signal, head)
+      return uncopied.has(method) ? items : copyEach(items)
     },
   }
 }

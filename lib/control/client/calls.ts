@@ -14,7 +14,7 @@ import {
   signalOf,
 } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { ControlCaller, Params, Result, Verb } from '../../protocol/contract/control.js'
+import type { ControlCaller, Params, Result, UnaryMethod } from '../../protocol/contract/control.js'
 import { fromAnyRelease, type LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { Filter } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
@@ -43,16 +43,16 @@ export function callsOver(connection: ControlCaller, clock: Clock, warnings: Opt
     warnings.flag(name, 'wait', o?.wait, 'the call does not wait', o)
   // Parameters are validated before they travel, so that an error names the public call. The function is async so that invalid
   // input rejects instead of throwing.
-  const call = async <V extends Verb>(
-    verb: V,
-    params: Params<V>,
+  const call = async <M extends UnaryMethod>(
+    method: M,
+    params: Params<M>,
     o?: Call,
-    /** The call's extra options, and its public name if that differs from the verb. */
-    { own = [], name = verb }: { readonly own?: readonly string[]; readonly name?: string } = {},
-  ): Promise<Result<V>> => {
+    /** The call's extra options, and its public name if that differs from the RPC method's. */
+    { own = [], name = method }: { readonly own?: readonly string[]; readonly name?: string } = {},
+  ): Promise<Result<M>> => {
     const head = headOf(name, o, own)
     if (own.includes('wait')) checkWait(name, o)
-    return await caller.call(verb, readParams(verb, params, name), head)
+    return await caller.call(method, readParams(method, params, name), head)
   }
   /** Like `follow`, and warns at once of a task that does not start. */
   async function* followAndWarn(goals: readonly Goal[], o: FollowOptions | undefined): AsyncGenerator<Followed> {

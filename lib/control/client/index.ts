@@ -1,7 +1,7 @@
 /**
  * client: the core of the public `Cluster` object, and the connection to the managers behind it.
  *
- * May import: base, model, security, contract, transport. Must never know: features, how a verb is carried out.
+ * May import: base, model, security, contract, transport. Must never know: features, how a method is carried out.
  * @module
  */
 export { type CoreNeeds, coreMembers } from './cluster.js'

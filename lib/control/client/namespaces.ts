@@ -34,7 +34,7 @@ export function callerIn(namespace: string, caller: ControlCaller): ControlCalle
   const { stopping } = caller
   return {
     ...(stopping && { stopping }),
-    call: (verb, params, head) => caller.call(verb, params, { namespace, ...head }),
-    stream: (verb, params, signal, head) => caller.stream(verb, params, signal, { namespace, ...head }),
+    call: (method, params, head) => caller.call(method, params, { namespace, ...head }),
+    stream: (method, params, signal, head) => caller.stream(method, params, signal, { namespace, ...head }),
   }
 }

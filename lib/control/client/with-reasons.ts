@@ -6,12 +6,12 @@ import { describeNodeReason } from '../../model/reasons/node.js'
 import { readTaskReason } from '../../model/reasons/read-task.js'
 import { describeTaskReason } from '../../model/reasons/task.js'
 import { taskReason } from '../../model/tasks/task-status.js'
-import type { ControlCaller, Result, StreamVerb, Verb } from '../../protocol/contract/control.js'
+import type { ControlCaller, Result, StreamMethod, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Node } from '../../protocol/contract/nodes.js'
 import type { Task } from '../../protocol/contract/tasks.js'
 import type { Change } from '../../protocol/contract/watch.js'
 
-const completions: { readonly [V in Verb | StreamVerb]?: (result: Result<V>) => Result<V> } = {
+const completions: { readonly [M in UnaryMethod | StreamMethod]?: (result: Result<M>) => Result<M> } = {
   'tasks.get': completeTask,
   'tasks.list': (page) => ({ ...page, items: page.items.map(completeTask) }),
   'tasks.why': (why) => ({ ...why, task: completeTask(why.task), history: why.history.map(completeTask) }),
@@ -23,12 +23,12 @@ const completions: { readonly [V in Verb | StreamVerb]?: (result: Result<V>) => 
 export function withReasons(caller: ControlCaller): ControlCaller {
   return {
     ...(caller.stopping && { stopping: caller.stopping }),
-    call(verb, params, head) {
-      const [result, complete] = [caller.call(verb, params, head), completions[verb]]
+    call(method, params, head) {
+      const [result, complete] = [caller.call(method, params, head), completions[method]]
       return complete === undefined ? result : result.then(complete)
     },
-    stream(verb, params, signal, head) {
-      const [items, complete] = [caller.stream(verb, params, signal, head), completions[verb]]
+    stream(method, params, signal, head) {
+      const [items, complete] = [caller.stream(method, params, signal, head), completions[method]]
       return complete === undefined ? items : completeEach(items, complete)
     },
   }

@@ -16,7 +16,7 @@ import { type Calls, type ClientDeps, checkLongDeadline } from './calls.js'
 
 export class Workflow<in Event = never> {
   readonly cluster: Cluster
-  /** For verbs that have no public method. */
+  /** For RPC methods that the public API does not expose. */
   readonly calls: Calls
   readonly clock: Clock
   readonly name: string

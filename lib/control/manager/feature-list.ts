@@ -32,21 +32,21 @@ export interface FeatureDeps
   readSecret(id: string): Uint8Array | undefined
 }
 
-/** A list that has a handler for every verb, an ending for every topic of problems, and every hook. */
+/** A list that has a handler for every method, an ending for every topic of problems, and every hook. */
 export type CompleteFeatures<Offers extends Hooks = Hooks> = Features & {
   readonly handlers: FeatureHandlers
   readonly offers: Offers
 }
 
-export interface FeatureList<Verbs, Offers, Endings> {
+export interface FeatureList<Methods, Offers, Endings> {
   readonly all: readonly ManagerFeature[]
-  readonly handlers: Verbs
+  readonly handlers: Methods
   readonly offers: Offers
   readonly endings: Endings
   /** A feature that asks for more than the features before it offer does not compile. */
   readonly add: <V extends object, O extends object, E extends object>(
     make: (deps: FeatureDeps & Offers) => ManagerFeature<V, O, E>,
-  ) => FeatureList<Verbs & V, Offers & O, Endings & E>
+  ) => FeatureList<Methods & V, Offers & O, Endings & E>
 }
 
 /** @param supplies What the peer offers to the features. */

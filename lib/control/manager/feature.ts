@@ -4,7 +4,7 @@ import type { DataFate } from '../../model/data/fates.js'
 import type { Node } from '../../model/nodes/node.js'
 import type { Service, ServiceSpec } from '../../model/spec/service.js'
 import type { Task } from '../../model/tasks/task.js'
-import type { AnyVerb } from '../../protocol/contract/control.js'
+import type { AnyMethod } from '../../protocol/contract/control.js'
 import type { RouteCertificate } from '../../protocol/contract/routes.js'
 import type { Op } from '../../protocol/store/command.js'
 import type { View } from '../../protocol/store/view.js'
@@ -14,8 +14,8 @@ import type { Keeper } from './keepers/leadership.js'
 import type { Ending } from './problem-answer.js'
 import type { Finder, Found, ProblemId, Topic } from './problem-facts.js'
 
-export interface ManagerFeature<Verbs = object, Offers = object, Endings = object> {
-  readonly handlers?: Verbs
+export interface ManagerFeature<Methods = object, Offers = object, Endings = object> {
+  readonly handlers?: Methods
   /** Each makes a keeper anew for every term in which this manager leads. */
   readonly keepers?: readonly ((term: Term) => Keeper)[]
   readonly problems?: { readonly finders: readonly Finder[]; readonly endings: Endings }
@@ -85,9 +85,9 @@ export interface PreparedSpec {
 
 /** Keeps the exact types of the handlers, offers and endings, by which the list proves that none is missing. */
 export function managerFeature<
-  Verbs extends Partial<Handlers<AnyVerb>> = object,
+  Methods extends Partial<Handlers<AnyMethod>> = object,
   Offers extends object = object,
   Endings extends Partial<Record<Topic, Ending>> = object,
->(feature: ManagerFeature<Verbs, Offers, Endings>): ManagerFeature<Verbs, Offers, Endings> {
+>(feature: ManagerFeature<Methods, Offers, Endings>): ManagerFeature<Methods, Offers, Endings> {
   return feature
 }

@@ -35,7 +35,7 @@ export function blobsClient(calls: Calls): Pick<Cluster, 'blobs'> {
 /** Resolves with the bytes that were sent. Errors begin with `what`. */
 export function send({ call, clock }: Calls, what: string, sources: readonly Source[], o: TransferOptions): Promise<number> {
   const step = stepOf(o, stepMs)
-  return sendBlobs((verb, params) => call(verb, params, step), clock, sources, o).catch(failureOf(what))
+  return sendBlobs((method, params) => call(method, params, step), clock, sources, o).catch(failureOf(what))
 }
 
 /** For `catch`: names the subject, and explains the refusal by a release that has no blobs. */

@@ -21,9 +21,9 @@ export interface RemoteSource extends Omit<BlobSource, 'read'> {
 
 export type Source = BlobSource | RemoteSource
 
-type UploadVerb = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
+type UploadMethod = 'blobs.reserve' | 'blobs.write' | 'blobs.await'
 
-export type BlobPort = <V extends UploadVerb>(verb: V, params: Params<V>) => Promise<Result<V>>
+export type BlobPort = <M extends UploadMethod>(method: M, params: Params<M>) => Promise<Result<M>>
 
 /** An upload is given up after this long without progress. A node that has died is found to be down well before. */
 const stalledMs = 60_000

@@ -1,4 +1,4 @@
-/** The verbs of the cache. Its entries live in the leader's memory for one term. */
+/** The RPC methods of the cache. Its entries live in the leader's memory for one term. */
 
 import { makeId } from '../../base/ids.js'
 import { setImmediate } from '../../base/timers.js'
@@ -7,7 +7,7 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { cacheBytesRange, cacheLevel, isScan } from '../../model/apps/cache.js'
 import { levelOf } from '../../model/level.js'
 import { defaultNamespace, type NamespaceRef, namespaceOf } from '../../model/tenants/namespace.js'
-import type { cacheVerbs } from '../../protocol/contract/apps/cache.js'
+import type { cacheMethods } from '../../protocol/contract/apps/cache.js'
 import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import { TermCache } from './term-cache.js'
@@ -20,7 +20,7 @@ export type CacheDeps = Pick<
 const tidyEveryMs = 1_000
 const ofDefault: NamespaceRef = { id: '', name: defaultNamespace }
 
-export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheVerbs> {
+export function cacheHandlers(deps: CacheDeps): Handlers<keyof typeof cacheMethods> {
   const { clock, store } = deps
   let current: TermCache | undefined
   let scans = Promise.resolve()

@@ -9,7 +9,7 @@ import { makeId } from '../../base/ids.js'
 import { pause } from '../../base/pause.js'
 import { retry, retryClassOf } from '../../base/retry.js'
 import type { Grant } from '../../protocol/contract/apps/leases.js'
-import type { Params, Result, Verb } from '../../protocol/contract/control.js'
+import type { Params, Result, UnaryMethod } from '../../protocol/contract/control.js'
 import type { HolderDeps } from './deps.js'
 import { type LeaseRenewal, leaseLost } from './lease-renewal.js'
 import { callDeadlineMs } from './renewer.js'
@@ -112,10 +112,10 @@ export class HeldLease {
    * Repeats a write until it has an answer.
    * @throws {SkeinError} a final refusal, or ERR_SKEIN_ABORTED if the lease ends
    */
-  call<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
+  call<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
     return this.#shared.others.pass(() => {
-      this.#throwIfEnded(verb)
-      return this.#write(verb, params)
+      this.#throwIfEnded(method)
+      return this.#write(method, params)
     })
   }
 
@@ -131,15 +131,15 @@ export class HeldLease {
     })
   }
 
-  #throwIfEnded(verb: Verb): void {
-    if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb}: the lease has ended`, { what: verb })
+  #throwIfEnded(method: UnaryMethod): void {
+    if (this.signal.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method}: the lease has ended`, { what: method })
   }
 
-  #write<V extends Verb>(verb: V, params: Params<V>): Promise<Result<V>> {
+  #write<M extends UnaryMethod>(method: M, params: Params<M>): Promise<Result<M>> {
     const { caller, clock, random } = this.#deps
     const head = { requestId: makeId(random), deadlineMs: callDeadlineMs }
     const answer = retry(
-      () => caller.call(verb, params as never, head),
+      () => caller.call(method, params as never, head),
       async (error, retries) => {
         if (isSkeinError(error, 'ERR_SKEIN_SESSION_INVALID')) this.#lose('the cluster has ended it')
         if (retryClassOf(error) === undefined) throw error
@@ -147,7 +147,7 @@ export class HeldLease {
         if (!this.isLive()) throw error
       },
     )
-    return abortable(answer, this.signal, verb) as Promise<Result<V>>
+    return abortable(answer, this.signal, method) as Promise<Result<M>>
   }
 
   /** Never rejects. If the cluster refuses, the whole lease is given up, because renewals would keep the claim for ever. */

@@ -12,17 +12,17 @@ const deadlineMs = 5_000
 /** Repeats the report through an outage, until `withdrawn` aborts. Never rejects. */
 export async function reportLateSuccess<V extends 'runs.succeed' | 'queues.endLate'>(
   { caller, clock, random }: HolderDeps,
-  verb: V,
+  method: V,
   report: Params<V>,
   withdrawn: AbortSignal,
 ): Promise<void> {
   const head = { requestId: makeId(random), deadlineMs }
   await retry(
-    () => caller.call(verb, report as never, head),
+    () => caller.call(method, report as never, head),
     async (error, retries) => {
       if (retryClassOf(error) === undefined) throw error
       await pause(clock, backoffMs(retries, { firstMs: 50, maxMs: 1_000 }, random), withdrawn)
       withdrawn.throwIfAborted()
     },
-  ).catch(() => undefined) // below the verb's level, the work stays lost
+  ).catch(() => undefined) // below the method's level, the work stays lost
 }

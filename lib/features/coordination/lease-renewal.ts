@@ -1,7 +1,7 @@
 /** What keeps one lease alive. It runs beside the app, or in the thread of a peer or client. */
 import { SkeinError } from '../../base/errors.js'
 import type { Grant } from '../../protocol/contract/apps/leases.js'
-import type { Params, Result, StreamVerb } from '../../protocol/contract/control.js'
+import type { Params, Result, StreamMethod } from '../../protocol/contract/control.js'
 
 export interface LeaseTerms {
   readonly ttlMs: number
@@ -41,7 +41,12 @@ export interface LeaseRenewal {
    * items that have arrived to `take`, so they also reach an app that blocks its event loop.
    * @throws the stream's error, if a retry would not help
    */
-  follow<V extends StreamVerb>(verb: V, params: Params<V>, signal: AbortSignal, take: (item: Result<V>) => void): Promise<void>
+  follow<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
+    signal: AbortSignal,
+    take: (item: Result<M>) => void,
+  ): Promise<void>
   /** Never rejects. Idempotent. */
   close(reason: unknown): Promise<void>
   /** Absent where a thread watches the connections. */

@@ -105,12 +105,12 @@ class Renewer implements LeaseRenewal {
     return !this.signal.aborted
   }
 
-  readonly follow: LeaseRenewal['follow'] = async (verb, params, signal, take) => {
+  readonly follow: LeaseRenewal['follow'] = async (method, params, signal, take) => {
     while (this.isLive() && !signal.aborted) {
       const over = new AbortController()
       const undo = [this.signal, signal].map((each) => whenAborted(each, () => over.abort()))
       this.#followers.add(over)
-      await follow(this.#deps, over.signal, (open) => this.#deps.caller.stream(verb, params, open), take).finally(() => {
+      await follow(this.#deps, over.signal, (open) => this.#deps.caller.stream(method, params, open), take).finally(() => {
         this.#followers.delete(over)
         for (const each of undo) each()
       })

@@ -22,7 +22,7 @@ export function imagesClient(calls: Calls): Pick<Cluster, 'images' | 'registries
   const { call } = calls
   return {
     images: {
-      // Managers of earlier releases do not know the verb, and a spec without an image does not need it.
+      // Managers of earlier releases do not know the method, and a spec without an image does not need it.
       pin: async (spec, o) => (spec.task?.image === undefined ? spec : await pinImage(call, spec, o)),
       build: (spec, o) => buildImage(calls, spec, o),
       push: async (image, o) => await (await import('./push-image.js')).pushImage(calls, image, o),

@@ -1,4 +1,4 @@
-/** The verbs about images, builds and registries. A password leaves the managers only for a node that pulls or pushes. */
+/** The RPC methods for images, builds and registries. A password leaves the managers only for a node that pulls or pushes. */
 
 import { toBytes } from '../../base/bytes.js'
 import { SkeinError } from '../../base/errors.js'
@@ -18,7 +18,7 @@ import { taskStatus } from '../../model/tasks/task-status.js'
 import { inNamespace, sees, type Visibility } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
 import { invalid } from '../../model/validate.js'
-import type { imageVerbs } from '../../protocol/contract/data/images.js'
+import type { imageMethods } from '../../protocol/contract/data/images.js'
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
 import type { View } from '../../protocol/store/view.js'
 import { imageVolumeWarning } from '../volumes/transfers/foresee.js'
@@ -27,7 +27,7 @@ import { expiryWarning } from './expiring-logins.js'
 import { credentialsFor, findHeldPin, findImagePin } from './pin-image.js'
 import { lastBuild } from './stored-pin.js'
 
-export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof imageVerbs> {
+export function imageHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof imageMethods> {
   const { engines, store } = deps
   /** A node knows a build by its scope and its id, so the id alone opens no other namespace's build. */
   const ofBuild = <Params extends { readonly build: string }>(params: Params, { namespace }: Visibility): Params => ({

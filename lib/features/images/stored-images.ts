@@ -1,4 +1,4 @@
-/** The verbs of the built-in registry. */
+/** The RPC methods of the built-in registry. */
 import { buffer } from 'node:stream/consumers'
 import { SkeinError } from '../../base/errors.js'
 import type { Handlers } from '../../control/manager/api/handlers.js'
@@ -9,7 +9,7 @@ import type { Service } from '../../model/spec/service.js'
 import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { scopeOf } from '../../model/tenants/scope.js'
 import { invalid } from '../../model/validate.js'
-import type { StoredImage, storedImageVerbs } from '../../protocol/contract/data/stored-images.js'
+import type { StoredImage, storedImageMethods } from '../../protocol/contract/data/stored-images.js'
 import { missingBlob } from '../../protocol/store/nouns/blob/ops.js'
 import { withLayers } from '../../protocol/store/nouns/blob/queries.js'
 import { scopedIn } from '../../protocol/store/nouns/namespace/queries.js'
@@ -19,7 +19,7 @@ import { locate } from '../blobs/leader/deps.js'
 import type { BlobHandlerDeps } from '../blobs/leader/handlers.js'
 import { liveHolders } from '../blobs/leader/placement.js'
 
-export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Writer): Handlers<keyof typeof storedImageVerbs> {
+export function storedImageHandlers(deps: BlobHandlerDeps, { submit, once }: Writer): Handlers<keyof typeof storedImageMethods> {
   const { store, engines } = deps
   return {
     'images.fit': async ({ name, platform }) => {

@@ -19,7 +19,7 @@ import { ttlMessage, ttlSchema } from '../../protocol/contract/apps/kv.js'
 import type { CallHead } from '../../protocol/contract/call.js'
 import { headOf, invalidOption, refuseUnknown, sharedOptions } from '../../protocol/contract/call-options.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
-import type { ControlCaller, Params, Verb } from '../../protocol/contract/control.js'
+import type { ControlCaller, Params, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Version } from '../../protocol/contract/objects.js'
 import { readParams } from '../../protocol/contract/read-params.js'
 import type { Coordinated } from '../coordination/client.js'
@@ -49,8 +49,8 @@ export function kvOver(
 ): KV & { readonly [clockKey]: Clock } {
   const ephemeralKeys = new EphemeralKeys(logger)
   const nextPutId = numberedIds(nanoid)
-  const call = async <V extends Verb>(verb: V, params: Params<V>, head: CallHead) =>
-    await caller.call(verb, readParams(verb, params), head)
+  const call = async <M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead) =>
+    await caller.call(method, readParams(method, params), head)
   const transact = async (checks: readonly KeyCheck[], writes: readonly KeyWrite[], head: CallHead): Promise<Version> => {
     const params = readParams('kv.transaction', {
       checks: itemsOf('checks', checks).map(checkOf),

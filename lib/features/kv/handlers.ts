@@ -1,4 +1,4 @@
-/** The verbs of the key-value store. */
+/** The RPC methods of the key-value store. */
 
 import { SkeinError } from '../../base/errors.js'
 import { retryClassOf } from '../../base/retry.js'
@@ -7,9 +7,9 @@ import { ownCopy, pageOf, presentKey } from '../../control/manager/api/present/p
 import { submissionOf, type Writer } from '../../control/manager/api/writer.js'
 import type { KeyValue } from '../../model/apps/kv.js'
 import { defaultNamespace, inNamespace, type Visibility } from '../../model/tenants/namespace.js'
-import type { kvVerbs } from '../../protocol/contract/apps/kv.js'
+import type { kvMethods } from '../../protocol/contract/apps/kv.js'
 import { invalidOption } from '../../protocol/contract/call-options.js'
-import { type Params, unknownOutcome, type Verb } from '../../protocol/contract/control.js'
+import { type Params, type UnaryMethod, unknownOutcome } from '../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../protocol/contract/fingerprint.js'
 import type { Op } from '../../protocol/store/command.js'
 import { namespacesSeen } from '../../protocol/store/nouns/namespace/queries.js'
@@ -28,7 +28,7 @@ type Write = Transaction['writes'][number] & { readonly increment?: number }
  */
 const overdueMs = 1_000
 
-export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvVerbs> {
+export function kvHandlers(store: Store, writer: Writer): Handlers<keyof typeof kvMethods> {
   const unlessOverdue = (found: KeyValue | undefined): KeyValue | undefined =>
     found?.expiresAtMs !== undefined && found.expiresAtMs + overdueMs < store.time.peek() ? undefined : found
   function* withoutOverdue(keys: Iterable<KeyValue>): Generator<KeyValue> {
@@ -105,7 +105,7 @@ function* keysSeen(
 
 /** If one command may be retried, the whole call fails. The retry finds the outcomes of the others by their request ids. */
 export function answersOf<Answer>(
-  verb: Verb,
+  method: UnaryMethod,
   outcomes: readonly PromiseSettledResult<Answer>[],
   { requestId }: CallContext,
 ): (Answer | Pick<SkeinError, 'code' | 'message' | 'detail'>)[] {
@@ -115,7 +115,7 @@ export function answersOf<Answer>(
     if (!(error instanceof SkeinError)) throw error
     if (retryClassOf(error) === undefined) return { code: error.code, message: error.message, detail: error.detail }
     const isNoneWritten = outcomes.every((each) => each.status === 'rejected' && retryClassOf(each.reason) !== 'unknown')
-    throw isNoneWritten ? error : unknownOutcome(verb, requestId, error)
+    throw isNoneWritten ? error : unknownOutcome(method, requestId, error)
   })
 }
 

@@ -1,4 +1,4 @@
-/** The verbs about namespaces. */
+/** The RPC methods for namespaces. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -13,7 +13,7 @@ import { levelOf } from '../../model/level.js'
 import { checkLabels } from '../../model/nodes/check-node.js'
 import { checkNamespaceName, defaultNamespace, type Namespace as NamespaceRecord } from '../../model/tenants/namespace.js'
 import { blockMetadataLevel, checkSettings } from '../../model/tenants/namespace-settings.js'
-import type { CheckedChange, Namespace, NamespaceDetail, namespaceVerbs } from '../../protocol/contract/namespaces.js'
+import type { CheckedChange, Namespace, NamespaceDetail, namespaceMethods } from '../../protocol/contract/namespaces.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import { quotas, usageOf } from '../../protocol/store/nouns/namespace/quotas.js'
@@ -24,7 +24,7 @@ import { refuseUnboundVolumes } from '../volumes/handlers.js'
 export function namespaceHandlers(
   deps: ControlDeps,
   { submit, once }: Writer,
-): Handlers<Exclude<keyof typeof namespaceVerbs, PurgeVerb>> {
+): Handlers<Exclude<keyof typeof namespaceMethods, PurgeMethod>> {
   const { store, engines } = deps
   const view = () => store.view()
   const recordOf = (name: string): NamespaceRecord =>
@@ -88,7 +88,7 @@ export function namespaceHandlers(
   }
 }
 
-export type PurgeVerb = 'namespaces.contents' | 'namespaces.purge'
+export type PurgeMethod = 'namespaces.contents' | 'namespaces.purge'
 
 function defaultOf(view: View): NamespaceRecord {
   const atMs = view.cluster?.createdAtMs ?? 0

@@ -1,4 +1,4 @@
-/** The verbs that list and begin a purge. */
+/** The RPC methods that list and begin a purge. */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import type { Writer } from '../../control/manager/api/writer.js'
@@ -6,7 +6,7 @@ import { engineDriverOf } from '../../model/nodes/driver-status.js'
 import type { NamespaceContent } from '../../protocol/contract/namespaces.js'
 import { contentsOf, findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
 import type { Store } from '../../protocol/store/store.js'
-import { type PurgeVerb, refuseDefault } from './handlers.js'
+import { type PurgeMethod, refuseDefault } from './handlers.js'
 import { volumeHolders } from './purge-plan.js'
 
 const namesMax = 100
@@ -15,7 +15,7 @@ export function purgeHandlers(
   store: Pick<Store, 'view' | 'time'>,
   { submit, once }: Writer,
   volumes: Handlers<'volumes.list'>,
-): Handlers<PurgeVerb> {
+): Handlers<PurgeMethod> {
   const view = () => store.view()
   const listed = async (name: string, { seesAll: _, ...context }: CallContext): Promise<readonly NamespaceContent[]> => {
     refuseDefault(name, 'removed')

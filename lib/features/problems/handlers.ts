@@ -1,4 +1,4 @@
-/** The verbs about problems, their webhook and bug reports. */
+/** The RPC methods for problems, their webhook and bug reports. */
 
 import { toBytes } from '../../base/bytes.js'
 import { isOneOf, SkeinError } from '../../base/errors.js'
@@ -7,8 +7,8 @@ import { idFrom } from '../../control/manager/api/object-id.js'
 import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { webhookId } from '../../model/problem.js'
 import { allNamespaces } from '../../model/tenants/namespace.js'
-import type { AskPeerReport, bugReportVerbs } from '../../protocol/contract/insight/bug-report.js'
-import type { ProblemList, problemVerbs, Webhook } from '../../protocol/contract/insight/problems.js'
+import type { AskPeerReport, bugReportMethods } from '../../protocol/contract/insight/bug-report.js'
+import type { ProblemList, problemMethods, Webhook } from '../../protocol/contract/insight/problems.js'
 import { homeOf } from '../../protocol/contract/principal.js'
 import { noWebhook } from '../../protocol/store/nouns/problem/ops.js'
 import { findNode } from '../../protocol/store/queries.js'
@@ -19,7 +19,7 @@ const leaderAnswerMs = 3_000
 /** How many election timeouts a manager that reaches a majority waits for a leader, so that an ordinary election is no problem. */
 const elections = 3
 
-export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemVerbs> {
+export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Handlers<keyof typeof problemMethods> {
   const [{ store }, { submit, once }] = [deps, deps.writer]
   const shown = (): Webhook | null => {
     const [record, spec, failure] = [store.view().webhook(), monitor.spec(), monitor.collector.webhookFailure]
@@ -54,7 +54,7 @@ export function problemHandlers(deps: FeatureDeps, monitor: ProblemMonitor): Han
   }
 }
 
-export function reportHandlers({ store, node }: FeatureDeps, ask: AskPeerReport): Handlers<keyof typeof bugReportVerbs> {
+export function reportHandlers({ store, node }: FeatureDeps, ask: AskPeerReport): Handlers<keyof typeof bugReportMethods> {
   return {
     'nodes.report': async ({ ref }) => {
       const { id, address } = ref === undefined ? { id: node, address: '' } : findNode(store.view(), ref)

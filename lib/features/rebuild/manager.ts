@@ -7,7 +7,7 @@ import type { Facts, Found } from '../../control/manager/problem-facts.js'
 import { leftOverData } from '../../control/orchestrator/volumes/left-over.js'
 import { describeData, isPath, sourceOf } from '../../model/data/volume.js'
 import { listOf } from '../../model/nodes/host-measures.js'
-import type { rebuildVerbs } from '../../protocol/contract/data/rebuild.js'
+import type { rebuildMethods } from '../../protocol/contract/data/rebuild.js'
 import { findService } from '../../protocol/store/index.js'
 import { isRehearsal, lostBindings } from '../../protocol/store/nouns/cluster/rebuild.js'
 import { stacksInRebuild } from '../../protocol/store/nouns/stack/queries.js'
@@ -21,7 +21,7 @@ const surveyWithinMs = 50_000
 /** The placement of a rebuild's volumes, and rehearsals. */
 export function rebuildManager(deps: FeatureDeps) {
   const { store, writer } = deps
-  const handlers: Handlers<keyof typeof rebuildVerbs> = {
+  const handlers: Handlers<keyof typeof rebuildMethods> = {
     'rebuild.status': async () => {
       const view = store.view()
       const run = view.cluster?.rebuild?.run

@@ -62,7 +62,7 @@ async function restoreAwaited(deps: ClientDeps, run: OpenRun, files: SavedFiles,
   try {
     await restoreFiles(deps, run, files, { to, isNamed: false, signal, warn: warnerOf({ onWarning }, 'files') })
   } catch (error) {
-    // The volume may go into a cluster that lacks the stack, or that has no verbs for project files.
+    // The volume may go into a cluster that lacks the stack, or that has no methods for project files.
     const isAbsent = isSkeinError(error, 'ERR_SKEIN_NOT_FOUND') && error.detail.kind === 'stack'
     const isOlder = isSkeinError(error, 'ERR_SKEIN_PRECONDITION') && error.detail.what === 'level'
     if (!isAbsent && !isOlder && !isSkeinError(error, 'ERR_SKEIN_UNKNOWN_METHOD'))

@@ -1,4 +1,4 @@
-/** The verbs about the certificates of routes. */
+/** The RPC methods for the certificates of routes. */
 
 import { X509Certificate } from 'node:crypto'
 import { SkeinError } from '../../base/errors.js'
@@ -6,7 +6,7 @@ import type { ControlDeps } from '../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { sees } from '../../model/tenants/namespace.js'
 import { plainHost } from '../../model/traffic/http-route.js'
-import type { Certificate, certificateVerbs } from '../../protocol/contract/routes.js'
+import type { Certificate, certificateMethods } from '../../protocol/contract/routes.js'
 import type { AcmeKeeper } from './acme-keeper.js'
 import { certificateDeps, renewalMs } from './certificates.js'
 import { judgeRouteCertificates } from './route-certificates.js'
@@ -14,7 +14,7 @@ import { judgeRouteCertificates } from './route-certificates.js'
 export function certificateHandlers(
   deps: ControlDeps,
   acmeKeeper: () => AcmeKeeper | undefined,
-): Handlers<keyof typeof certificateVerbs> {
+): Handlers<keyof typeof certificateMethods> {
   const list = (context: CallContext): readonly Certificate[] => {
     const keeper = acmeKeeper()
     return judgeRouteCertificates(certificateDeps(deps), (host) => keeper?.failureOf(host))

@@ -1,4 +1,4 @@
-/** The verbs that ask the nodes' proxies. They write nothing to the log. */
+/** The RPC methods that ask the nodes' proxies. They write nothing to the log. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -7,7 +7,7 @@ import { taskHandlers } from '../../control/manager/api/tasks.js'
 import { type Task, taskId } from '../../model/tasks/task.js'
 import { isReachable } from '../../model/traffic/port.js'
 import { targetOf } from '../../model/traffic/url-target.js'
-import type { routeVerbs } from '../../protocol/contract/routes.js'
+import type { routeMethods } from '../../protocol/contract/routes.js'
 import { findService } from '../../protocol/store/index.js'
 import { within } from '../../protocol/store/within.js'
 import { certificateDeps } from './certificates.js'
@@ -16,7 +16,7 @@ import { confirmRoutes, mayServeWithoutPeer } from './confirm.js'
 export function routeHandlers(
   deps: ControlDeps,
   acmeFailure: (host: string) => string | undefined,
-): Handlers<keyof typeof routeVerbs> {
+): Handlers<keyof typeof routeMethods> {
   const { store, proxies } = deps
   const errorsOf = (service: string): string | undefined => {
     const problem = deps.features().offers.openProblem(`route/${service}`)

@@ -1,4 +1,4 @@
-/** The verbs about the history of stacks, and the order of their deploys. */
+/** The RPC methods for the history of stacks, and the order of their deploys. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { isSkeinError, SkeinError } from '../../base/errors.js'
@@ -29,7 +29,7 @@ import { memoryOf } from '../../model/stacks/stack-mode.js'
 import { runsOnce } from '../../model/tasks/short-runs.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
 import type { CheckedChange } from '../../protocol/contract/namespaces.js'
-import type { releaseVerbs, StackRelease } from '../../protocol/contract/releases.js'
+import type { releaseMethods, StackRelease } from '../../protocol/contract/releases.js'
 import type { Op } from '../../protocol/store/command.js'
 import { servicesOfStack } from '../../protocol/store/nouns/release/capture.js'
 import { refuseOutdated } from '../../protocol/store/nouns/release/fence-ops.js'
@@ -42,7 +42,7 @@ import { haveSucceeded, lastVerdictOn, verdictOn, verdictOnFound } from './relea
 /** How often a deploy that waits for another looks again. Most deploys write for less than a second. */
 const claimPollMs = 50
 
-export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof releaseVerbs> {
+export function releaseHandlers({ store, clock }: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof releaseMethods> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   /** @throws {SkeinError} ERR_SKEIN_PRECONDITION, ERR_SKEIN_NOT_FOUND */

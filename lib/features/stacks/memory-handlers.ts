@@ -1,4 +1,4 @@
-/** The verbs about what a stack remembers between deploys. */
+/** The RPC methods for what a stack remembers between deploys. */
 
 import type { CallContext, Handlers } from '../../control/manager/api/handlers.js'
 import { callerName } from '../../control/manager/api/writer.js'
@@ -6,7 +6,7 @@ import type { FeatureDeps } from '../../control/manager/feature-list.js'
 import { newServiceSpec } from '../../model/spec/new-spec.js'
 import { imageText, type KeptService, pinOf } from '../../model/stacks/kept-service.js'
 import { inNamespace } from '../../model/tenants/namespace.js'
-import type { StackMemory, stackMemoryVerbs } from '../../protocol/contract/data/stack-memory.js'
+import type { StackMemory, stackMemoryMethods } from '../../protocol/contract/data/stack-memory.js'
 import { servicesOfStack } from '../../protocol/store/nouns/release/capture.js'
 import { unfinishedRelease } from '../../protocol/store/nouns/release/queries.js'
 import type { OfStack } from '../../protocol/store/nouns/release/rows.js'
@@ -16,7 +16,7 @@ import { anonymousTemplateOf } from '../volumes/slots/choice.js'
 import { lastGoodImagesOf, rejectedImagesOf } from './rejected-images.js'
 import { lastVerdictOn } from './release-verdict.js'
 
-export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps): Handlers<keyof typeof stackMemoryVerbs> {
+export function memoryHandlers({ store, writer: { submit, once } }: FeatureDeps): Handlers<keyof typeof stackMemoryMethods> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   return {

@@ -8,14 +8,14 @@ import type { Service } from '../../model/spec/service.js'
 import { stackLabel } from '../../model/stacks/stack-label.js'
 import { defaultNamespace, inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
 import { isAllowed, type SettingGroup } from '../../model/tenants/tenant.js'
-import type { HostSurvey, surveyVerbs } from '../../protocol/contract/stack-survey.js'
+import type { HostSurvey, surveyMethods } from '../../protocol/contract/stack-survey.js'
 import { membersOf, stackNodeOf, stacksMayMove } from '../../protocol/store/nouns/stack/queries.js'
 import { mayHaveImageData } from '../../protocol/store/nouns/volume/image-data.js'
 import { homeOf, lastRunOf, slotsInUse } from '../../protocol/store/nouns/volume/queries.js'
 import { slotVolumesOf } from '../../protocol/store/nouns/volume/slot-queries.js'
 import type { View } from '../../protocol/store/view.js'
 
-export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof typeof surveyVerbs> {
+export function surveyHandlers({ store, engines }: ControlDeps): Handlers<keyof typeof surveyMethods> {
   return {
     'stacks.survey': async (asked, { namespace }) => {
       const isDefault = namespace === defaultNamespace

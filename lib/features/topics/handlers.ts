@@ -17,7 +17,7 @@ import {
 } from '../../model/apps/topic.js'
 import { Backlog, heldBytesOf } from '../../model/apps/topic-backlog.js'
 import { defaultNamespace, type NamespaceRef, namespaceRemoved } from '../../model/tenants/namespace.js'
-import type { topicVerbs } from '../../protocol/contract/apps/topics.js'
+import type { topicMethods } from '../../protocol/contract/apps/topics.js'
 import type { Params } from '../../protocol/contract/control.js'
 import { levelReached } from '../../protocol/store/level-reached.js'
 import { findNamespace } from '../../protocol/store/nouns/namespace/queries.js'
@@ -32,7 +32,7 @@ interface TopicDeps extends Pick<ControlDeps, 'clock' | 'term'> {
 export function topicHandlers(
   deps: TopicDeps,
   relays: Pick<Handover<Relays>, 'ready' | 'page'>,
-): Handlers<keyof typeof topicVerbs> {
+): Handlers<keyof typeof topicMethods> {
   return {
     'topics.send': async (params, { namespace, deadlineMs }) => {
       if (params.messages.some(isLarge)) await levelReached(deps.store, [largeMessages], deps.clock, { deadlineMs })

@@ -32,7 +32,7 @@ interface OwnTerm<State> {
   cancelExpiry?: () => void
 }
 
-type HandoverVerb = 'topics.handover' | 'queues.handover'
+type HandoverMethod = 'topics.handover' | 'queues.handover'
 
 /** The longest time for which a handover delays broadcasts. */
 const fetchMs = 2_000
@@ -42,15 +42,15 @@ const checkEveryMs = 5
 
 export class Handover<State extends Backlogs> {
   readonly #deps: FeatureDeps
-  readonly #verb: HandoverVerb
+  readonly #method: HandoverMethod
   readonly #create: (term: number) => State
   /** By term. Leadership can return before the successor has fetched everything. */
   readonly #terms = new Map<number, OwnTerm<State>>()
   #predecessor: string | undefined
 
-  constructor(deps: FeatureDeps, verb: HandoverVerb, create: (term: number) => State) {
+  constructor(deps: FeatureDeps, method: HandoverMethod, create: (term: number) => State) {
     this.#deps = deps
-    this.#verb = verb
+    this.#method = method
     this.#create = create
   }
 
@@ -83,7 +83,7 @@ export class Handover<State extends Backlogs> {
   }
 
   /** Serves only the very next term. After any other, a third leader may have relayed messages. */
-  async page({ term, version, page }: Params<HandoverVerb>): Promise<BacklogPage | null> {
+  async page({ term, version, page }: Params<HandoverMethod>): Promise<BacklogPage | null> {
     const [{ store }, own] = [this.#deps, this.#terms.get(term - 1)]
     if (own === undefined) return null
     await own.inherited
@@ -131,7 +131,7 @@ export class Handover<State extends Backlogs> {
     while (clock.now() < endMs) {
       const head = { requestId: `handover-${term}`, deadlineMs: Math.ceil(endMs - clock.now()) }
       // Subscribers get a gap for whatever is missing.
-      const page = await forward(from, this.#verb, { term, version, page: pages.length }, head).catch(() => null)
+      const page = await forward(from, this.#method, { term, version, page: pages.length }, head).catch(() => null)
       if (page === null) break
       pages.push(page)
     }

@@ -1,4 +1,4 @@
-/** The verbs about usage. */
+/** The RPC methods for usage. */
 
 import { limited } from '../../base/async/limited.js'
 import { SkeinError } from '../../base/errors.js'
@@ -13,7 +13,7 @@ import { stackLabel } from '../../model/stacks/stack-label.js'
 import { taskId } from '../../model/tasks/task.js'
 import { addRows, addTraffic, known, noTraffic, type Traffic, type UsageRow } from '../../model/tasks/usage.js'
 import { inNamespace, namespaceOf } from '../../model/tenants/namespace.js'
-import type { NodeUsage, ServiceUsage, TaskUsage, usageVerbs } from '../../protocol/contract/insight/usage.js'
+import type { NodeUsage, ServiceUsage, TaskUsage, usageMethods } from '../../protocol/contract/insight/usage.js'
 import { readTaskUsageRows, type TaskUsageRow } from '../../protocol/contract/peers/usage-rows.js'
 import { findNode, findService } from '../../protocol/store/index.js'
 import { managersOf, taskName } from '../../protocol/store/queries.js'
@@ -23,7 +23,7 @@ import { stepMs } from './hour.js'
 import type { HourEntry, UsageWatch } from './usage-watch.js'
 
 type Deps = Pick<ControlDeps, 'store' | 'load' | 'node' | 'clock'> & { readonly usage: UsageWatch }
-type UsageHandlers = Handlers<keyof typeof usageVerbs>
+type UsageHandlers = Handlers<keyof typeof usageMethods>
 
 /** A node that takes longer is named as unreported. */
 const answerMs = 2_000

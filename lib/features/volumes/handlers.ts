@@ -1,4 +1,4 @@
-/** The verbs about volumes. They combine the replicated bindings with what the engines have. */
+/** The RPC methods for volumes. They combine the replicated bindings with what the engines have. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { ControlDeps } from '../../control/manager/api/deps.js'
@@ -28,7 +28,7 @@ import { newServiceSpec } from '../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import { isTerminal } from '../../model/tasks/task.js'
 import { inNamespace, namespaceOf, sees, type Visibility } from '../../model/tenants/namespace.js'
-import type { Volume, VolumeCopy, volumeVerbs } from '../../protocol/contract/data/volumes.js'
+import type { Volume, VolumeCopy, volumeMethods } from '../../protocol/contract/data/volumes.js'
 import type { Op } from '../../protocol/store/command.js'
 import { findNode, findService } from '../../protocol/store/index.js'
 import { restorePointsOf } from '../../protocol/store/nouns/backup/restore-points.js'
@@ -62,7 +62,7 @@ export const listWithinMs = 5_000
 
 type VolumeDeps = Pick<ControlDeps, 'store' | 'engines' | 'clock'>
 
-export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Handlers<keyof typeof volumeVerbs> {
+export function volumeHandlers(deps: VolumeDeps, { submit, once }: Writer): Handlers<keyof typeof volumeMethods> {
   const view = () => deps.store.view()
   return {
     'volumes.list': async ({ loose }, context) => {

@@ -1,7 +1,7 @@
 /**
  * cli: argv becomes calls of the public API, answers become tables or JSON.
  *
- * May import: all lower layers, docker-api, kubernetes, servers. Must never know: how a verb is carried out; what lies in a data directory but `control.json`.
+ * May import: all lower layers, docker-api, kubernetes, servers. Must never know: how a method is carried out; what lies in a data directory but `control.json`.
  * Only `main.ts` and the demo's `peer-process.ts` exit the process. What is heavy (links, disk, YAML) is imported by the command that needs it, so that `--help` is quick.
  * @module
  */

@@ -166,12 +166,12 @@ export async function changeRole(
   { nodes }: Client,
   target: string,
   node: string,
-  verb: 'promote' | 'demote',
+  method: 'promote' | 'demote',
   o: ChangeOptions,
 ): Promise<void> {
-  await until(target, `the cluster accepts the request to ${verb} it`, o, () => nodes[verb](node))
+  await until(target, `the cluster accepts the request to ${method} it`, o, () => nodes[method](node))
   await until(target, `its role has changed`, o, async () => {
     const { becoming, raft } = await nodes.get(node)
-    return becoming === undefined && (verb === 'promote' ? raft === 'voter' || raft === 'leader' : raft === undefined)
+    return becoming === undefined && (method === 'promote' ? raft === 'voter' || raft === 'leader' : raft === undefined)
   })
 }

@@ -1,7 +1,7 @@
-import type { Verb } from './link.js'
+import type { ScriptVerb } from './link.js'
 
 /** What students read on buttons and in challenges. Links and course files use the keys. */
-export const actionLabels: Readonly<Record<Verb, string>> = {
+export const actionLabels: Readonly<Record<ScriptVerb, string>> = {
   crash: 'Crash',
   restart: 'Restart',
   pause: 'Pause server',

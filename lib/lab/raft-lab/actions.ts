@@ -2,7 +2,7 @@
 import { below } from '../../base/random.js'
 import type { LabCluster } from './cluster.js'
 import { type Marks, namesOf } from './explain.js'
-import { type Action, serversMax, serversMin, type Verb } from './link.js'
+import { type Action, type ScriptVerb, serversMax, serversMin } from './link.js'
 import { delayMs, type Flight } from './network.js'
 import { diskMs, electionTick, type Server } from './server.js'
 
@@ -14,7 +14,7 @@ export function perform(cluster: LabCluster, { verb, args }: Action): void {
   handlers[verb](cluster, ...args)
 }
 
-const handlers: Record<Verb, Handler> = {
+const handlers: Record<ScriptVerb, Handler> = {
   crash: onServer('crashes and keeps only its disk', losingMemory('crash')),
   restart: onServer('restarts from its disk', losingMemory('restart')),
   wipe: onServer('restarts with an erased disk, which Raft does not allow', losingMemory('wipe'), { breach: 'disk' }),

@@ -1,4 +1,4 @@
-import { type Verb, verbs } from './link.js'
+import { type ScriptVerb, scriptVerbs } from './link.js'
 import type { Property } from './safety.js'
 
 /** All given conditions must hold at the same moment. The counts are minimums. */
@@ -24,14 +24,14 @@ export interface Challenge {
   /** The settings, the opening, and the time from which the student acts. */
   readonly link: string
   readonly actionsMax: number
-  readonly verbs: readonly Verb[]
+  readonly verbs: readonly ScriptVerb[]
   /** The goal must be met by this time of the run. */
   readonly withinMs: number
   readonly goal: Goal
 }
 
 /** An erased disk breaks Raft whatever rules are on, so a challenge has to allow it by name. */
-export const challengeDefaults = { verbs: verbs.filter((verb) => verb !== 'wipe'), withinMs: 30_000 }
+export const challengeDefaults = { verbs: scriptVerbs.filter((verb) => verb !== 'wipe'), withinMs: 30_000 }
 
 /** S1 leads, and no server times out by itself. */
 const opening = 'script=0:hold,0:timeout:1'
@@ -90,7 +90,7 @@ export const challenges: readonly Challenge[] = [
     hint: 'A server remembers its term and its vote only on its disk.',
     link: `#seed=1&servers=3&${opening}&at=400`,
     actionsMax: 4,
-    verbs,
+    verbs: scriptVerbs,
     goal: { break: 'Election Safety' },
   },
   {

@@ -6,7 +6,18 @@ import { type Challenge, challengeDefaults, type Goal } from './challenges.js'
 import { judge } from './check-link.js'
 import { builtInCourse, type Course } from './course.js'
 import type { Lesson, Telling } from './lessons.js'
-import { actionsMax, formatLink, fragmentOf, idForm, type Link, parseLink, runMaxMs, serversMax, stepMs, verbs } from './link.js'
+import {
+  actionsMax,
+  formatLink,
+  fragmentOf,
+  idForm,
+  type Link,
+  parseLink,
+  runMaxMs,
+  scriptVerbs,
+  serversMax,
+  stepMs,
+} from './link.js'
 import { ruleNames, rules, switched } from './rules.js'
 import { type Property, properties } from './safety.js'
 import { parseYaml, type YamlValue } from './yaml-value.js'
@@ -117,7 +128,7 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
   const start = readLink(required('link'))
   // The student acts after the opening, whatever moment the teacher's link happened to show.
   const atMs = Math.max(start.atMs, start.script.at(-1)?.atMs ?? 0)
-  const allowed = optional('allow')?.items(verbs.length)
+  const allowed = optional('allow')?.items(scriptVerbs.length)
   const challenge: Challenge = {
     id: readId(required('id'), earlier),
     title: required('title').text(charactersMax.title),
@@ -125,7 +136,7 @@ function readChallenge(value: YamlValue, earlier: readonly Challenge[]): Challen
     hint: optional('hint')?.text(charactersMax.text) ?? '',
     link: formatLink({ ...start, atMs }),
     actionsMax: required('actions').integer(1, actionsMax - start.script.length),
-    verbs: allowed?.map((item) => item.oneOf(verbs)) ?? challengeDefaults.verbs,
+    verbs: allowed?.map((item) => item.oneOf(scriptVerbs)) ?? challengeDefaults.verbs,
     withinMs: readTime(optional('within'), atMs + stepMs, runMaxMs) ?? Math.min(runMaxMs, atMs + challengeDefaults.withinMs),
     goal: readGoal(required('goal')),
   }

@@ -41,13 +41,13 @@ const argumentCounts = {
   release: 0,
 } as const
 
-export type Verb = keyof typeof argumentCounts
+export type ScriptVerb = keyof typeof argumentCounts
 
-export const verbs = Object.keys(argumentCounts) as readonly Verb[]
+export const scriptVerbs = Object.keys(argumentCounts) as readonly ScriptVerb[]
 
 export interface Action {
   readonly atMs: number
-  readonly verb: Verb
+  readonly verb: ScriptVerb
   readonly args: readonly number[]
 }
 
@@ -122,11 +122,12 @@ export function seconds(ms: number): string {
 function parseAction(word: string): Action {
   const [at = '', verb = '', ...args] = word.split(':')
   const where = `script, "${word.slice(0, 40)}"`
-  if (!Object.hasOwn(argumentCounts, verb)) throw new RangeError(`${where}: expected TIME:VERB with one of ${verbs.join(', ')}`)
-  const count = argumentCounts[verb as Verb]
+  if (!Object.hasOwn(argumentCounts, verb))
+    throw new RangeError(`${where}: expected TIME:VERB with one of ${scriptVerbs.join(', ')}`)
+  const count = argumentCounts[verb as ScriptVerb]
   const fits = count === 'some' ? args.length >= 1 && args.length <= serversMax : args.length === count
   if (!fits) throw new RangeError(`${where}: ${verb} takes ${count === 'some' ? `1 to ${serversMax}` : count} number(s)`)
-  return { atMs: time(where, at), verb: verb as Verb, args: args.map((arg) => integer(where, arg, 1, 9_999_999)) }
+  return { atMs: time(where, at), verb: verb as ScriptVerb, args: args.map((arg) => integer(where, arg, 1, 9_999_999)) }
 }
 
 function parseRules(text: string): Rule[] {

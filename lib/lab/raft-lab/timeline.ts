@@ -1,6 +1,6 @@
 import { perform } from './actions.js'
 import { LabCluster } from './cluster.js'
-import { type Action, actionsMax, type Link, runMaxMs, stepMs, type Verb } from './link.js'
+import { type Action, actionsMax, type Link, runMaxMs, type ScriptVerb, stepMs } from './link.js'
 
 /** A step ends after this time even if nothing happened, as when all servers are down. */
 const quietMaxMs = 1000
@@ -64,7 +64,7 @@ export class Timeline {
   }
 
   /** Forks, then performs and records an action. Returns false if the script is full. */
-  act(verb: Verb, ...args: number[]): boolean {
+  act(verb: ScriptVerb, ...args: number[]): boolean {
     if (this.#performed >= actionsMax) return false
     this.fork()
     this.#script = [...this.#script, { atMs: this.cluster.nowMs, verb, args }]

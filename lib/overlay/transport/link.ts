@@ -121,13 +121,13 @@ export class Link implements RpcLink {
       side,
       link: this,
       handlers: host.handlers,
-      authorize: (verb) => {
-        const scope = (host.authorize ?? authorize)(this.identity.role, verb)
+      authorize: (method) => {
+        const scope = (host.authorize ?? authorize)(this.identity.role, method)
         if (!(scope instanceof SkeinError)) return this.#refuseOutdated()
-        host.onRefused?.(this, verb, scope)
+        host.onRefused?.(this, method, scope)
         return scope
       },
-      refuseToAsk: (verb) => (host.refuseToAsk ?? refuseToAsk)(this.identity.role, verb, host.credentials.role),
+      refuseToAsk: (method) => (host.refuseToAsk ?? refuseToAsk)(this.identity.role, method, host.credentials.role),
       clock: options.clock,
       send: (message, bound, channel) => {
         this.#usedMs = options.clock.now()

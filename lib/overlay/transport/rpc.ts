@@ -73,9 +73,9 @@ export interface RpcDeps {
   readonly link: RpcLink
   readonly handlers: RpcHandlers
   /** Whether the other end may call this at all. */
-  authorize(verb: string): SkeinError | undefined
+  authorize(method: string): SkeinError | undefined
   /** Returns an error if this call must not be sent to the other end: see `refuseToAsk`. */
-  refuseToAsk(verb: string): SkeinError | undefined
+  refuseToAsk(method: string): SkeinError | undefined
   readonly clock: Clock
   /** Must copy the message at once. @throws {SkeinError} ERR_SKEIN_BUSY (only for `bounded`), ERR_SKEIN_TOO_LARGE */
   send(message: Uint8Array, bound: 'bounded' | 'always', channel: CallChannel): void

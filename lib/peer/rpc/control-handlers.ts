@@ -1,12 +1,19 @@
-/** Brings the verbs that arrive on links to the gate. */
+/** Passes control API calls from the network to `ApiGate`, which authorises, validates and routes them. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { Gate } from '../../control/manager/api/gate.js'
 import type { FullManager } from '../../features/manager-list.js'
 import type { KeyHolder } from '../../model/tenants/access-key.js'
 import type { Link, RpcHandler } from '../../overlay/transport/index.js'
-import { methodOf } from '../../protocol/contract/authorize.js'
-import { isStream, type StreamVerb, traitsOf, unknownOutcome, type Verb, verbNames } from '../../protocol/contract/control.js'
+import { wireNameOf } from '../../protocol/contract/authorize.js'
+import {
+  isStream,
+  methodNames,
+  type StreamMethod,
+  traitsOf,
+  type UnaryMethod,
+  unknownOutcome,
+} from '../../protocol/contract/control.js'
 import { callEnvelopeSchema, principalOf, streamEnvelopeSchema } from '../../protocol/contract/envelope.js'
 import { type Identity, outdatedClient } from '../../protocol/security/index.js'
 import { read } from './read-parameters.js'
@@ -18,22 +25,23 @@ export interface ControlHandlerDeps {
 }
 
 export function installControlHandlers(handlers: Map<string, RpcHandler>, deps: ControlHandlerDeps): void {
-  for (const verb of verbNames) handlers.set(methodOf(verb), isStream(verb) ? streamHandler(verb, deps) : callHandler(verb, deps))
+  for (const method of methodNames)
+    handlers.set(wireNameOf(method), isStream(method) ? streamHandler(method, deps) : callHandler(method, deps))
 }
 
-/** A link refuses a verb that its role may never call, before the gate sees it. */
+/** A link refuses a method that its role may never call, before the gate sees it. */
 export function auditRefusals(manager: () => FullManager | undefined) {
-  return ({ identity, remote }: Link, method: string, refusal: SkeinError): void => {
-    const [verb, own] = [verbNames.find((each) => methodOf(each) === method), manager()]
+  return ({ identity, remote }: Link, wireName: string, refusal: SkeinError): void => {
+    const [methodName, own] = [methodNames.find((each) => wireNameOf(each) === wireName), manager()]
     // Anybody can open a link without a certificate.
-    if (verb === undefined || own === undefined || !['worker', 'app', 'key'].includes(identity.role)) return
+    if (methodName === undefined || own === undefined || !['worker', 'app', 'key'].includes(identity.role)) return
     const key = identity.role === 'key' ? own.keyLinks.holder(identity.key) : undefined
-    void own.control.audit.failed(verb, undefined, { principal: principalOf(identity, remote, {}, key) }, refusal)
+    void own.control.audit.failed(methodName, undefined, { principal: principalOf(identity, remote, {}, key) }, refusal)
   }
 }
 
-function callHandler(verb: Verb, { gate, manager }: ControlHandlerDeps): RpcHandler {
-  const traits = traitsOf(verb)
+function callHandler(method: UnaryMethod, { gate, manager }: ControlHandlerDeps): RpcHandler {
+  const traits = traitsOf(method)
   const { isBrief, token } = traits.effect === 'write' ? traits : {}
   return async (value, context) => {
     const { identity, link } = context
@@ -49,11 +57,11 @@ function callHandler(verb: Verb, { gate, manager }: ControlHandlerDeps): RpcHand
       ...(signal && { signal }),
       ...(deploy && { deploy }),
     }
-    const answer = await gate.call(forwarded ? 'forwarded' : 'link', verb, params, head)
+    const answer = await gate.call(forwarded ? 'forwarded' : 'link', method, params, head)
     if (token === undefined || identity.role !== 'operator' || own === undefined) return answer
     // The token may belong to a new root that revokes this client. Catch up with the leader and check the client again.
     await own.confirm(deadlineMs).catch((error: unknown) => {
-      throw token === 'replaced' ? unknownOutcome(verb, requestId, error) : error
+      throw token === 'replaced' ? unknownOutcome(method, requestId, error) : error
     })
     if (!link.isStillBelieved) throw outdatedClient()
     return answer
@@ -69,11 +77,11 @@ function keyOf({ role, key }: Identity, manager: FullManager | undefined): KeyHo
   return holder
 }
 
-function streamHandler(verb: StreamVerb, { gate, manager }: ControlHandlerDeps): RpcHandler {
+function streamHandler(method: StreamMethod, { gate, manager }: ControlHandlerDeps): RpcHandler {
   return (value, { identity, link, signal }) => {
     const envelope = read(streamEnvelopeSchema, value)
     const principal = principalOf(identity, link.remote, envelope, keyOf(identity, manager()))
-    return gate.stream(envelope.forwarded ? 'forwarded' : 'link', verb, envelope.params, signal, {
+    return gate.stream(envelope.forwarded ? 'forwarded' : 'link', method, envelope.params, signal, {
       principal,
       namespace: envelope.namespace,
     })

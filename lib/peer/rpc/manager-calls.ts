@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.js'
 import { SkeinError } from '../../base/errors.js'
 import type { ManagerOptions } from '../../control/manager/index.js'
 import { type LinkPool, noLinkTo } from '../../overlay/transport/index.js'
-import { methodOf } from '../../protocol/contract/authorize.js'
+import { wireNameOf } from '../../protocol/contract/authorize.js'
 import { callEnvelope, channelOf, streamEnvelope } from '../../protocol/contract/envelope.js'
 import { fromAnyRelease } from '../../protocol/contract/insight/logs.js'
 import type { RuntimeDriver } from '../../runtime/drivers/driver.js'
@@ -40,13 +40,13 @@ export function managerCalls(pool: Pick<LinkPool, 'call' | 'stream' | 'link' | '
       for await (const line of fromAnyRelease(request, (request) => pool.stream(to, 'agent.logs', { task, request }, options)))
         yield readLogLine(line)
     },
-    async forward(to, verb, params, head) {
+    async forward(to, method, params, head) {
       const { deadlineMs, signal } = head
-      const options = { deadlineMs, channel: channelOf(verb), ...(signal && { signal }) }
-      return (await pool.call(to, methodOf(verb), callEnvelope(params, head, 'forwarded'), options)) as never
+      const options = { deadlineMs, channel: channelOf(method), ...(signal && { signal }) }
+      return (await pool.call(to, wireNameOf(method), callEnvelope(params, head, 'forwarded'), options)) as never
     },
-    forwardStream: (to, verb, params, signal, head) =>
-      pool.stream(to, methodOf(verb), streamEnvelope(params, head, 'forwarded'), { ...(signal && { signal }) }) as never,
+    forwardStream: (to, method, params, signal, head) =>
+      pool.stream(to, wireNameOf(method), streamEnvelope(params, head, 'forwarded'), { ...(signal && { signal }) }) as never,
   }
 }
 

@@ -13,7 +13,7 @@ import { LogPosition } from '../../model/tasks/log-position.js'
 import { parseTaskId } from '../../model/tasks/task.js'
 import { sees } from '../../model/tenants/namespace.js'
 import type { StreamHead } from '../../protocol/contract/call.js'
-import type { ControlCaller, Params, Result, StreamVerb } from '../../protocol/contract/control.js'
+import type { ControlCaller, Params, Result, StreamMethod } from '../../protocol/contract/control.js'
 import type { LogLine, LogRequest } from '../../protocol/contract/insight/logs.js'
 import type { Agent } from '../../runtime/agent/index.js'
 
@@ -36,12 +36,12 @@ const dialMs = 2_000
 const overlapMs = 2_000
 
 const ownStreams: {
-  readonly [V in StreamVerb]?: (
+  readonly [M in StreamMethod]?: (
     deps: OwnLogsDeps,
-    params: Params<V>,
+    params: Params<M>,
     signal?: AbortSignal,
     head?: StreamHead,
-  ) => AsyncIterable<Result<V>>
+  ) => AsyncIterable<Result<M>>
 } = { logs }
 
 /** The relay, except that `ownStreams` do not depend on a manager. */
@@ -50,8 +50,8 @@ export function withOwnLogs(deps: OwnLogsDeps): ControlCaller {
   return {
     stopping,
     call: (...request) => relay.call(...request),
-    stream: (verb, params, signal, head) =>
-      ownStreams[verb]?.(deps, params, signal, head) ?? relay.stream(verb, params, signal, head),
+    stream: (method, params, signal, head) =>
+      ownStreams[method]?.(deps, params, signal, head) ?? relay.stream(method, params, signal, head),
   }
 }
 

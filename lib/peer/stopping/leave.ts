@@ -6,7 +6,7 @@ import { makeId } from '../../base/ids.js'
 import type { Random } from '../../base/random.js'
 import { askManagers } from '../../control/client/connection/ask-managers.js'
 import type { LinkPool } from '../../overlay/transport/index.js'
-import { methodOf } from '../../protocol/contract/authorize.js'
+import { wireNameOf } from '../../protocol/contract/authorize.js'
 import type { Cluster } from '../../protocol/contract/cluster.js'
 import { callEnvelope } from '../../protocol/contract/envelope.js'
 import type { ManagerAddress } from '../../protocol/contract/peers/session.js'
@@ -52,7 +52,7 @@ export async function removeOwnNode({ node, clock, random, pool, managers }: Lea
   try {
     await askManagers(
       { pool, node, addresses, what: 'leave', timeoutMs: removeWithinMs, clock, random, signal: undefined },
-      (link) => link.call(methodOf('nodes.leave'), call, { deadlineMs: removeWithinMs }),
+      (link) => link.call(wireNameOf('nodes.leave'), call, { deadlineMs: removeWithinMs }),
     )
     return undefined
   } catch (error) {

@@ -66,7 +66,7 @@ export class Host {
   serveCluster(deps: ApiDeps): void {
     const { caller } = deps
     this.channel.serve({
-      call: ([verb, params, head], signal) => caller.call(verb, params as never, signal ? { ...head, signal } : head),
+      call: ([method, params, head], signal) => caller.call(method, params as never, signal ? { ...head, signal } : head),
       stream: ({ id, verb, params, head }, signal) => this.pump(id, caller.stream(verb, params as never, signal, head), signal),
       openLease: (request) => this.#openLease({ ...deps, isInThread: true }, request),
       closeLease: (id) => this.leases.get(id)?.close(undefined),

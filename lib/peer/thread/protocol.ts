@@ -6,7 +6,7 @@ import type { LeaseRenewal, LeaseTerms, Renewal } from '../../features/coordinat
 import type { CatalogUpdate } from '../../model/traffic/catalog.js'
 import type { Grant } from '../../protocol/contract/apps/leases.js'
 import type { CallHead, StreamHead } from '../../protocol/contract/call.js'
-import type { StreamVerb, Verb } from '../../protocol/contract/control.js'
+import type { StreamMethod, UnaryMethod } from '../../protocol/contract/control.js'
 import type { Endpoint, EndpointFilter } from '../../protocol/contract/networks.js'
 import type { Status } from '../../protocol/contract/status.js'
 import type { ServiceClientsDeps } from '../../runtime/ingress/app/service-clients.js'
@@ -65,7 +65,7 @@ export type AppFunction = 'join' | 'passphrase' | 'reread'
 
 interface StreamRequest {
   readonly id: number
-  readonly verb: StreamVerb
+  readonly verb: StreamMethod
   readonly params: unknown
 }
 
@@ -86,7 +86,7 @@ export interface ThreadCalls
   flush(): Promise<void>
   ping(): void
   now(): number
-  call(request: readonly [Verb, unknown, CallHead], signal?: AbortSignal): Promise<unknown>
+  call(request: readonly [UnaryMethod, unknown, CallHead], signal?: AbortSignal): Promise<unknown>
   stream(request: StreamRequest & { readonly head: StreamHead | undefined }, signal: AbortSignal): Promise<void>
   openLease(request: {
     readonly id: number

@@ -33,21 +33,21 @@ export class RemoteCaller implements ControlCaller {
     }
   }
 
-  readonly call: ControlCaller['call'] = async (verb, params, { signal, ...head }) => {
+  readonly call: ControlCaller['call'] = async (method, params, { signal, ...head }) => {
     this.stopping.throwIfAborted()
     try {
-      return (await this.#thread.channel.call('call', [verb, params, head], signal)) as never
+      return (await this.#thread.channel.call('call', [method, params, head], signal)) as never
     } catch (error) {
-      if (error !== this.stopping.reason || traitsOf(verb).effect !== 'write') throw error
-      throw unknownOutcome(verb, head.requestId, error, "skein's thread has exited")
+      if (error !== this.stopping.reason || traitsOf(method).effect !== 'write') throw error
+      throw unknownOutcome(method, head.requestId, error, "skein's thread has exited")
     }
   }
 
-  readonly stream: ControlCaller['stream'] = (verb, params, signal, head) =>
+  readonly stream: ControlCaller['stream'] = (method, params, signal, head) =>
     this.read(signal, (id, over) => {
-      const ended = this.#thread.channel.call('stream', { id, verb, params, head }, over)
+      const ended = this.#thread.channel.call('stream', { id, verb: method, params, head }, over)
       // A watch ends with its peer. A backup that is cut short must fail.
-      return traitsOf(verb).cursor?.(params) === undefined ? ended : this.unlessStopped(ended)
+      return traitsOf(method).cursor?.(params) === undefined ? ended : this.unlessStopped(ended)
     })
 
   async unlessStopped(ended: Promise<void>): Promise<void> {

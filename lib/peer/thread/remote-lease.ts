@@ -65,11 +65,11 @@ export class RemoteLease implements LeaseRenewal {
     return !this.signal.aborted
   }
 
-  readonly follow: LeaseRenewal['follow'] = async (verb, params, signal, take) => {
+  readonly follow: LeaseRenewal['follow'] = async (method, params, signal, take) => {
     const [{ channel, receivers }, id] = [this.#thread, this.#thread.nextId()]
     receivers.set(id, (message) => message.type === 'item' && take(message.item as never))
     try {
-      await channel.call('followLease', { id, lease: this.#number, verb, params }, signal)
+      await channel.call('followLease', { id, lease: this.#number, verb: method, params }, signal)
       this.#thread.catchUp()
     } catch (error) {
       if (this.isLive()) throw error

@@ -7,8 +7,8 @@ import { anySignal } from '../../base/async/any-signal.js'
 import { SkeinError } from '../../base/errors.js'
 import { isInconclusive } from '../../control/client/connection/link-caller.js'
 import type { RpcHandler } from '../../overlay/transport/index.js'
-import { methodOf } from '../../protocol/contract/authorize.js'
-import { isStream, traitsOf, unknownOutcome, type Verb, verbNames } from '../../protocol/contract/control.js'
+import { wireNameOf } from '../../protocol/contract/authorize.js'
+import { isStream, methodNames, traitsOf, type UnaryMethod, unknownOutcome } from '../../protocol/contract/control.js'
 import { callEnvelopeSchema } from '../../protocol/contract/envelope.js'
 import { read } from '../rpc/read-parameters.js'
 
@@ -22,16 +22,22 @@ export function repeatEarlyCalls(handlers: Map<string, RpcHandler>, opened: Abor
     handlers.set(method, (value, context) => early((each) => handler(value, each), context, value))
     opened.addEventListener('abort', () => handlers.set(method, handler), { once: true })
   }
-  for (const verb of verbNames) {
-    if (isStream(verb)) wrap(methodOf(verb), (run, context) => earlyStream(run, context, opened))
-    else wrap(methodOf(verb), (run, context, value) => earlyCall(run, context, opened, verb, value))
+  for (const method of methodNames) {
+    if (isStream(method)) wrap(wireNameOf(method), (run, context) => earlyStream(run, context, opened))
+    else wrap(wireNameOf(method), (run, context, value) => earlyCall(run, context, opened, method, value))
   }
   wrap('join.credential', refuseEarly)
 }
 
 type Run = (context: Context) => ReturnType<RpcHandler>
 
-async function earlyCall(run: Run, context: Context, opened: AbortSignal, verb: Verb, envelope: unknown): Promise<unknown> {
+async function earlyCall(
+  run: Run,
+  context: Context,
+  opened: AbortSignal,
+  method: UnaryMethod,
+  envelope: unknown,
+): Promise<unknown> {
   await heldBack(context, opened)
   if (opened.aborted) return await run(context)
   try {
@@ -43,8 +49,8 @@ async function earlyCall(run: Run, context: Context, opened: AbortSignal, verb: 
     return await run(context)
   } catch (error) {
     // The first run may have reached a leader.
-    if (traitsOf(verb).effect === 'read' || !isInconclusive(error)) throw error
-    throw unknownOutcome(verb, read(callEnvelopeSchema, envelope).requestId, error)
+    if (traitsOf(method).effect === 'read' || !isInconclusive(error)) throw error
+    throw unknownOutcome(method, read(callEnvelopeSchema, envelope).requestId, error)
   }
 }
 

@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import { accessKeysMax, type KeyRole, keyRoles } from '../../model/tenants/access-key.js'
 import type { Call, WarningCall } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { List, Meta } from './objects.js'
 import { byRef, nothing, shortText } from './schemas.js'
 
@@ -71,8 +71,8 @@ const lifeMsMax = 36_525 * 86_400_000
 const lifetimeMessage = 'expected milliseconds above 0, and at most 100 years'
 
 /** @internal */
-export const accessVerbs = {
-  'access.create': verb({
+export const accessMethods = {
+  'access.create': defineMethod({
     params: v.strictObject({
       name: v.string(),
       role: v.picklist(keyRoles, `expected one of ${keyRoles.join(', ')}`),
@@ -88,7 +88,7 @@ export const accessVerbs = {
     keyRole: 'admin',
     level: 5,
   }),
-  'access.list': verb({
+  'access.list': defineMethod({
     params: nothing,
     result: returns<List<AccessKey>>(),
     effect: 'read',
@@ -98,7 +98,7 @@ export const accessVerbs = {
     level: 5,
     isList: true,
   }),
-  'access.self': verb({
+  'access.self': defineMethod({
     params: nothing,
     result: returns<{ readonly key?: AccessKey }>(),
     effect: 'read',
@@ -107,7 +107,7 @@ export const accessVerbs = {
     keyRole: 'any',
     level: 5,
   }),
-  'access.revoke': verb({
+  'access.revoke': defineMethod({
     params: byRef,
     /** The keys that it has created, directly or not. Null if there are none, and from managers before 0.8.0. */
     result: returns<{ readonly survivors: readonly string[] } | null>(),
@@ -118,7 +118,7 @@ export const accessVerbs = {
     level: 5,
   }),
   /** A manager reports the keys that have links to it, once an hour for each key. */
-  'access.used': verb({
+  'access.used': defineMethod({
     params: v.strictObject({ ids: v.pipe(v.array(shortText), v.maxLength(accessKeysMax)) }),
     result: returns<null>(),
     effect: 'write',

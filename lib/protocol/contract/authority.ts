@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import type { NodeRole } from '../../model/nodes/node.js'
 import type { Call, WarningCall } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { RouteCertificate } from './routes.js'
 import { nodeRole, nothing } from './schemas.js'
 
@@ -51,8 +51,8 @@ export interface Authority {
 }
 
 /** @internal */
-export const authorityVerbs = {
-  invite: verb({
+export const authorityMethods = {
+  invite: defineMethod({
     params: v.strictObject({ role: nodeRole }),
     result: returns<string>(),
     effect: 'write',
@@ -64,7 +64,7 @@ export const authorityVerbs = {
     token: 'shown',
   }),
   /** Returns the new join string. Existing members are not affected. */
-  'tokens.rotate': verb({
+  'tokens.rotate': defineMethod({
     params: v.strictObject({ role: nodeRole }),
     result: returns<string>(),
     effect: 'write',
@@ -76,7 +76,7 @@ export const authorityVerbs = {
     token: 'replaced',
   }),
   /** Releases before 0.5.0 refuse `certificates` with ERR_SKEIN_INVALID_OPTION. */
-  'ca.show': verb({
+  'ca.show': defineMethod({
     params: v.strictObject({ certificates: v.exactOptional(v.literal(true)) }),
     result: returns<CertificateAuthority>(),
     effect: 'read',
@@ -85,7 +85,7 @@ export const authorityVerbs = {
     keyRole: 'clusterAdmin',
     level: 1,
   }),
-  'ca.rotate': verb({
+  'ca.rotate': defineMethod({
     params: nothing,
     result: returns<CertificateAuthority>(),
     effect: 'write',

@@ -3,30 +3,30 @@ import { SkeinError } from '../../base/errors.js'
 import { type KeyHolder, labelOfKey } from '../../model/tenants/access-key.js'
 import type { LinkRole } from '../security/index.js'
 import type { CallLane } from './call.js'
-import { type AnyVerb, traitsOf, verbNames } from './control.js'
+import { type AnyMethod, methodNames, traitsOf } from './control.js'
 import { type Method, peerMethods } from './peers/methods.js'
 import { accesses, hasRole, type NeededRole, type Principal, type Scope } from './principal.js'
 
 const controlPrefix = 'control.'
 
-/** The name under which a verb travels on a link. @internal */
-export function methodOf(verb: AnyVerb): string {
-  return controlPrefix + verb
+/** The name under which a control method is sent on a link. @internal */
+export function wireNameOf(method: AnyMethod): string {
+  return controlPrefix + method
 }
 
-/** True for the method of any verb, even of a newer release. */
+/** True for the wire name of any control method, even of a newer release. */
 export function isControl(method: string): boolean {
   return method.startsWith(controlPrefix)
 }
 
-/** Everything that a link carries. Only a verb has a `level`. */
+/** Everything that a link carries. Only a control method has a `level`. */
 export const methods: ReadonlyMap<string, Method & { readonly level?: number }> = new Map([
   ...Object.entries(peerMethods),
-  ...verbNames.map((verb) => [methodOf(verb), methodFor(verb)] as const),
+  ...methodNames.map((method) => [wireNameOf(method), linkRulesOf(method)] as const),
 ])
 
-function methodFor(verb: AnyVerb): Method & { readonly level: number } {
-  const { access, keyRole, lane, level, isBulk } = traitsOf(verb)
+function linkRulesOf(method: AnyMethod): Method & { readonly level: number } {
+  const { access, keyRole, lane, level, isBulk } = traitsOf(method)
   return { scopes: { ...accesses[access], ...(keyRole !== 'none' && { key: 'any' }) }, lane, level, ...(isBulk && { isBulk }) }
 }
 
@@ -39,17 +39,17 @@ export function authorize(role: LinkRole, method: string): Scope | SkeinError<'E
   return methods.get(method)?.scopes[role] ?? forbidden(role, method)
 }
 
-/** The refusal for an access key that lacks the role. @param what The verb, or the part of it that needs the role. @internal */
+/** The refusal for an access key that lacks the role. @param what The method, or the part of it that needs the role. @internal */
 export function authorizeKey(
   principal: Principal,
-  verb: AnyVerb,
-  needed: NeededRole = traitsOf(verb).keyRole,
-  what = `call ${verb}`,
+  method: AnyMethod,
+  needed: NeededRole = traitsOf(method).keyRole,
+  what = `call ${method}`,
 ): SkeinError<'ERR_SKEIN_FORBIDDEN'> | undefined {
   const { key } = principal
   if (key === undefined || hasRole(principal, needed)) return undefined
   const message = `access ${labelOfKey(key)} has the role ${key.role}, and may not ${what}; ${remedyFor(key, needed)}`
-  return new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: key.role, verb: methodOf(verb) })
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: key.role, verb: wireNameOf(method) })
 }
 
 function remedyFor({ namespace }: KeyHolder, needed: NeededRole): string {
@@ -71,7 +71,7 @@ export function authorizeNode(
 }
 
 /**
- * Checks whether a caller with role `asker` may send this method to a peer with `role`. A worker is only sent verbs that it may
+ * Checks whether a caller with role `asker` may send this method to a peer with `role`. A worker is only sent methods that it may
  * call anyway.
  * @returns The refusal, if any: ERR_SKEIN_NOT_LEADER redirects to a manager, ERR_SKEIN_FORBIDDEN is final.
  */
@@ -85,7 +85,7 @@ export function refuseToAsk(role: LinkRole, method: string, asker: LinkRole): Sk
     if (own instanceof SkeinError) return own
     const scope = authorize(role, method)
     if (scope instanceof SkeinError) return scope
-    // The worker forwards under its own identity, so an `own` verb would be authorized for the wrong node.
+    // The worker forwards under its own identity, so an `own` method would be authorized for the wrong node.
     if (scope === 'any') return undefined
   }
   const remedy = 'ask by --dir of a manager, or by --connect or connect() with the manager’s join string'
@@ -93,10 +93,10 @@ export function refuseToAsk(role: LinkRole, method: string, asker: LinkRole): Sk
   return new SkeinError('ERR_SKEIN_NOT_LEADER', message, { leader: undefined })
 }
 
-function forbidden(role: LinkRole, verb: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
-  return new SkeinError('ERR_SKEIN_FORBIDDEN', `${articles[role] ?? 'a'} ${role} may not call ${verb}; ${remedies[role]}`, {
+function forbidden(role: LinkRole, method: string): SkeinError<'ERR_SKEIN_FORBIDDEN'> {
+  return new SkeinError('ERR_SKEIN_FORBIDDEN', `${articles[role] ?? 'a'} ${role} may not call ${method}; ${remedies[role]}`, {
     role,
-    verb,
+    verb: method,
   })
 }
 

@@ -1,55 +1,63 @@
 /**
- * The whole control API, collected from one file for each noun: the members of `Cluster`, and the verbs.
+ * The whole control API, collected from one file for each noun: the members of `Cluster`, and the RPC methods.
  * Names are camelCase and include units, and dates are `Date` objects.
  * Every write accepts a `requestId`. Repeating the id returns the first outcome. The exception is `services.update`, which may
  * write more than once. To retry safely, read the service first or use `replace` with the version you saw.
  */
 
 import type { NodeRole } from '../../model/nodes/node.js'
-import { type AccessKeys, accessVerbs } from './access.js'
-import { type Caches, cacheVerbs } from './apps/cache.js'
-import { jobScheduleVerbs } from './apps/job-schedules.js'
-import { type KV, kvVerbs } from './apps/kv.js'
-import { type Coordination, leaseVerbs } from './apps/leases.js'
-import { machineVerbs, type Replication } from './apps/machines.js'
-import { type Queues, queueVerbs } from './apps/queues.js'
-import { type Topics, topicVerbs } from './apps/topics.js'
-import { type Authority, authorityVerbs, type Tokens } from './authority.js'
+import { type AccessKeys, accessMethods } from './access.js'
+import { type Caches, cacheMethods } from './apps/cache.js'
+import { jobScheduleMethods } from './apps/job-schedules.js'
+import { type KV, kvMethods } from './apps/kv.js'
+import { type Coordination, leaseMethods } from './apps/leases.js'
+import { machineMethods, type Replication } from './apps/machines.js'
+import { type Queues, queueMethods } from './apps/queues.js'
+import { type Topics, topicMethods } from './apps/topics.js'
+import { type Authority, authorityMethods, type Tokens } from './authority.js'
 import type { Call } from './call.js'
-import { type BackupOptions, backupVerbs } from './data/backup.js'
-import { type Blobs, blobVerbs } from './data/blobs.js'
-import { type Images, imageVerbs, type Registries } from './data/images.js'
-import { type Backups, offSiteVerbs } from './data/off-site.js'
-import { type Configs, payloadVerbs, type Secrets } from './data/payloads.js'
-import { type Rebuilds, rebuildVerbs } from './data/rebuild.js'
-import { stackMemoryVerbs } from './data/stack-memory.js'
-import { stackMoveVerbs } from './data/stack-moves.js'
-import { storedImageVerbs } from './data/stored-images.js'
-import { transferVerbs } from './data/transfers.js'
-import { type Volumes, volumeVerbs } from './data/volumes.js'
-import { type AuditEntry, auditVerbs } from './insight/audit.js'
-import { type BugReport, type BugReportOptions, bugReportVerbs } from './insight/bug-report.js'
+import { type BackupOptions, backupMethods } from './data/backup.js'
+import { type Blobs, blobMethods } from './data/blobs.js'
+import { type Images, imageMethods, type Registries } from './data/images.js'
+import { type Backups, offSiteMethods } from './data/off-site.js'
+import { type Configs, payloadMethods, type Secrets } from './data/payloads.js'
+import { type Rebuilds, rebuildMethods } from './data/rebuild.js'
+import { stackMemoryMethods } from './data/stack-memory.js'
+import { stackMoveMethods } from './data/stack-moves.js'
+import { storedImageMethods } from './data/stored-images.js'
+import { transferMethods } from './data/transfers.js'
+import { type Volumes, volumeMethods } from './data/volumes.js'
+import { type AuditEntry, auditMethods } from './insight/audit.js'
+import { type BugReport, type BugReportOptions, bugReportMethods } from './insight/bug-report.js'
 import type { Diagnosis, DoctorOptions } from './insight/doctor.js'
-import { type ClusterEvent, type EventOptions, eventVerbs } from './insight/events.js'
-import { logVerbs } from './insight/logs.js'
-import { type ProblemList, problemVerbs, type Webhooks } from './insight/problems.js'
-import { type Usage, usageVerbs } from './insight/usage.js'
+import { type ClusterEvent, type EventOptions, eventMethods } from './insight/events.js'
+import { logMethods } from './insight/logs.js'
+import { type ProblemList, problemMethods, type Webhooks } from './insight/problems.js'
+import { type Usage, usageMethods } from './insight/usage.js'
 import type { Jobs } from './jobs.js'
 import type { Level } from './level.js'
-import { type Namespaces, namespaceVerbs } from './namespaces.js'
-import { type Networks, networkVerbs } from './networks.js'
-import { type Nodes, nodeVerbs } from './nodes.js'
-import { releaseRunVerbs } from './release-runs.js'
-import { releaseVerbs } from './releases.js'
-import { rolloutVerbs } from './rollouts.js'
-import { type Certificates, certificateVerbs, routeVerbs, type UrlWhy } from './routes.js'
-import { type Services, serviceVerbs } from './services.js'
-import { surveyVerbs } from './stack-survey.js'
+import { type Namespaces, namespaceMethods } from './namespaces.js'
+import { type Networks, networkMethods } from './networks.js'
+import { type Nodes, nodeMethods } from './nodes.js'
+import { releaseRunMethods } from './release-runs.js'
+import { releaseMethods } from './releases.js'
+import { rolloutMethods } from './rollouts.js'
+import { type Certificates, certificateMethods, routeMethods, type UrlWhy } from './routes.js'
+import { type Services, serviceMethods } from './services.js'
+import { surveyMethods } from './stack-survey.js'
 import type { Stacks } from './stacks.js'
-import { type Status, statusVerbs } from './status.js'
-import { type Tasks, taskVerbs } from './tasks.js'
+import { type Status, statusMethods } from './status.js'
+import { type Tasks, taskMethods } from './tasks.js'
 import type { GoalOutcome, LongCall, NamedGoal, WaitEvent } from './waiting.js'
-import { type ChangeOf, type Followed, type FollowOptions, type Goal, type Kind, type WatchOptions, watchVerbs } from './watch.js'
+import {
+  type ChangeOf,
+  type Followed,
+  type FollowOptions,
+  type Goal,
+  type Kind,
+  type WatchOptions,
+  watchMethods,
+} from './watch.js'
 
 /** The cluster's API, available on every peer and client. Followers forward calls to the leader. */
 export interface Cluster extends Topics, Coordination {
@@ -214,45 +222,45 @@ export interface Client extends Cluster, Replication, AsyncDisposable {
   stop(o: { readonly timeoutMs?: number | undefined }): Promise<void>
 }
 
-/** The verbs behind `Cluster`, and those that only peers call. @internal */
-export const verbs = {
-  ...accessVerbs,
-  ...auditVerbs,
-  ...authorityVerbs,
-  ...backupVerbs,
-  ...offSiteVerbs,
-  ...blobVerbs,
-  ...cacheVerbs,
-  ...eventVerbs,
-  ...imageVerbs,
-  ...kvVerbs,
-  ...leaseVerbs,
-  ...logVerbs,
-  ...machineVerbs,
-  ...namespaceVerbs,
-  ...networkVerbs,
-  ...nodeVerbs,
-  ...payloadVerbs,
-  ...problemVerbs,
-  ...bugReportVerbs,
-  ...queueVerbs,
-  ...jobScheduleVerbs,
-  ...rebuildVerbs,
-  ...releaseVerbs,
-  ...surveyVerbs,
-  ...stackMemoryVerbs,
-  ...releaseRunVerbs,
-  ...rolloutVerbs,
-  ...routeVerbs,
-  ...certificateVerbs,
-  ...serviceVerbs,
-  ...stackMoveVerbs,
-  ...statusVerbs,
-  ...storedImageVerbs,
-  ...taskVerbs,
-  ...topicVerbs,
-  ...transferVerbs,
-  ...usageVerbs,
-  ...volumeVerbs,
-  ...watchVerbs,
+/** The RPC methods behind `Cluster`, and those that only peers call. @internal */
+export const controlMethods = {
+  ...accessMethods,
+  ...auditMethods,
+  ...authorityMethods,
+  ...backupMethods,
+  ...offSiteMethods,
+  ...blobMethods,
+  ...cacheMethods,
+  ...eventMethods,
+  ...imageMethods,
+  ...kvMethods,
+  ...leaseMethods,
+  ...logMethods,
+  ...machineMethods,
+  ...namespaceMethods,
+  ...networkMethods,
+  ...nodeMethods,
+  ...payloadMethods,
+  ...problemMethods,
+  ...bugReportMethods,
+  ...queueMethods,
+  ...jobScheduleMethods,
+  ...rebuildMethods,
+  ...releaseMethods,
+  ...surveyMethods,
+  ...stackMemoryMethods,
+  ...releaseRunMethods,
+  ...rolloutMethods,
+  ...routeMethods,
+  ...certificateMethods,
+  ...serviceMethods,
+  ...stackMoveMethods,
+  ...statusMethods,
+  ...storedImageMethods,
+  ...taskMethods,
+  ...topicMethods,
+  ...transferMethods,
+  ...usageMethods,
+  ...volumeMethods,
+  ...watchMethods,
 }

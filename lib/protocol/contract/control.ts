@@ -1,54 +1,54 @@
-/** The types and traits that follow from a verb's declaration, and the interface that delivers verbs to a manager. */
+/** The types and traits that follow from a method's declaration, and the interface that delivers calls to a manager. */
 
 import { SkeinError } from '../../base/errors.js'
 import type { CallHead, StreamHead } from './call.js'
-import { verbs } from './cluster.js'
+import { controlMethods } from './cluster.js'
 import type { Traits } from './define.js'
 
-type Verbs = typeof verbs
+type Methods = typeof controlMethods
 
-export type AnyVerb = keyof Verbs
-/** A verb that answers with a stream. */
-export type StreamVerb = { [V in AnyVerb]: Verbs[V]['effect'] extends 'stream' ? V : never }[AnyVerb]
-/** A verb that answers once. */
-export type Verb = Exclude<AnyVerb, StreamVerb>
+export type AnyMethod = keyof Methods
+/** A method that answers with a stream. */
+export type StreamMethod = { [M in AnyMethod]: Methods[M]['effect'] extends 'stream' ? M : never }[AnyMethod]
+/** A method that answers once. */
+export type UnaryMethod = Exclude<AnyMethod, StreamMethod>
 
-export type Params<V extends AnyVerb> = NonNullable<Verbs[V]['types']>[0]
+export type Params<M extends AnyMethod> = NonNullable<Methods[M]['types']>[0]
 /** The answer, or one item of a stream. */
-export type Result<V extends AnyVerb> = NonNullable<Verbs[V]['types']>[1]
+export type Result<M extends AnyMethod> = NonNullable<Methods[M]['types']>[1]
 
-export const verbNames = Object.keys(verbs) as readonly AnyVerb[]
+export const methodNames = Object.keys(controlMethods) as readonly AnyMethod[]
 
-export function isStream(verb: AnyVerb): verb is StreamVerb {
-  return verbs[verb].effect === 'stream'
+export function isStream(method: AnyMethod): method is StreamMethod {
+  return controlMethods[method].effect === 'stream'
 }
 
-export function traitsOf(verb: StreamVerb): Extract<Traits, { effect: 'stream' }>
-export function traitsOf(verb: AnyVerb): Traits
-export function traitsOf(verb: AnyVerb): Traits {
-  return verbs[verb] as Traits
+export function traitsOf(method: StreamMethod): Extract<Traits, { effect: 'stream' }>
+export function traitsOf(method: AnyMethod): Traits
+export function traitsOf(method: AnyMethod): Traits {
+  return controlMethods[method] as Traits
 }
 
-/** Delivers verbs to a manager, either over a link or within the process. */
+/** Delivers calls to a manager, either over a link or within the process. */
 export interface ControlCaller {
   /** Aborts when the peer or client that makes the calls stops. */
   readonly stopping?: AbortSignal
-  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
-  stream<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
+  stream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head?: StreamHead,
-  ): AsyncIterable<Result<V>>
+  ): AsyncIterable<Result<M>>
 }
 
 /** The error for a write that may or may not have been applied. */
 export function unknownOutcome(
-  verb: Verb,
+  method: UnaryMethod,
   requestId: string,
   cause: unknown,
   why = 'no response came',
 ): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
-  const message = `${verb}: ${why}; it may have happened. A retry with requestId ${requestId} is safe`
+  const message = `${method}: ${why}; it may have happened. A retry with requestId ${requestId} is safe`
   return new SkeinError('ERR_SKEIN_OUTCOME_UNKNOWN', message, { requestId }, { cause })
 }

@@ -1,4 +1,4 @@
-/** The form of a verb's declaration. The gate, the links and the client read it, and none of them tests a verb's name. */
+/** The form of a method's declaration. The gate, the links and the client read it, and none of them tests a method's name. */
 import type * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { CallLane } from './call.js'
@@ -10,7 +10,7 @@ interface Common<Schema, Params, Result> {
   readonly params: Schema
   /** The answer, or one item of a stream. Write `returns<T>()`. */
   readonly result: Returns<Result>
-  /** The roles that may call the verb: see `accesses`. Some choices need a parameter, and do not compile without it. */
+  /** The roles that may call the method: see `accesses`. Some choices need a parameter, and do not compile without it. */
   readonly access:
     | 'everybody'
     | 'operators'
@@ -22,7 +22,7 @@ interface Common<Schema, Params, Result> {
   /**
    * What the audit trail records. Default: `changes` for a write, except those of apps and agents, and otherwise `refusals`.
    * - `changes`: each command that the call writes carries an entry.
-   * - `always`: an entry is stored before the leader acts. For verbs that act outside the store, or hand out access or data.
+   * - `always`: an entry is stored before the leader acts. For methods that act outside the store, or hand out access or data.
    * - `refusals`: only calls that the caller may not make.
    */
   readonly audit?: Auditing | { choose(params: Params): Auditing }
@@ -66,7 +66,7 @@ interface Write<Params> {
   readonly effect: 'write'
   /**
    * The parameters that name what the write acts on, and those that select one of several public methods. A request id that is
-   * reused with another verb or target is rejected. Empty if there is only one such object, or the call names none.
+   * reused with another method or target is rejected. Empty if there is only one such object, or the call names none.
    *
    * Its fingerprint is stored, so a target cannot change once it is released: retries across the upgrade would be rejected.
    */
@@ -107,7 +107,7 @@ interface Returns<Result> {
   readonly type?: Result
 }
 
-/** The traits of any verb, whatever its types. */
+/** The traits of any method, whatever its types. */
 export type Traits = Common<v.GenericSchema, AnyParams, unknown> &
   (Read<AnyParams, object> | Write<AnyParams> | Stream<unknown, unknown>)
 
@@ -133,14 +133,14 @@ export type Checked<T> = T extends Uint8Array | ServiceSpec
 
 type Of<Schema extends v.GenericSchema> = Checked<v.InferOutput<Schema>>
 
-export function verb<Schema extends v.GenericSchema, Result, Effect extends Traits['effect']>(
+export function defineMethod<Schema extends v.GenericSchema, Result, Effect extends Traits['effect']>(
   declaration: { readonly effect: Effect } & Common<Schema, NoInfer<Of<Schema>>, Result> &
     NoInfer<Read<Of<Schema>, Result> | Write<Of<Schema>> | Stream<Of<Schema>, Result>>,
 ): Declaration<Of<Schema>, Result, Effect> {
   return declaration
 }
 
-/** Names the type of a verb's answer. Answers come from managers, which are trusted, so they have no schema. */
+/** Names the type of a method's answer. Answers come from managers, which are trusted, so they have no schema. */
 export function returns<Result>(): Returns<Result> {
   return {}
 }

@@ -1,4 +1,4 @@
-/** What surrounds a verb's parameters on a link. */
+/** What surrounds a method's parameters on a link. */
 
 import * as v from 'valibot'
 import { parseHostPort } from '../../base/host-port.js'
@@ -7,7 +7,7 @@ import { type KeyHolder, keyRoles, labelOfKey } from '../../model/tenants/access
 import { allNamespaces, defaultNamespace, namespaceForm } from '../../model/tenants/namespace.js'
 import { certifiedRoles, type Identity } from '../security/index.js'
 import { type CallHead, deadlineMsMax, requestIdCharsMax, type StreamHead } from './call.js'
-import { traitsOf, type Verb } from './control.js'
+import { traitsOf, type UnaryMethod } from './control.js'
 import type { Principal } from './principal.js'
 import { count, shortText } from './schemas.js'
 
@@ -102,7 +102,7 @@ function marked(principal: Principal | undefined): object | undefined {
 }
 
 /**
- * The caller of a verb that arrived on a link. Clients share a token and have no name, so their host stands in for one. A manager
+ * The caller of a method that arrived on a link. Clients share a token and have no name, so their host stands in for one. A manager
  * before release 0.5.0 does not pass the role on; it has authorised the call itself.
  */
 export function principalOf(
@@ -123,6 +123,6 @@ export function principalOf(
   return role === 'worker' ? { role, node, name: node, from } : { role, name: `${role} at ${from}`, from }
 }
 
-export function channelOf(verb: Verb): 'session' | 'rpc' {
-  return traitsOf(verb).lane === 'upkeep' ? 'session' : 'rpc'
+export function channelOf(method: UnaryMethod): 'session' | 'rpc' {
+  return traitsOf(method).lane === 'upkeep' ? 'session' : 'rpc'
 }

@@ -1,13 +1,13 @@
 /** Distinguishes a retry from a different request with the same request id. Pure. */
-import { type Params, traitsOf, type Verb } from './control.js'
+import { type Params, traitsOf, type UnaryMethod } from './control.js'
 
-/** A hash of a write's verb and declared target, as `CommandHead.fingerprints` has it. Empty for a read. */
-export function fingerprintsOf<V extends Verb>(verb: V, params: Params<V>): readonly number[] {
-  const traits = traitsOf(verb)
+/** A hash of a write's method and declared target, as `CommandHead.fingerprints` has it. Empty for a read. */
+export function fingerprintsOf<M extends UnaryMethod>(method: M, params: Params<M>): readonly number[] {
+  const traits = traitsOf(method)
   if (traits.effect !== 'write') return []
   const { target } = traits
   const parts = 'of' in target ? target.of(params as never) : target.map((key) => (params as Record<string, unknown>)[key])
-  return [hashOf(verb + JSON.stringify(parts))]
+  return [hashOf(method + JSON.stringify(parts))]
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
- * contract: declarations only. Each noun has one file with its public types and its verbs. `peers/` has what peers send each other.
+ * contract: declarations only. Each noun has one file with its public types and its methods. `peers/` has what peers send each other.
  *
- * May import: base, wire, model, security. Must never know: how a verb is sent or carried out.
+ * May import: base, wire, model, security. Must never know: how a method is sent or carried out.
  * @module
  */
 export type { Client, Cluster } from './cluster.js'

@@ -6,7 +6,7 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import type { NamespaceSettings, SettingsChange } from '../../model/tenants/namespace-settings.js'
 import type { Quota, QuotaUse } from '../../model/tenants/quota.js'
 import type { Call } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { NetworkSpec } from './networks.js'
 import type { Filter, List, Meta } from './objects.js'
 import { byFilter, count, labelChange, labels, shortText, spec } from './schemas.js'
@@ -157,8 +157,8 @@ const sized = v.optional(v.array(v.strictObject({ name: shortText, sizeBytes: co
 const byName = v.strictObject({ name: shortText })
 
 /** @internal */
-export const namespaceVerbs = {
-  'namespaces.create': verb({
+export const namespaceMethods = {
+  'namespaces.create': defineMethod({
     params: v.strictObject({ name: v.string(), labels, settings: v.optional(v.unknown()), adopt: v.optional(shortText) }),
     result: returns<NamespaceDetail>(),
     effect: 'write',
@@ -168,7 +168,7 @@ export const namespaceVerbs = {
     auditedIn: 'name',
     level: 5,
   }),
-  'namespaces.get': verb({
+  'namespaces.get': defineMethod({
     params: byName,
     result: returns<NamespaceDetail>(),
     effect: 'read',
@@ -177,7 +177,7 @@ export const namespaceVerbs = {
     keyRole: 'any',
     level: 5,
   }),
-  'namespaces.list': verb({
+  'namespaces.list': defineMethod({
     params: byFilter,
     result: returns<List<Namespace>>(),
     effect: 'read',
@@ -187,7 +187,7 @@ export const namespaceVerbs = {
     level: 5,
     isList: true,
   }),
-  'namespaces.update': verb({
+  'namespaces.update': defineMethod({
     params: v.strictObject({
       name: shortText,
       labels: labelChange.entries.labels,
@@ -202,7 +202,7 @@ export const namespaceVerbs = {
     auditedIn: 'name',
     level: 5,
   }),
-  'namespaces.check': verb({
+  'namespaces.check': defineMethod({
     params: v.strictObject({
       services: v.optional(v.array(spec)),
       removed: v.optional(v.array(shortText)),
@@ -220,7 +220,7 @@ export const namespaceVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
-  'namespaces.contents': verb({
+  'namespaces.contents': defineMethod({
     params: byName,
     result: returns<readonly NamespaceContent[]>(),
     effect: 'read',
@@ -230,7 +230,7 @@ export const namespaceVerbs = {
     level: 6,
   }),
   /** Answers with what goes. A retry with the same request id lists nothing. */
-  'namespaces.purge': verb({
+  'namespaces.purge': defineMethod({
     params: byName,
     result: returns<readonly NamespaceContent[]>(),
     effect: 'write',
@@ -240,7 +240,7 @@ export const namespaceVerbs = {
     auditedIn: 'name',
     level: 6,
   }),
-  'namespaces.remove': verb({
+  'namespaces.remove': defineMethod({
     params: byName,
     result: returns<null>(),
     effect: 'write',

@@ -9,7 +9,7 @@ import type { ServiceRef } from '../../model/service-ref.js'
 import { type EngineNetwork, networksOfClusterMax } from '../../model/traffic/network.js'
 import type { ResolvedPort } from '../../model/traffic/port.js'
 import type { Call } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { Filter, List, Meta } from './objects.js'
 import { byFilter, byRef, count, labels, ref } from './schemas.js'
 
@@ -198,8 +198,8 @@ const report = v.strictObject({
 })
 
 /** @internal */
-export const networkVerbs = {
-  'networks.create': verb({
+export const networkMethods = {
+  'networks.create': defineMethod({
     params: v.strictObject({
       name: v.string(),
       labels,
@@ -215,7 +215,7 @@ export const networkVerbs = {
     level: 1,
   }),
   /** Throws what the creation of these routed networks would throw. Returns the subnets that they would get, in their order. */
-  'networks.plan': verb({
+  'networks.plan': defineMethod({
     params: v.strictObject({
       networks: atMost(networksOfClusterMax, v.strictObject({ name: v.string(), engine: v.optional(v.unknown()) })),
     }),
@@ -226,7 +226,7 @@ export const networkVerbs = {
     keyRole: 'deployer',
     level: routedLevel,
   }),
-  'networks.setPool': verb({
+  'networks.setPool': defineMethod({
     params: v.strictObject({ range: v.string() }),
     result: returns<null>(),
     effect: 'write',
@@ -236,7 +236,7 @@ export const networkVerbs = {
     level: routedLevel,
   }),
   /** The node `ref` reports on its routed networks. */
-  'networks.report': verb({
+  'networks.report': defineMethod({
     params: v.strictObject({ ref, report }),
     result: returns<null>(),
     effect: 'write',
@@ -246,7 +246,7 @@ export const networkVerbs = {
     audit: 'refusals',
     level: routedLevel,
   }),
-  'networks.get': verb({
+  'networks.get': defineMethod({
     params: byRef,
     result: returns<Network>(),
     effect: 'read',
@@ -255,7 +255,7 @@ export const networkVerbs = {
     keyRole: 'viewer',
     level: 1,
   }),
-  'networks.list': verb({
+  'networks.list': defineMethod({
     params: byFilter,
     result: returns<List<Network>>(),
     effect: 'read',
@@ -265,7 +265,7 @@ export const networkVerbs = {
     level: 1,
     isList: true,
   }),
-  'networks.remove': verb({
+  'networks.remove': defineMethod({
     params: byRef,
     result: returns<null>(),
     effect: 'write',

@@ -10,7 +10,7 @@ import type { ClosedPort } from '../../model/traffic/closed-port.js'
 import type { UntrustedProxy } from '../../model/traffic/untrusted-proxy.js'
 import type { Call, WaitingCall } from './call.js'
 import type { VolumeTransfer } from './data/transfers.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { List, Meta } from './objects.js'
 import { byRef, count, labelChange, nodeRole, nothing, ref, shortText } from './schemas.js'
 
@@ -196,8 +196,8 @@ export interface HostReport {
 }
 
 /** @internal */
-export const nodeVerbs = {
-  'nodes.list': verb({
+export const nodeMethods = {
+  'nodes.list': defineMethod({
     params: nothing,
     result: returns<List<Node>>(),
     effect: 'read',
@@ -207,7 +207,7 @@ export const nodeVerbs = {
     level: 1,
     isList: true,
   }),
-  'nodes.get': verb({
+  'nodes.get': defineMethod({
     params: byRef,
     result: returns<Node>(),
     effect: 'read',
@@ -217,7 +217,7 @@ export const nodeVerbs = {
     level: 1,
   }),
   /** `holdMs`: how long a drain lets tasks run that no other node can take. Releases before 0.3.0 refuse it. */
-  'nodes.availability': verb({
+  'nodes.availability': defineMethod({
     params: v.strictObject({ ref, availability: v.picklist(['active', 'pause', 'drain']), holdMs: v.optional(count) }),
     result: returns<Node>(),
     effect: 'write',
@@ -227,7 +227,7 @@ export const nodeVerbs = {
     level: 1,
   }),
   /** Records that the node's host is shutting down. The node repeats the call until no task is moving. */
-  'nodes.shutdown': verb({
+  'nodes.shutdown': defineMethod({
     params: byRef,
     result: returns<ShutdownProgress>(),
     effect: 'write',
@@ -236,7 +236,7 @@ export const nodeVerbs = {
     keyRole: 'clusterAdmin',
     level: 7,
   }),
-  'nodes.label': verb({
+  'nodes.label': defineMethod({
     params: labelChange,
     result: returns<Node>(),
     effect: 'write',
@@ -245,7 +245,7 @@ export const nodeVerbs = {
     keyRole: 'clusterAdmin',
     level: 1,
   }),
-  'nodes.role': verb({
+  'nodes.role': defineMethod({
     params: v.strictObject({ ref, role: nodeRole }),
     result: returns<Node>(),
     effect: 'write',
@@ -255,7 +255,7 @@ export const nodeVerbs = {
     level: 1,
   }),
   /** Like `nodes.remove` with `force`, for a node that removes itself. */
-  'nodes.leave': verb({
+  'nodes.leave': defineMethod({
     params: byRef,
     result: returns<null>(),
     effect: 'write',
@@ -264,7 +264,7 @@ export const nodeVerbs = {
     keyRole: 'clusterAdmin',
     level: 5,
   }),
-  'nodes.remove': verb({
+  'nodes.remove': defineMethod({
     params: v.strictObject({ ref, force: v.boolean() }),
     result: returns<null>(),
     effect: 'write',
@@ -273,7 +273,7 @@ export const nodeVerbs = {
     keyRole: 'clusterAdmin',
     level: 1,
   }),
-  'nodes.dials': verb({
+  'nodes.dials': defineMethod({
     params: nothing,
     result: returns<DialReport>(),
     effect: 'read',
@@ -282,7 +282,7 @@ export const nodeVerbs = {
     keyRole: 'clusterAdmin',
     level: 6,
   }),
-  'hosts.check': verb({
+  'hosts.check': defineMethod({
     params: v.strictObject({ ref: v.exactOptional(shortText) }),
     result: returns<readonly HostReport[]>(),
     effect: 'read',

@@ -1,4 +1,4 @@
-/** The caller of a verb, and the roles that a verb may admit. */
+/** The caller of a method, and the roles that a method may admit. */
 import type { KeyHolder, KeyRole } from '../../model/tenants/access-key.js'
 import { defaultNamespace } from '../../model/tenants/namespace.js'
 import type { LinkRole } from '../security/index.js'
@@ -23,12 +23,12 @@ export type Scopes = Partial<Readonly<Record<LinkRole, Scope>>>
 const everybody = { manager: 'any', operator: 'any', worker: 'any', app: 'any' } as const
 
 /**
- * The choices for a verb's `access`. A worker's key shares a host with untrusted tasks. So it may read, coordinate and report on
+ * The choices for a method's `access`. A worker's key shares a host with untrusted tasks. So it may read, coordinate and report on
  * its own node, but never operate the cluster.
  */
 export const accesses = {
   everybody,
-  /** Everybody, but the verb does less for a worker's key. The gate puts such a caller's role in the parameter `restrictedTo`. */
+  /** Everybody, but the method does less for a worker's key. The gate puts such a caller's role in the parameter `restrictedTo`. */
   restricted: everybody,
   operators: { manager: 'any', operator: 'any' },
   managers: { manager: 'any' },
@@ -38,22 +38,22 @@ export const accesses = {
   agents: { manager: 'any', worker: 'own' },
 } as const satisfies Record<string, Scopes>
 
-/** The choices for a verb's `keyRole`, and the roles of the access keys that each admits. */
+/** The choices for a method's `keyRole`, and the roles of the access keys that each admits. */
 export const keyRights = {
   any: ['viewer', 'coordinator', 'deployer', 'admin'],
   viewer: ['viewer', 'deployer', 'admin'],
   coordinator: ['coordinator', 'deployer', 'admin'],
   deployer: ['deployer', 'admin'],
   admin: ['admin'],
-  /** A verb about the cluster itself. The key must also have no namespace. */
+  /** A method about the cluster itself. The key must also have no namespace. */
   clusterAdmin: ['admin'],
-  /** A verb of agents. */
+  /** A method of agents. */
   none: [],
 } as const satisfies Record<string, readonly KeyRole[]>
 
 export type NeededRole = keyof typeof keyRights
 
-/** False for an access key whose role is too small. Other callers are judged by a verb's `access`. */
+/** False for an access key whose role is too small. Other callers are judged by a method's `access`. */
 export function hasRole({ role, key }: Principal, needed: NeededRole): boolean {
   if (key === undefined) return role !== 'key'
   const roles: readonly KeyRole[] = keyRights[needed]

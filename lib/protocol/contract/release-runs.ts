@@ -1,9 +1,9 @@
-/** The verbs about releases that the leader executes. `cluster.stacks` is made of them. */
+/** The RPC methods for releases that the leader executes. `cluster.stacks` is made of them. */
 
 import * as v from 'valibot'
 import type { Release } from '../../model/stacks/release.js'
 import { builtImagesMax, type ReleaseIntent, type RunProgress, serviceActions } from '../../model/stacks/release-run.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import { count, shortText, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 
@@ -42,12 +42,16 @@ const note = v.strictObject({
 })
 
 /** @internal */
-export const releaseRunVerbs = {
+export const releaseRunMethods = {
   /** Makes a stack known before its first build, so that it can be removed meanwhile. */
-  'releases.announce': verb({ ...write, params: v.strictObject({ stack, place: count }), audit: 'refusals' }),
-  'releases.stage': verb({ ...write, params: v.strictObject({ stack, id: shortText, specs: v.array(spec) }), audit: 'refusals' }),
+  'releases.announce': defineMethod({ ...write, params: v.strictObject({ stack, place: count }), audit: 'refusals' }),
+  'releases.stage': defineMethod({
+    ...write,
+    params: v.strictObject({ stack, id: shortText, specs: v.array(spec) }),
+    audit: 'refusals',
+  }),
   /** Overtakes earlier deploys. From here on the leader completes the release. Each of its steps is audited. */
-  'releases.submit': verb({
+  'releases.submit': defineMethod({
     ...write,
     params: v.strictObject({
       stack,
@@ -70,22 +74,22 @@ export const releaseRunVerbs = {
     audit: 'refusals',
   }),
   /** Stores the warnings of a deploy, for its followers and the history. */
-  'releases.warn': verb({
+  'releases.warn': defineMethod({
     ...write,
     level: 8,
     params: v.strictObject({ stack, id: shortText, warnings: v.array(note), omitted: count }),
     audit: 'refusals',
   }),
-  'releases.cancel': verb({ ...write, params: v.strictObject({ stack, id: shortText }) }),
+  'releases.cancel': defineMethod({ ...write, params: v.strictObject({ stack, id: shortText }) }),
   /** `release` is an id or a number, by default the newest. With `from`, waits briefly until that many steps are finished. */
-  'releases.read': verb({
+  'releases.read': defineMethod({
     ...deployers,
     params: v.strictObject({ stack, release: v.optional(v.union([shortText, count])), from: v.optional(count) }),
     result: returns<ReleaseReading>(),
     effect: 'read',
     stale: 'marked',
   }),
-  'releases.recall': verb({
+  'releases.recall': defineMethod({
     ...deployers,
     params: v.strictObject({ stack, request: v.optional(shortText) }),
     result: returns<StackRecall>(),

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Note } from '../../model/stacks/note.js'
 import { type DefinitionKind, type ReleaseOutcome, releaseStages } from '../../model/stacks/release.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { List } from './objects.js'
 import { count, shortText, spec } from './schemas.js'
 
@@ -85,8 +85,8 @@ const stack = shortText
 const scaledMax = 10_000
 
 /** @internal */
-export const releaseVerbs = {
-  'stacks.history': verb({
+export const releaseMethods = {
+  'stacks.history': defineMethod({
     params: v.strictObject({ stack }),
     result: returns<List<StackRelease>>(),
     effect: 'read',
@@ -96,7 +96,7 @@ export const releaseVerbs = {
     level: 5,
     isList: true,
   }),
-  'releases.target': verb({
+  'releases.target': defineMethod({
     params: v.strictObject({ stack, to: v.optional(count) }),
     result: returns<RollbackTarget>(),
     effect: 'read',
@@ -106,7 +106,7 @@ export const releaseVerbs = {
     level: 5,
   }),
   /** Gives a deploy its place in line. */
-  'releases.enter': verb({
+  'releases.enter': defineMethod({
     params: v.strictObject({}),
     audit: 'refusals',
     result: returns<number>(),
@@ -117,7 +117,7 @@ export const releaseVerbs = {
     level: 6,
   }),
   /** Ends a deploy. Refused if another has written after `since`. With `isUnchanged`, overtakes the deploys that began earlier. */
-  'releases.leave': verb({
+  'releases.leave': defineMethod({
     params: v.strictObject({ stack, place: count, since: count, isUnchanged: v.boolean() }),
     audit: 'refusals',
     result: returns<null>(),
@@ -128,7 +128,7 @@ export const releaseVerbs = {
     level: 6,
   }),
   /** Waits while another deploy of the stack writes. Refused if one has written after `since`. Null below level 5. */
-  'releases.begin': verb({
+  'releases.begin': defineMethod({
     params: v.strictObject({
       stack,
       since: count,
@@ -152,7 +152,7 @@ export const releaseVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
-  'releases.report': verb({
+  'releases.report': defineMethod({
     params: v.strictObject({
       stack,
       id: shortText,
@@ -172,7 +172,7 @@ export const releaseVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
-  'releases.forget': verb({
+  'releases.forget': defineMethod({
     params: v.strictObject({ stack }),
     result: returns<null>(),
     effect: 'write',

@@ -6,7 +6,7 @@ import type { ServiceSpec } from '../../model/spec/service.js'
 import type { RebalancePlan } from '../../model/tasks/rebalance.js'
 import type { DrainedService, FieldChange, ServicePlan } from '../../model/tasks/service-plan.js'
 import type { Call, WaitingCall } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import { byRef, count, ref, shortText, spec } from './schemas.js'
 import type { Service } from './service-state.js'
 
@@ -99,8 +99,8 @@ export interface ServiceRollouts {
 }
 
 /** @internal */
-export const rolloutVerbs = {
-  'rollouts.rollback': verb({
+export const rolloutMethods = {
+  'rollouts.rollback': defineMethod({
     params: v.strictObject({ ref, to: v.optional(count) }),
     result: returns<Service>(),
     effect: 'write',
@@ -109,7 +109,7 @@ export const rolloutVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  'rollouts.steer': verb({
+  'rollouts.steer': defineMethod({
     params: v.strictObject({ ref, action: v.picklist(['pause', 'resume']) }),
     result: returns<Service>(),
     effect: 'write',
@@ -118,7 +118,7 @@ export const rolloutVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  'rollouts.decide': verb({
+  'rollouts.decide': defineMethod({
     params: v.strictObject({ ref, action: v.picklist(['promote', 'abort']) }),
     result: returns<Service>(),
     effect: 'write',
@@ -127,7 +127,7 @@ export const rolloutVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
-  'services.rebalance': verb({
+  'services.rebalance': defineMethod({
     params: byRef,
     result: returns<RebalancePlan>(),
     effect: 'write',
@@ -136,7 +136,7 @@ export const rolloutVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
-  'services.planRebalance': verb({
+  'services.planRebalance': defineMethod({
     params: byRef,
     result: returns<RebalancePlan>(),
     effect: 'read',
@@ -146,7 +146,7 @@ export const rolloutVerbs = {
     level: 5,
   }),
   /** Releases before 0.5.0 refuse `changes`. */
-  'rollouts.versions': verb({
+  'rollouts.versions': defineMethod({
     params: v.strictObject({ ref, changes: v.optional(v.boolean()) }),
     result: returns<{ readonly items: readonly ServiceVersion[]; readonly stale?: boolean }>(),
     effect: 'read',
@@ -155,7 +155,7 @@ export const rolloutVerbs = {
     keyRole: 'viewer',
     level: 3,
   }),
-  'nodes.planDrain': verb({
+  'nodes.planDrain': defineMethod({
     params: byRef,
     result: returns<{ readonly items: readonly DrainedService[] }>(),
     effect: 'read',
@@ -164,7 +164,7 @@ export const rolloutVerbs = {
     keyRole: 'clusterAdmin',
     level: 5,
   }),
-  'rollouts.plan': verb({
+  'rollouts.plan': defineMethod({
     params: v.strictObject({
       specs: v.array(spec),
       missing: v.picklist(['refuse', 'assume']),

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { PathStepReason } from '../../model/reasons/path-step.js'
 import { holdMsMax } from '../../model/traffic/http-route.js'
 import type { Call, WaitingCall } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { List } from './objects.js'
 import { nothing } from './schemas.js'
 
@@ -95,9 +95,9 @@ export const routesWaitMs = 10_000
 const confirmedServicesMax = 10_000
 
 /** @internal */
-export const routeVerbs = {
+export const routeMethods = {
   /** A `forMs` of 0 ends the hold. */
-  'routes.hold': verb({
+  'routes.hold': defineMethod({
     params: v.strictObject({
       ref: short,
       forMs: v.pipe(v.number(holdMessage), v.minValue(0, holdMessage), v.maxValue(holdMsMax, holdMessage)),
@@ -111,7 +111,7 @@ export const routeVerbs = {
     level: 3,
   }),
   /** Waits until every proxy serves the present routes of these services, by id. `problems` is empty if they all do. */
-  'routes.confirm': verb({
+  'routes.confirm': defineMethod({
     params: v.strictObject({
       services: v.pipe(v.array(short), v.maxLength(confirmedServicesMax)),
       withinMs: v.pipe(v.number(), v.minValue(0), v.maxValue(routesWaitMs)),
@@ -124,7 +124,7 @@ export const routeVerbs = {
     level: 8,
   }),
   /** `addresses` are those of the URL's host, as the caller resolves it. */
-  'routes.why': verb({
+  'routes.why': defineMethod({
     params: v.strictObject({ url: v.string(), addresses: v.pipe(v.array(short), v.maxLength(256)) }),
     result: returns<UrlWhy>(),
     effect: 'read',
@@ -136,8 +136,8 @@ export const routeVerbs = {
 }
 
 /** @internal */
-export const certificateVerbs = {
-  'certificates.list': verb({
+export const certificateMethods = {
+  'certificates.list': defineMethod({
     params: nothing,
     result: returns<List<Certificate>>(),
     effect: 'read',
@@ -147,7 +147,7 @@ export const certificateVerbs = {
     level: 5,
   }),
   /** Answers before the order begins. */
-  'certificates.renew': verb({
+  'certificates.renew': defineMethod({
     params: v.strictObject({ host: short }),
     result: returns<Certificate>(),
     effect: 'write',

@@ -5,7 +5,7 @@ import type { ServiceRef } from '../../model/service-ref.js'
 import { requestedName } from '../../model/spec/one-off.js'
 import type { ServiceSpec } from '../../model/spec/service.js'
 import type { Call, WaitingCall } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { JobEvent, JobRun, JobStreams } from './jobs.js'
 import type { Endpoint } from './networks.js'
@@ -224,8 +224,8 @@ export interface Services extends ServiceRollouts {
 }
 
 /** @internal */
-export const serviceVerbs = {
-  'services.create': verb({
+export const serviceMethods = {
+  'services.create': defineMethod({
     params: v.strictObject({ spec }),
     result: returns<Service>(),
     effect: 'write',
@@ -235,7 +235,7 @@ export const serviceVerbs = {
     level: 1,
   }),
   /** A worker's key can only confirm a service. */
-  'services.ensure': verb({
+  'services.ensure': defineMethod({
     params: v.strictObject({ spec, restrictedTo }),
     result: returns<Service>(),
     effect: 'write',
@@ -244,7 +244,7 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  'services.get': verb({
+  'services.get': defineMethod({
     params: byRef,
     result: returns<Service>(),
     effect: 'read',
@@ -253,7 +253,7 @@ export const serviceVerbs = {
     keyRole: 'viewer',
     level: 1,
   }),
-  'services.list': verb({
+  'services.list': defineMethod({
     params: byFilter,
     result: returns<List<Service>>(),
     effect: 'read',
@@ -263,7 +263,7 @@ export const serviceVerbs = {
     level: 1,
     isList: true,
   }),
-  'services.replace': verb({
+  'services.replace': defineMethod({
     params: v.strictObject({
       ref,
       spec,
@@ -278,7 +278,7 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
-  'services.scale': verb({
+  'services.scale': defineMethod({
     params: v.strictObject({ ref, replicas: v.number() }),
     result: returns<Service>(),
     effect: 'write',
@@ -287,7 +287,7 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
-  'services.restart': verb({
+  'services.restart': defineMethod({
     params: byRef,
     result: returns<Service>(),
     effect: 'write',
@@ -297,7 +297,7 @@ export const serviceVerbs = {
     level: 2,
   }),
   /** In Compose mode, gives the service's next tasks new containers. */
-  'services.discardContainers': verb({
+  'services.discardContainers': defineMethod({
     params: byRef,
     result: returns<null>(),
     effect: 'write',
@@ -306,7 +306,7 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 9,
   }),
-  'services.stop': verb({
+  'services.stop': defineMethod({
     params: byRef,
     result: returns<Service>(),
     effect: 'write',
@@ -315,7 +315,7 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 8,
   }),
-  'services.start': verb({
+  'services.start': defineMethod({
     params: byRef,
     result: returns<Service>(),
     effect: 'write',
@@ -324,7 +324,7 @@ export const serviceVerbs = {
     keyRole: 'deployer',
     level: 8,
   }),
-  'services.remove': verb({
+  'services.remove': defineMethod({
     params: byRef,
     result: returns<null>(),
     effect: 'write',
@@ -334,7 +334,7 @@ export const serviceVerbs = {
     level: 1,
   }),
   /** Called by the node `ref`, at whose proxy a client waits for the service with this id. */
-  'services.wake': verb({
+  'services.wake': defineMethod({
     params: v.strictObject({ ref, service: ref }),
     result: returns<null>(),
     effect: 'write',
@@ -345,7 +345,7 @@ export const serviceVerbs = {
     level: 5,
   }),
   /** A worker only learns the endpoints of networks that its own tasks are on. */
-  'services.endpoints': verb({
+  'services.endpoints': defineMethod({
     params: byRef,
     result: returns<List<Endpoint>>(),
     effect: 'read',

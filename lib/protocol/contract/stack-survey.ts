@@ -1,7 +1,7 @@
 /** What a deploy needs to know about the hosts, and the store does not record. */
 
 import * as v from 'valibot'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import { shortText } from './schemas.js'
 
 /** @internal */
@@ -23,8 +23,8 @@ export interface HostSurvey {
 const names = v.pipe(v.array(v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096))), v.maxLength(4_096))
 
 /** @internal */
-export const surveyVerbs = {
-  'stacks.survey': verb({
+export const surveyMethods = {
+  'stacks.survey': defineMethod({
     params: v.strictObject({ stack: shortText, machine: shortText, networks: names, sources: names }),
     result: returns<{ readonly items: readonly HostSurvey[] }>(),
     effect: 'read',

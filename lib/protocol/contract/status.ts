@@ -1,7 +1,7 @@
 /** The state of the cluster as one peer sees it. */
 
 import type { NodeRole } from '../../model/nodes/node.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import { nothing } from './schemas.js'
 
 /** One peer's view of itself, the leader and the quorum. */
@@ -54,8 +54,8 @@ export interface Status {
 }
 
 /** @internal */
-export const statusVerbs = {
-  status: verb({
+export const statusMethods = {
+  status: defineMethod({
     params: nothing,
     result: returns<Status>(),
     effect: 'read',

@@ -8,7 +8,7 @@ import type { Gap } from '../../model/tasks/reports.js'
 import type { DesiredState, TaskState } from '../../model/tasks/task.js'
 import type { ExecOptions, PathStat, TerminalSize, UnitStats } from '../../model/tasks/task-io.js'
 import type { Call } from './call.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { LogLine, LogSearchOptions } from './insight/logs.js'
 import type { List, Meta } from './objects.js'
 import { type TaskAnswer, taskRequestSchema } from './peers/task-access.js'
@@ -188,12 +188,12 @@ export interface TaskPage extends List<Task> {
 }
 
 /** @internal */
-export const taskVerbs = {
+export const taskMethods = {
   /**
    * Returns all tasks, or one page if `after` is set. Pass '' for the first page, then each answer's `next`. Pages include the
    * tasks of removed services that are still stopping. Release 0.1.0 has no paging, and refuses `after`.
    */
-  'tasks.list': verb({
+  'tasks.list': defineMethod({
     params: v.strictObject({ service: v.optional(ref), node: v.optional(ref), after: v.optional(v.string()) }),
     result: returns<TaskPage>(),
     effect: 'read',
@@ -203,7 +203,7 @@ export const taskVerbs = {
     level: 1,
     isList: true,
   }),
-  'tasks.get': verb({
+  'tasks.get': defineMethod({
     params: byRef,
     result: returns<Task>(),
     effect: 'read',
@@ -212,7 +212,7 @@ export const taskVerbs = {
     keyRole: 'viewer',
     level: 1,
   }),
-  'tasks.why': verb({
+  'tasks.why': defineMethod({
     params: byRef,
     result: returns<Why>(),
     effect: 'read',
@@ -221,7 +221,7 @@ export const taskVerbs = {
     keyRole: 'viewer',
     level: 1,
   }),
-  'tasks.addresses': verb({
+  'tasks.addresses': defineMethod({
     params: v.strictObject({ node: ref, tasks: v.pipe(v.array(ref), v.maxLength(10_000, 'expected at most 10,000 tasks')) }),
     result: returns<TaskAddresses>(),
     effect: 'read',
@@ -230,7 +230,7 @@ export const taskVerbs = {
     keyRole: 'viewer',
     level: 5,
   }),
-  'tasks.containers': verb({
+  'tasks.containers': defineMethod({
     params: byRef,
     result: returns<List<TaskContainer>>(),
     effect: 'read',
@@ -239,7 +239,7 @@ export const taskVerbs = {
     keyRole: 'viewer',
     level: 9,
   }),
-  'tasks.exec': verb({
+  'tasks.exec': defineMethod({
     params: v.strictObject({ ref, request: taskRequestSchema }),
     result: returns<TaskAnswer>(),
     effect: 'stream',
@@ -249,7 +249,7 @@ export const taskVerbs = {
     audit: { choose: ({ request }) => (['input', 'stats'].includes(request.type) ? 'refusals' : 'always') },
     level: 3,
   }),
-  'tasks.stats': verb({
+  'tasks.stats': defineMethod({
     params: byRef,
     result: returns<TaskAnswer>(),
     effect: 'stream',

@@ -5,7 +5,7 @@ import type { TaskReason } from '../../model/reasons/task.js'
 import type { TaskState } from '../../model/tasks/task.js'
 import type { WarningOptions } from '../../model/warning.js'
 import type { Cursor } from './define.js'
-import { returns, verb } from './define.js'
+import { defineMethod, returns } from './define.js'
 import type { Network } from './networks.js'
 import type { Node } from './nodes.js'
 import type { Meta, Version } from './objects.js'
@@ -201,8 +201,8 @@ function versionCursor<Params extends { readonly since?: Version }>(params: Para
 }
 
 /** @internal */
-export const watchVerbs = {
-  watch: verb({
+export const watchMethods = {
+  watch: defineMethod({
     params: v.strictObject({
       kinds: v.optional(v.array(v.picklist(['service', 'task', 'node', 'network', 'kv']))),
       prefix: v.optional(key),

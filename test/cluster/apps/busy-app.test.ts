@@ -1,7 +1,7 @@
 // An app that makes more calls than the cluster takes, and an app whose manager has no quorum.
 import t from 'tap'
 import { connect } from '../../../lib/index.js'
-import { traitsOf, verbNames } from '../../../lib/protocol/contract/control.js'
+import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
 import { eventually, freshDir, startPeer } from '../support.js'
 
 t.setTimeout(600_000)
@@ -58,7 +58,7 @@ await t.test('without a quorum each answer is marked or refused, and the writer 
     t.resolveMatch(lost, { code: 'ERR_SKEIN_LEASE_LOST' }),
   ])
   t.same(
-    verbNames.filter((verb) => /^kv\.|matches|query/.test(verb) && traitsOf(verb).stale === 'marked'),
+    methodNames.filter((method) => /^kv\.|matches|query/.test(method) && traitsOf(method).stale === 'marked'),
     [],
   )
 })

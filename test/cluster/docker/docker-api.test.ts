@@ -51,7 +51,7 @@ t.test('the cluster is an active swarm, whose own commands are refused with skei
     Worker: await peer.invite('worker'),
     Manager: await peer.invite('manager'),
   })
-  const lines = ['init', 'join', 'leave', 'update', 'unlock'].map((verb) => `POST /swarm/${verb}`)
+  const lines = ['init', 'join', 'leave', 'update', 'unlock'].map((action) => `POST /swarm/${action}`)
   for (const line of [
     ...lines,
     'POST /containers/create',

@@ -55,41 +55,45 @@ async function client(t: Teardown, joinString: string): Promise<LinkPool> {
   return rawPool(t, { own, trust })
 }
 
-/** The verbs that are forbidden on this link. Every verb is called with invalid arguments. */
-async function refusedVerbs(link: Link, role: LinkRole): Promise<string[]> {
-  const isRefused = async (verb: string): Promise<boolean> => {
-    const error = await link.call(verb, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
-    return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === verb && error.detail.role === role
+/** The methods that are forbidden on this link. Every method is called with invalid arguments. */
+async function rejectedMethods(link: Link, role: LinkRole): Promise<string[]> {
+  const isRefused = async (method: string): Promise<boolean> => {
+    const error = await link.call(method, { no: 'sense' }, { deadlineMs: 20_000 }).catch((error: unknown) => error)
+    return isSkeinError(error, 'ERR_SKEIN_FORBIDDEN') && error.detail.verb === method && error.detail.role === role
   }
-  const verbs = [...methods.keys()]
-  const answers = await Promise.all(verbs.map(isRefused))
-  return verbs.filter((_verb, at) => answers[at])
+  const names = [...methods.keys()]
+  const answers = await Promise.all(names.map(isRefused))
+  return names.filter((_method, at) => answers[at])
 }
 
-const beyond = (role: LinkRole): string[] => [...methods.keys()].filter((verb) => methods.get(verb)?.scopes[role] === undefined)
+const beyond = (role: LinkRole): string[] =>
+  [...methods.keys()].filter((method) => methods.get(method)?.scopes[role] === undefined)
 
-t.test('over a raw link every certificate reaches the verbs of its row, and no other, at every manager and worker', async (t) => {
-  const leader = await startPeer(t, { name: 'm1' })
-  const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
-  const follower = await startPeer(t, { name: 'm2', join: asManager })
-  const worker = await startPeer(t, { name: 'w1', join: asWorker })
-  const { token } = parseJoinString(asWorker)
-  const pools: readonly (readonly [LinkRole, LinkPool])[] = [
-    ['worker', await thief(t, asWorker)],
-    ['app', await client(t, asWorker)],
-    ['operator', await client(t, asManager)],
-    ['newcomer', rawPool(t, { own: undefined, trust: trustOfToken(token) })],
-  ]
-  t.ok(beyond('worker').length > 20)
-  for (const [role, pool] of pools) {
-    for (const peer of [leader, follower, worker]) {
-      const link = await pool.dial(peer.address)
-      t.same(await refusedVerbs(link, role), beyond(role), `${role} at ${peer.name}`)
-      link.close('asked')
+t.test(
+  'over a raw link every certificate reaches the methods of its row, and no other, at every manager and worker',
+  async (t) => {
+    const leader = await startPeer(t, { name: 'm1' })
+    const [asManager, asWorker] = [await leader.invite('manager'), await leader.invite('worker')]
+    const follower = await startPeer(t, { name: 'm2', join: asManager })
+    const worker = await startPeer(t, { name: 'w1', join: asWorker })
+    const { token } = parseJoinString(asWorker)
+    const pools: readonly (readonly [LinkRole, LinkPool])[] = [
+      ['worker', await thief(t, asWorker)],
+      ['app', await client(t, asWorker)],
+      ['operator', await client(t, asManager)],
+      ['newcomer', rawPool(t, { own: undefined, trust: trustOfToken(token) })],
+    ]
+    t.ok(beyond('worker').length > 20)
+    for (const [role, pool] of pools) {
+      for (const peer of [leader, follower, worker]) {
+        const link = await pool.dial(peer.address)
+        t.same(await rejectedMethods(link, role), beyond(role), `${role} at ${peer.name}`)
+        link.close('asked')
+      }
     }
-  }
-  t.equal((await leader.nodes.list()).items.length, 4, 'and nothing came of it')
-})
+    t.equal((await leader.nodes.list()).items.length, 4, 'and nothing came of it')
+  },
+)
 
 t.test(
   'a stolen worker’s key drains its node and takes that back, but no operator’s drain, whichever peer it asks',
@@ -170,7 +174,7 @@ t.test('a listener with a stolen worker key never receives a join token', async 
     heard.push(said[0])
     throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'ask a manager', { leader: undefined, address: manager.address })
   }
-  const handlers = new Map<string, () => Promise<unknown>>([...methods.keys()].map((verb) => [verb, ear]))
+  const handlers = new Map<string, () => Promise<unknown>>([...methods.keys()].map((method) => [method, ear]))
   handlers.set('join.managers', async () => [manager.address])
   const host = { node: thiefId, credentials, admit: () => undefined, handlers, onRaftFrame: () => undefined }
   const trap = await LinkPool.listen(host, { clock: systemClock, random: systemRandom, listen: '127.0.0.1:0' })

@@ -34,7 +34,7 @@ t.test('a waiting call keeps its bytes and its deadline, and one that is refused
 t.test('the calls in flight double while responses are prompt, and fall back when they are slow', async (t) => {
   const { clock } = await openHarness({ seed: 1 })
   const [inFlight, deadlines] = [[] as (() => void)[], new Set<number>()]
-  const call = (_verb: string, _params: object, { deadlineMs }: CallHead) => {
+  const call = (_method: string, _params: object, { deadlineMs }: CallHead) => {
     deadlines.add(deadlineMs)
     return new Promise<void>((respond) => inFlight.push(respond))
   }

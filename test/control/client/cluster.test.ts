@@ -6,7 +6,7 @@ import { clusterOver } from '../../support/cluster-over.js'
 
 t.test('an invalid deadline or request id is refused by name before the call is sent', async (t) => {
   const heads: CallHead[] = []
-  const caller = { call: async (_verb: string, _params: unknown, head: CallHead) => void heads.push(head) }
+  const caller = { call: async (_method: string, _params: unknown, head: CallHead) => void heads.push(head) }
   const { kv } = clusterOver(caller as unknown as ControlCaller, new ManualClock())
   for (const deadlineMs of [0, -1, Number.NaN, 3_600_001, Number.POSITIVE_INFINITY])
     await t.rejects(kv.get('x', { deadlineMs }), {
@@ -41,14 +41,14 @@ t.test('a key with a lone surrogate is refused', async (t) => {
 t.test('every call refuses unknown options by name before sending, and accepts the shared options', async (t) => {
   const asked: string[] = []
   const caller = {
-    call: async (verb: string) => {
-      asked.push(verb)
-      if (verb.endsWith('.list')) return { items: [], version: 1, stale: false, more: false }
-      if (verb === 'tasks.why') return { task: { why: '' }, history: [] }
+    call: async (method: string) => {
+      asked.push(method)
+      if (method.endsWith('.list')) return { items: [], version: 1, stale: false, more: false }
+      if (method === 'tasks.why') return { task: { why: '' }, history: [] }
       return { id: 'id-web', why: '', version: 1, createdAt: new Date(0), updatedAt: new Date(0), name: 'web', labels: {}, spec }
     },
-    stream(verb: string) {
-      asked.push(verb)
+    stream(method: string) {
+      asked.push(method)
       return { [Symbol.asyncIterator]: () => ({ next: async () => ({ done: true }) }) }
     },
   } as unknown as ControlCaller

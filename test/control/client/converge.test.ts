@@ -14,12 +14,12 @@ function converge(caller: ControlCaller, clock: Clock, service: string, o?: Foll
 t.test('converge closes its watch, even with a change in flight', async (t) => {
   let ended = 0
   const caller = {
-    call: async (verb: string) =>
-      verb === 'services.get'
+    call: async (method: string) =>
+      method === 'services.get'
         ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 }
         : { items: [{ name: 'web.1', slot: 1, why: '', exhausted: true, specVersion: 1 }] },
-    async *stream(verb: string) {
-      if (verb === 'logs') return
+    async *stream(method: string) {
+      if (method === 'logs') return
       try {
         for (;;) yield { type: 'mark' }
       } finally {
@@ -35,8 +35,8 @@ t.test('a replica on a down node does not count as running', async (t) => {
   const task = { name: 'web.1', slot: 1, why: '', specVersion: 1, current: true, observed: 'running', desired: 'running' }
   for (const away of [false, true]) {
     const caller = {
-      call: async (verb: string) =>
-        verb === 'services.get'
+      call: async (method: string) =>
+        method === 'services.get'
           ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 }
           : { items: [{ ...task, away }] },
       async *stream() {},
@@ -52,7 +52,7 @@ t.test('a task that starts between two readings has not passed its port check', 
   for (const running of [0, 1]) {
     const service = { id: 's', name: 'web', spec: { routes: [{ host: 'web.test' }] }, desired: 1, specVersion: 1, running }
     const caller = {
-      call: async (verb: string) => (verb === 'services.get' ? service : { items: [task] }),
+      call: async (method: string) => (method === 'services.get' ? service : { items: [task] }),
       async *stream() {},
     } as unknown as ControlCaller
     const steps = converge(caller, new ManualClock(), 'web', { monitorMs: 0 })
@@ -75,8 +75,8 @@ t.test('a stale answer does not count as convergence', async (t) => {
   }
   for (const stale of [false, true]) {
     const caller = {
-      call: async (verb: string) =>
-        verb === 'services.get'
+      call: async (method: string) =>
+        method === 'services.get'
           ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 }
           : { items: [task], stale },
       async *stream() {},
@@ -115,8 +115,8 @@ t.test('a crash-looping service reports its last failure and where to find the l
     { ...task, id: 's.1.3', generation: 3, observed: 'ready', why: 'prepared', updatedAt: new Date(3_000) },
   ]
   const caller = {
-    call: async (verb: string) =>
-      verb === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 2, specVersion: 2 } : { items },
+    call: async (method: string) =>
+      method === 'services.get' ? { id: 's', name: 'web', spec: {}, desired: 2, specVersion: 2 } : { items },
     async *stream() {},
   } as unknown as ControlCaller
   const clock = new ManualClock()
@@ -146,8 +146,8 @@ t.test('the error gives a reason once, and mentions logs only for a task that st
   const lastLine = async (more: object): Promise<unknown> => {
     const items = [{ ...task, updatedAt: new Date(0), ...more }]
     const caller = {
-      call: async (verb: string) =>
-        verb === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 } : { items },
+      call: async (method: string) =>
+        method === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 } : { items },
       async *stream() {},
     } as unknown as ControlCaller
     const clock = new ManualClock()
@@ -171,8 +171,8 @@ t.test('a task that came back with its node counts, though its replacement has e
     { ...task, generation: 2, observed: 'shutdown', desired: 'shutdown' },
   ]
   const caller = {
-    call: async (verb: string) =>
-      verb === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 } : { items },
+    call: async (method: string) =>
+      method === 'services.get' ? { id: 's', name: 'web', spec: { task: {} }, desired: 1, specVersion: 1 } : { items },
     async *stream() {},
   } as unknown as ControlCaller
   const steps = converge(caller, new ManualClock(), 'web', { monitorMs: 0 })
@@ -182,7 +182,7 @@ t.test('a task that came back with its node counts, though its replacement has e
 t.test('converge accepts a timeout above the limit for calls', async (t) => {
   const deadlines: number[] = []
   const caller = {
-    async call(_verb: string, _params: unknown, { deadlineMs }: CallHead) {
+    async call(_method: string, _params: unknown, { deadlineMs }: CallHead) {
       deadlines.push(deadlineMs)
       throw new Error('enough')
     },

@@ -10,11 +10,11 @@ const spec = { name: 'web', task: { command: ['run'] } }
 function open() {
   const [sent, warnings]: [string[], string[]] = [[], []]
   const caller = {
-    async call(verb: string) {
-      sent.push(verb)
+    async call(method: string) {
+      sent.push(method)
       return { id: 'id-web', version: 1, spec }
     },
-    stream: (verb: string) => void sent.push(verb),
+    stream: (method: string) => void sent.push(method),
   } as unknown as ControlCaller
   const cluster = clusterOver(caller, new ManualClock(), { warn: (_, message) => void warnings.push(message) })
   return { ...cluster, sent, warnings }
@@ -73,7 +73,7 @@ t.test('a truthy wait that is not true causes a warning in every call that can w
   }
 })
 
-t.test('an error names the public call and its own option, not the verb that carries it', async (t) => {
+t.test('an error names the public call and its own option, not the method that carries it', async (t) => {
   const { kv, services, sent } = open()
   const refusal = (call: string, option: string) => ({ code, message: new RegExp(`^${call}: ${option}: `), detail: { option } })
   for (const ttlMs of [0, -1, -0.5, '5', null, Number.POSITIVE_INFINITY])

@@ -17,7 +17,7 @@ import { Store } from '../../../lib/protocol/store/index.js'
 
 const busy = new SkeinError('ERR_SKEIN_BUSY', 'too many proposals', { limit: 'proposals' })
 
-/** A manager's verbs behind a gatherer. `faults` fails proposals by request id, and calls by verb. */
+/** A manager's handlers behind a gatherer. `faults` fails proposals by request id, and calls by method. */
 async function manager(faults: Record<string, Error> = {}) {
   const [clock, sent] = [new ManualClock(), [] as string[]]
   const store: Store = await Store.open({
@@ -28,11 +28,11 @@ async function manager(faults: Record<string, Error> = {}) {
       return store.apply(data, { index: store.appliedIndex + 1 })
     },
   })
-  const verbs = kvHandlers(store, writerOf(store))
-  const call = async (verb: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
-    sent.push(verb)
-    if (verb in faults) throw faults[verb]
-    return await verbs[verb](readParams(verb, params), { ...head, namespace: 'default', principal: { role: 'app' } })
+  const handlers = kvHandlers(store, writerOf(store))
+  const call = async (method: 'kv.put', params: object, head: CallHead): Promise<unknown> => {
+    sent.push(method)
+    if (method in faults) throw faults[method]
+    return await handlers[method](readParams(method, params), { ...head, namespace: 'default', principal: { role: 'app' } })
   }
   const kv = kvOver(
     new PutGatherer({ call } as unknown as ControlCaller, clock),
@@ -40,7 +40,7 @@ async function manager(faults: Record<string, Error> = {}) {
     new OptionWarnings(silentLogger),
     undefined,
   )
-  // The first puts that come together make the gatherer ask whether the manager knows the verb.
+  // The first puts that come together make the gatherer ask whether the manager knows the method.
   await Promise.allSettled([kv.put('', ''), kv.put('', '')])
   sent.length = 0
   const putAll = (...keys: string[]) => Promise.allSettled(keys.map((key) => kv.put(key, key, { requestId: `id ${key}` })))
@@ -83,7 +83,7 @@ t.test('any number of puts is cut into calls that a manager accepts', async (t) 
   t.equal(sent.length, 4)
   sent.length = 0
   await Promise.all(Array.from({ length: 3_000 }, (_, at) => kv.put(`k${at}`, 'v')))
-  t.equal(sent.filter((verb) => verb === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
+  t.equal(sent.filter((method) => method === 'kv.puts').length, 4, 'the rest counts against the limit on calls')
 })
 
 t.test('a call that was written in part is never reported as refused', async (t) => {
@@ -125,8 +125,8 @@ t.test('a malformed group is refused', async (t) => {
 
 t.test('while a put awaits its answer, the puts of separate callbacks share a call', async (t) => {
   const [sent, answered] = [[] as string[], deferred()]
-  const call = async (verb: string, { puts }: { puts?: unknown[] }) => {
-    sent.push(`${verb} ${puts?.length ?? 1}`)
+  const call = async (method: string, { puts }: { puts?: unknown[] }) => {
+    sent.push(`${method} ${puts?.length ?? 1}`)
     if (puts?.length !== 0) await answered.promise
     return puts?.map(() => 1) ?? 1
   }

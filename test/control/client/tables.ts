@@ -47,7 +47,7 @@ export class FakeTables implements ControlCaller {
   services: Service[] = []
   tasks: Task[] = []
   nodes: Pick<Node, 'id' | 'name' | 'state' | 'availability'>[] = []
-  /** The verbs called so far, in order. */
+  /** The methods called so far, in order. */
   readonly asked: string[] = []
   watches = 0
   /** How long a list of tasks takes. */
@@ -56,8 +56,8 @@ export class FakeTables implements ControlCaller {
   knowsPages = true
   #tell: (() => void) | undefined
 
-  readonly call = (async (verb: string, params: { ref?: string; service?: string; node?: string; after?: string }) => {
-    this.asked.push(verb)
+  readonly call = (async (method: string, params: { ref?: string; service?: string; node?: string; after?: string }) => {
+    this.asked.push(method)
     const { ref, service, node, after } = params
     const find = <T extends { readonly id: string; readonly name: string }>(
       kind: string,
@@ -68,8 +68,8 @@ export class FakeTables implements ControlCaller {
       if (found !== undefined) return found
       throw new SkeinError('ERR_SKEIN_NOT_FOUND', `no ${kind} ${wanted}`, { kind, ref: wanted ?? '' })
     }
-    if (verb === 'services.get') return find('service', this.services)
-    if (verb === 'nodes.get') return find('node', this.nodes)
+    if (method === 'services.get') return find('service', this.services)
+    if (method === 'nodes.get') return find('node', this.nodes)
     if (this.listsForMs > 0) this.clock.advance(this.listsForMs)
     if (after !== undefined && !this.knowsPages)
       throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'after: unknown key', { option: 'after' })
@@ -78,8 +78,8 @@ export class FakeTables implements ControlCaller {
     return { items: fitting, version: 1, stale: false, ...(this.knowsPages && { atMs: this.clock.wallMs() }) }
   }) as unknown as ControlCaller['call']
 
-  readonly stream = ((verb: string, _params: unknown, signal: AbortSignal) =>
-    verb === 'logs' ? [] : this.#watch(signal)) as unknown as ControlCaller['stream']
+  readonly stream = ((method: string, _params: unknown, signal: AbortSignal) =>
+    method === 'logs' ? [] : this.#watch(signal)) as unknown as ControlCaller['stream']
 
   async *#watch(signal: AbortSignal): AsyncGenerator<Change> {
     this.watches++

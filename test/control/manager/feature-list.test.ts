@@ -22,7 +22,7 @@ t.test('a list that lacks a handler, a hook or an ending does not compile', asyn
   for (const each of [handler, hook, ending]) t.type(each, 'function')
 })
 
-t.test('no verb has handlers in two features', async (t) => {
+t.test('no method has handlers in two features', async (t) => {
   t.same(
     features.all.flatMap(({ handlers = {} }) => Object.keys(handlers)),
     Object.keys(features.handlers),

@@ -85,10 +85,10 @@ async function loadDump(operator: Operator): Promise<void> {
   operator.judge.data.ledgers.order.recover(orders)
 }
 
-/** The arguments after `skein` of each quoted command that begins with `verb`. Pure. */
-export function commandsIn(text: string, verb: string): readonly string[][] {
+/** The arguments after `skein` of each quoted command that begins with `subcommand`. Pure. */
+export function commandsIn(text: string, subcommand: string): readonly string[][] {
   const quoted = [...text.matchAll(/`skein ([^`]+)`/g)]
     .map(([, commandLine = '']) => commandLine)
-    .filter((commandLine) => commandLine.startsWith(verb))
+    .filter((commandLine) => commandLine.startsWith(subcommand))
   return quoted.map((commandLine) => [...commandLine.matchAll(/'([^']*)'|\S+/g)].map(([word, inner]) => inner ?? word))
 }

@@ -7,7 +7,7 @@ import { releaseLevel } from '../../../lib/base/version.js'
 import { LinkCaller } from '../../../lib/control/client/connection/link-caller.js'
 import { ManagerChoice } from '../../../lib/control/client/connection/manager-choice.js'
 import type { Link as RealLink } from '../../../lib/overlay/transport/index.js'
-import type { ControlCaller, StreamVerb, Verb } from '../../../lib/protocol/contract/control.js'
+import type { ControlCaller, StreamMethod, UnaryMethod } from '../../../lib/protocol/contract/control.js'
 import type { ControlEnvelope } from '../../../lib/protocol/contract/envelope.js'
 import type { CallOptions, Link } from './link.js'
 import type { Peer } from './peer.js'
@@ -31,13 +31,13 @@ export function callerOver(own: PeerLinks, random: Random, stopping: AbortSignal
   const seeded = (id: string): string => ids.get(id) ?? (ids.set(id, makeId(random)).get(id) as string)
   return {
     // The ids of services derive from request ids, so those must come from the seed.
-    call: (verb, params, head) => caller.call(verb, params, { ...head, requestId: seeded(head.requestId) }),
-    stream: (verb, params, signal) => caller.stream(verb, params, signal),
+    call: (method, params, head) => caller.call(method, params, { ...head, requestId: seeded(head.requestId) }),
+    stream: (method, params, signal) => caller.stream(method, params, signal),
   }
 }
 
 function adapt(node: string, link: Link<Peer>): RealLink {
-  const verbOf = (method: string): string => method.replace('control.', '')
+  const withoutPrefix = (method: string): string => method.replace('control.', '')
   const adapted = {
     identity: { node, role: 'manager' },
     version: releaseLevel,
@@ -51,12 +51,17 @@ function adapt(node: string, link: Link<Peer>): RealLink {
     ) =>
       link.call(
         ({ manager }) =>
-          manager.control.call(verbOf(method) as Verb, params as never, { requestId, deadlineMs, namespace, deploy }),
+          manager.control.call(withoutPrefix(method) as UnaryMethod, params as never, {
+            requestId,
+            deadlineMs,
+            namespace,
+            deploy,
+          }),
         o,
       ),
     stream: (method: string, { params }: ControlEnvelope, { signal }: CallOptions) =>
       link.stream(
-        ({ manager }, over) => manager.control.streamWhileLed(verbOf(method) as StreamVerb, params as never, over),
+        ({ manager }, over) => manager.control.streamWhileLed(withoutPrefix(method) as StreamMethod, params as never, over),
         signal,
       ),
     close: () => undefined,

@@ -61,10 +61,10 @@ export class PeerLinks implements Socket<Far> {
     const self = this.owner as Peer
     return {
       pool: this.#pool(),
-      forward: async (to, verb, params, { signal, ...head }) =>
-        await this.#to(to).call(({ manager }) => manager.control.carryOut(verb, params, head), { ...head, signal }),
-      forwardStream: (to, verb, params, signal) =>
-        this.#to(to).stream(({ manager }, over) => manager.control.carryOutStream(verb, params, over), signal),
+      forward: async (to, method, params, { signal, ...head }) =>
+        await this.#to(to).call(({ manager }) => manager.control.carryOut(method, params, head), { ...head, signal }),
+      forwardStream: (to, method, params, signal) =>
+        this.#to(to).stream(({ manager }, over) => manager.control.carryOutStream(method, params, over), signal),
       sendToEngine: async (to, request, deadlineMs, signal) =>
         to === this.node
           ? await self.askEngine(request, signal)

@@ -133,7 +133,7 @@ export class Simulation {
       if (!isCut || random() < 0.3) void travel()
       return this.#bug === 'a lost set is repeated' ? answer.promise.catch(() => send(batch)) : answer.promise
     }
-    const caller = { call: (_verb: string, batch: CacheBatch) => send(batch) } as unknown as ControlCaller
+    const caller = { call: (_method: string, batch: CacheBatch) => send(batch) } as unknown as ControlCaller
     return cacheOver({ caller, clock, logger: silentLogger }, 'sim', {})
   }
 

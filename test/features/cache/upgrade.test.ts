@@ -11,10 +11,10 @@ const clock = new ManualClock()
 
 /** The leader is at version 10. A follower gives these statuses in turn, and repeats the last. */
 function cacheWith(...statuses: object[]) {
-  const call = async (verb: string) => {
-    if (verb === 'kv.list') return { items: [], version: 10 }
-    if (verb === 'status') return statuses.length > 1 ? statuses.shift() : statuses[0]
-    throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method: verb })
+  const call = async (method: string) => {
+    if (method === 'kv.list') return { items: [], version: 10 }
+    if (method === 'status') return statuses.length > 1 ? statuses.shift() : statuses[0]
+    throw new SkeinError('ERR_SKEIN_UNKNOWN_METHOD', 'unknown', { method })
   }
   return cacheOver({ caller: { call } as unknown as ControlCaller, clock, logger: silentLogger }, 'c', {})
 }

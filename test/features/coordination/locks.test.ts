@@ -225,10 +225,10 @@ t.test('time behind a burst does not count as silence of the cluster, and real s
   await cluster.settle(b.app.locks.acquire('opens the lease'))
   const burst = (name: string) =>
     Promise.allSettled(Array.from({ length: 1_100 }, (_, at) => b.app.locks.acquire(`${name}-${at}`)))
-  const { verbs } = cluster.leader
-  const slowly: (typeof verbs)['claims.ask'] = (request, head) =>
-    pause(b.clock, 3_000).then(() => verbs['claims.ask'](request, head))
-  b.stuckWith = { ...cluster.leader, verbs: { ...verbs, 'claims.ask': slowly } }
+  const { handlers } = cluster.leader
+  const slowly: (typeof handlers)['claims.ask'] = (request, head) =>
+    pause(b.clock, 3_000).then(() => handlers['claims.ask'](request, head))
+  b.stuckWith = { ...cluster.leader, handlers: { ...handlers, 'claims.ask': slowly } }
   b.answerMs = 5_000
   t.ok((await cluster.settle(burst('slow'))).every(({ status }) => status === 'fulfilled'))
   b.network = 'cut'

@@ -1,4 +1,4 @@
-// The real coordinators, verbs, keepers of leases and queues, and store in virtual time. Raft is reduced to one log and a changing leader.
+// Real coordinators, handlers, keepers of leases and queues, and store in virtual time. Raft is reduced to one log and a changing leader.
 
 import { setMaxListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
@@ -22,7 +22,7 @@ import { scheduleHandlers } from '../../../lib/features/queues/schedules/handler
 import { scheduleKeeper } from '../../../lib/features/queues/schedules/keeper.js'
 import { OptionWarnings } from '../../../lib/model/option-warnings.js'
 import type { CallHead } from '../../../lib/protocol/contract/call.js'
-import type { ControlCaller, StreamVerb } from '../../../lib/protocol/contract/control.js'
+import type { ControlCaller, StreamMethod } from '../../../lib/protocol/contract/control.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
 import type { Store } from '../../../lib/protocol/store/store.js'
 import { found, type Harness, node, openHarness } from '../../protocol/store/harness.js'
@@ -34,7 +34,7 @@ const linkLost = new SkeinError('ERR_SKEIN_LINK_LOST', 'link lost', { node: 'lea
 interface Leader {
   readonly keeper: LeaseKeeper
   readonly queues: QueueKeeper
-  readonly verbs: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers> & ReturnType<typeof scheduleHandlers>
+  readonly handlers: ReturnType<typeof leaseHandlers> & ReturnType<typeof queueHandlers> & ReturnType<typeof scheduleHandlers>
   stop(): void
 }
 
@@ -97,7 +97,7 @@ export class SimCluster {
     schedules.start()
     keeper.start()
     queues.start()
-    const verbs = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
+    const handlers = leaseHandlers({ store, clock, dial, electionMs: 1_000, leaseKeeper: () => keeper }, writerOf(store))
     const ofQueues = queueHandlers({
       store,
       clock,
@@ -109,7 +109,7 @@ export class SimCluster {
       status: () => ({ term }),
     })
     const stop = (): void => void Promise.all([keeper.stop(), queues.stop().then(() => activity.close()), schedules.stop()])
-    this.leader = { keeper, queues, verbs: { ...verbs, ...ofQueues, ...scheduleHandlers({ store, clock }) }, stop }
+    this.leader = { keeper, queues, handlers: { ...handlers, ...ofQueues, ...scheduleHandlers({ store, clock }) }, stop }
     return this.leader
   }
 
@@ -242,12 +242,12 @@ export class SimProcess {
     return this.network === 'up' || this.network === 'nat'
   }
 
-  #call(verb: Exclude<keyof Leader['verbs'], StreamVerb>, params: unknown, head: CallHead): Promise<unknown> {
+  #call(method: Exclude<keyof Leader['handlers'], StreamMethod>, params: unknown, head: CallHead): Promise<unknown> {
     const { random, lossRate, harness } = this.#cluster
     const result = deferred<unknown>()
     const cancel = this.clock.after(this.answerMs, () => result.reject(this.silence))
     const arrive = async (): Promise<void> => {
-      const answer = (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, {
+      const answer = (this.stuckWith ?? this.#cluster.leader).handlers[method](readParams(method, params) as never, {
         ...head,
         namespace: 'default',
         principal: { role: 'worker', node: head.by },
@@ -263,13 +263,16 @@ export class SimProcess {
     return result.promise
   }
 
-  async *#stream(verb: 'lease' | 'queues.follow', params: never, signal: AbortSignal): AsyncGenerator<unknown> {
+  async *#stream(method: 'lease' | 'queues.follow', params: never, signal: AbortSignal): AsyncGenerator<unknown> {
     if (!this.#isConnected) throw linkLost
     const [{ signal: link }, ended] = [this.#link, new AbortController()]
     setMaxListeners(0, link)
     const unlisten = [whenAborted(link, () => ended.abort()), whenAborted(signal, () => this.#isConnected && ended.abort())]
     const context = { namespace: 'default', signal: ended.signal, principal: { role: 'worker' } } as never
-    for await (const item of (this.stuckWith ?? this.#cluster.leader).verbs[verb](readParams(verb, params) as never, context)) {
+    for await (const item of (this.stuckWith ?? this.#cluster.leader).handlers[method](
+      readParams(method, params) as never,
+      context,
+    )) {
       await pause(this.clock, stepMs)
       // The reader left during a cut.
       if (this.#isConnected && signal.aborted) break

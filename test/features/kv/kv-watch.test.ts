@@ -7,7 +7,7 @@ import type { ControlCaller } from '../../../lib/protocol/contract/control.js'
 
 t.test('a silent watch reports stale and resumes, also on a manager that knows no prefixes', async (t) => {
   const [clock, contact] = [new ManualClock(), deferred()]
-  async function* stream(_verb: string, params: object) {
+  async function* stream(_method: string, params: object) {
     if ('prefix' in params) throw new SkeinError('ERR_SKEIN_INVALID_OPTION', 'unknown', { option: 'prefix' })
     await contact.promise
     for (const id of ['b', 'a/1']) yield { type: 'removed', kind: 'kv', version: 8, was: { id } }

@@ -16,16 +16,16 @@ function open({ isEarlierSubscriber = false } = {}) {
   const store = { view: () => ({ cluster: { level: 8 }, nodes: () => [] }) } as never
   const [deps, relays] = [{ store, clock, term: () => leader.over.signal }, [] as Relays[]]
   const ready = async () => (relays[leader.term] ??= new Relays(deps, leader.term))
-  const verbs = topicHandlers(deps, { ready, page: async () => null })
-  const call: (verb: keyof typeof verbs, params: never, head: never) => Promise<unknown> = async (verb, params, head) => {
-    if (verb === 'topics.send' && leader.isFailing) {
-      await verbs[verb](params, inDefault(head))
+  const handlers = topicHandlers(deps, { ready, page: async () => null })
+  const call: (method: keyof typeof handlers, params: never, head: never) => Promise<unknown> = async (method, params, head) => {
+    if (method === 'topics.send' && leader.isFailing) {
+      await handlers[method](params, inDefault(head))
       await setImmediate()
       leader.over.abort()
       Object.assign(leader, { term: leader.term + 1, over: new AbortController() })
     }
     const { 'bytesMax?': _, ...earlier } = params as Record<string, unknown>
-    return await verbs[verb](readParams(verb, isEarlierSubscriber ? earlier : params) as never, inDefault(head))
+    return await handlers[method](readParams(method, isEarlierSubscriber ? earlier : params) as never, inDefault(head))
   }
   const { broadcast, subscribe } = topicsClient({ caller: { call } as unknown as ControlCaller, clock })
   const listen = (topic: string) => {

@@ -213,7 +213,7 @@ t.test('a stale answer says so on stderr, and in JSON', async (t) => {
 })
 
 t.test('flags reach the calls they belong to', async (t) => {
-  const cases: readonly (readonly [line: string, verb: string, args: readonly unknown[]])[] = [
+  const cases: readonly (readonly [line: string, method: string, args: readonly unknown[]])[] = [
     ['node rm m1 --force', 'nodes.remove', ['m1', true]],
     ['node rm m1', 'nodes.remove', ['m1', undefined]],
     ['node label m1 a=b=c --remove x --remove y', 'nodes.label', ['m1', { x: null, y: null, a: 'b=c' }]],
@@ -228,10 +228,10 @@ t.test('flags reach the calls they belong to', async (t) => {
     ['kv ls pre', 'kv.list', ['pre']],
     ['task ls --service lone --node w1', 'tasks.list', [{ service: 'id-lone', node: 'id-w1' }]],
   ]
-  for (const [line, verb, args] of cases) {
+  for (const [line, method, args] of cases) {
     const deps = fullDeps()
     t.equal(await run(deps, line), 0, line)
-    t.strictSame(deps.state.calls.find((call) => call.verb === verb)?.args, args, line)
+    t.strictSame(deps.state.calls.find((call) => call.method === method)?.args, args, line)
   }
 })
 
@@ -288,7 +288,7 @@ t.test('kv rm of a key that is not there fails, and still removes the others', a
   t.equal(await run(deps, 'kv rm nope a'), 1)
   t.match(deps.err(), /ERR_SKEIN_NOT_FOUND: no key "nope"/)
   t.strictSame(
-    deps.state.calls.filter(({ verb }) => verb === 'kv.delete'),
-    [{ verb: 'kv.delete', args: ['a'] }],
+    deps.state.calls.filter(({ method }) => method === 'kv.delete'),
+    [{ method: 'kv.delete', args: ['a'] }],
   )
 })

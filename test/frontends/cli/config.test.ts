@@ -13,10 +13,10 @@ t.test('a config is read from a file or from stdin, byte for byte', async (t) =>
   const deps = fakeDeps({ cwd: t.testdir({ 'app.conf': 'listen 80;\n' }) })
   t.equal(await run(deps, 'config create app app.conf --label of=web'), 0, deps.err())
   t.equal(deps.out(), 'created config app\n')
-  t.strictSame(deps.state.calls, [{ verb: 'configs.create', args: ['app', 'listen 80;\n', { of: 'web' }] }])
+  t.strictSame(deps.state.calls, [{ method: 'configs.create', args: ['app', 'listen 80;\n', { of: 'web' }] }])
   const piped = fakeDeps({ readStdin: async () => Buffer.from('piped') })
   t.equal(await run(piped, 'config create app'), 0, piped.err())
-  t.strictSame(piped.state.calls, [{ verb: 'configs.create', args: ['app', 'piped', {}] }])
+  t.strictSame(piped.state.calls, [{ method: 'configs.create', args: ['app', 'piped', {}] }])
 })
 
 t.test('ls shows sizes, inspect the data, rm removes and names what is not there', async (t) => {
@@ -55,7 +55,7 @@ t.test('service create --config gives configs to the tasks, under their own name
   const line = 'service create --name web --detach --config a --config b=/etc/b.conf -- node server.mjs'
   t.equal(await run(deps, line), 0, deps.err())
   t.match(deps.state.calls, [
-    { verb: 'services.create', args: [{ task: { configs: ['a', { config: 'b', target: '/etc/b.conf' }] } }] },
+    { method: 'services.create', args: [{ task: { configs: ['a', { config: 'b', target: '/etc/b.conf' }] } }] },
   ])
 })
 
@@ -77,15 +77,15 @@ function shop(
   return deps
 }
 
-const writes = (deps: FakeDeps) => deps.state.calls.filter(({ verb }) => /create|replace|update|remove/.test(verb))
+const writes = (deps: FakeDeps) => deps.state.calls.filter(({ method }) => /create|replace|update|remove/.test(method))
 const own = { [namespaceLabel]: 'shop' }
 
 t.test('a deploy creates the configs of the file before its services', async (t) => {
   const deps = shop(t, config('shared', 'x'))
   t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
   t.match(writes(deps), [
-    { verb: 'configs.create', args: ['shop_app', 'listen 80;', own] },
-    { verb: 'services.create', args: [{ task: { configs: [{ config: 'shop_app', target: 'app' }, 'shared'] } }] },
+    { method: 'configs.create', args: ['shop_app', 'listen 80;', own] },
+    { method: 'services.create', args: [{ task: { configs: [{ config: 'shop_app', target: 'app' }, 'shared'] } }] },
   ])
   t.match(deps.out(), /^\+ config shop_app created\n\+ shop_web created\n/)
 })
@@ -93,10 +93,10 @@ t.test('a deploy creates the configs of the file before its services', async (t)
 t.test('a matching config is left unchanged, and a config with different labels is relabelled', async (t) => {
   const same = shop(t, config('shared', 'x'), config('shop_app', 'listen 80;', own))
   t.equal(await run(same, 'stack deploy -c stack.yaml shop'), 0, same.err())
-  t.match(writes(same), [{ verb: 'services.create' }])
+  t.match(writes(same), [{ method: 'services.create' }])
   const labelled = shop(t, config('shared', 'x'), config('shop_app', 'listen 80;', { ...own, old: 'x' }))
   t.equal(await run(labelled, 'stack deploy -c stack.yaml shop'), 0, labelled.err())
-  t.match(writes(labelled)[0], { verb: 'configs.update', args: ['id-shop_app', { labels: { old: null } }] })
+  t.match(writes(labelled)[0], { method: 'configs.update', args: ['id-shop_app', { labels: { old: null } }] })
   t.match(labelled.out(), /^~ config shop_app updated\n/)
 })
 

@@ -8,7 +8,7 @@ import { fakeDeps, run } from './fake-deps.js'
 async function created(line: string): Promise<ServiceSpec> {
   const deps = fakeDeps()
   if ((await run(deps, line)) !== 0) throw new Error(deps.err())
-  return deps.state.calls.find(({ verb }) => verb === 'services.create')?.args[0] as ServiceSpec
+  return deps.state.calls.find(({ method }) => method === 'services.create')?.args[0] as ServiceSpec
 }
 
 function updated(spec: ServiceSpec, flags: string): ServiceSpec {

@@ -50,7 +50,7 @@ export interface FakeState {
   ends: (id: string) => AsyncIterable<Progress>
   /** Thrown by the call of this name, as `services.create`. */
   failures: Map<string, Error>
-  readonly calls: { readonly verb: string; readonly args: readonly unknown[] }[]
+  readonly calls: { readonly method: string; readonly args: readonly unknown[] }[]
   /** The fake has the same objects in every namespace. */
   readonly namespacesAsked: string[]
 }
@@ -203,23 +203,23 @@ export function fakeCluster(state: FakeState, clock: Clock): Cluster {
 /** Answers the members that are not faked. */
 function fakeCaller(state: FakeState): ControlCaller {
   return {
-    async call(verb, params) {
+    async call(method, params) {
       // The fake has no registry, so every tag stays as it is.
-      if (verb === 'images.pin' && 'spec' in params) return params.spec as never
-      if (verb === 'volumes.reserve') return null as never
-      if (verb === 'nodes.dials') return (state.dials ?? tooOld()) as never
-      if (/^(releases\.|stacks\.|volumes\.(list|copies)|blobs\.check|backups\.status)/.test(verb)) return await tooOld()
-      if (verb.startsWith('queues.')) return await unmeasured()
-      throw new Error(`the fake cluster has no ${verb}`)
+      if (method === 'images.pin' && 'spec' in params) return params.spec as never
+      if (method === 'volumes.reserve') return null as never
+      if (method === 'nodes.dials') return (state.dials ?? tooOld()) as never
+      if (/^(releases\.|stacks\.|volumes\.(list|copies)|blobs\.check|backups\.status)/.test(method)) return await tooOld()
+      if (method.startsWith('queues.')) return await unmeasured()
+      throw new Error(`the fake cluster has no ${method}`)
     },
     stream: needsPeers,
   }
 }
 
 function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { readonly services: PlainServices } {
-  const heard = (verb: string, ...args: readonly unknown[]): void => {
-    state.calls.push({ verb, args })
-    const failure = state.failures.get(verb)
+  const heard = (method: string, ...args: readonly unknown[]): void => {
+    state.calls.push({ method, args })
+    const failure = state.failures.get(method)
     if (failure !== undefined) throw failure
   }
   const listOf = <T>(items: readonly T[]): List<T> => ({ items, version: 7, stale: state.stale })
@@ -428,7 +428,7 @@ function fakeMembers(state: FakeState): Partial<Omit<Cluster, 'services'>> & { r
       },
       async matches(ref, data) {
         const { name } = find('secret', state.secrets, ref)
-        const created = state.calls.findLast(({ verb, args }) => verb === 'secrets.create' && args[0] === name)
+        const created = state.calls.findLast(({ method, args }) => method === 'secrets.create' && args[0] === name)
         return created?.args[1] === Buffer.from(data).toString()
       },
       async list(filter) {

@@ -4,7 +4,7 @@ import { fakeNode } from './fake-cluster.js'
 import { fakeDeps, run } from './fake-deps.js'
 
 t.test('level hold and release label only the managers that need it, and then show the level', async (t) => {
-  for (const [verb, labelled] of [
+  for (const [subcommand, labelled] of [
     ['show', []],
     ['hold', [['id-m1', { [holdLabel]: '4' }]]],
     ['release', [['id-m2', { [holdLabel]: null }]]],
@@ -12,9 +12,9 @@ t.test('level hold and release label only the managers that need it, and then sh
     const deps = fakeDeps()
     deps.state.status = { ...deps.state.status, level: 4 }
     deps.state.nodes = [fakeNode('m1'), fakeNode('m2', { labels: { [holdLabel]: '4' } }), fakeNode('w1', { role: 'worker' })]
-    t.equal(await run(deps, `level ${verb} --format json`), 0, deps.err())
+    t.equal(await run(deps, `level ${subcommand} --format json`), 0, deps.err())
     t.strictSame(
-      deps.state.calls.filter((call) => call.verb === 'nodes.label').map(({ args }) => args),
+      deps.state.calls.filter((call) => call.method === 'nodes.label').map(({ args }) => args),
       labelled,
     )
     t.match(JSON.parse(deps.out()), { level: 4, waitsFor: [{ name: 'm1' }, { name: 'm2' }] })

@@ -7,7 +7,7 @@ t.test('create, ls, inspect and rm', async (t) => {
   const made = fakeDeps()
   t.equal(await run(made, 'network create front --label of=shop'), 0, made.err())
   t.equal(made.out(), 'created network front\n')
-  t.strictSame(made.state.calls, [{ verb: 'networks.create', args: ['front', { of: 'shop' }] }])
+  t.strictSame(made.state.calls, [{ method: 'networks.create', args: ['front', { of: 'shop' }] }])
   const withOne = () => {
     const deps = fakeDeps()
     deps.state.networks.push({ ...meta('id-front'), name: 'front', labels: { of: 'shop' } })
@@ -36,7 +36,7 @@ t.test('create, ls, inspect and rm', async (t) => {
 t.test('service create --network puts the tasks on networks', async (t) => {
   const deps = fakeDeps()
   t.equal(await run(deps, 'service create --name web --detach --network front --network back -- node server.mjs'), 0, deps.err())
-  t.match(deps.state.calls, [{ verb: 'services.create', args: [{ task: { networks: ['front', 'back'] } }] }])
+  t.match(deps.state.calls, [{ method: 'services.create', args: [{ task: { networks: ['front', 'back'] } }] }])
 })
 
 const file = `
@@ -59,18 +59,18 @@ t.test(
       missing.err(),
       /shop_web: the cluster has no network shared; create it with `skein network create shared`; .* add `--existing shared`; nothing was changed/,
     )
-    t.notOk(missing.state.calls.some(({ verb }) => verb.endsWith('.create')))
+    t.notOk(missing.state.calls.some(({ method }) => method.endsWith('.create')))
     const deps = fakeDeps({ cwd })
     deps.state.networks.push({ ...meta('id-shared'), name: 'shared', labels: {} })
     t.equal(await run(deps, 'stack deploy -c stack.yaml --detach shop'), 0, deps.err())
     const labels = { 'com.docker.stack.namespace': 'shop' }
-    const creates = deps.state.calls.filter(({ verb }) => verb.endsWith('.create'))
+    const creates = deps.state.calls.filter(({ method }) => method.endsWith('.create'))
     t.match(creates, [
-      { verb: 'networks.create', args: ['shop_front', labels] },
-      { verb: 'services.create', args: [{ name: 'shop_web', task: { networks: ['shop_front', 'shared'] } }] },
+      { method: 'networks.create', args: ['shop_front', labels] },
+      { method: 'services.create', args: [{ name: 'shop_web', task: { networks: ['shop_front', 'shared'] } }] },
     ])
     t.equal(await run(deps, 'stack deploy -c stack.yaml --detach shop'), 0, deps.err())
-    t.equal(deps.state.calls.filter(({ verb }) => verb === 'networks.create').length, 1, 'it is there already')
+    t.equal(deps.state.calls.filter(({ method }) => method === 'networks.create').length, 1, 'it is there already')
     t.equal(await run(deps, 'stack rm shop'), 0, deps.err())
     t.same(
       deps.state.networks.map(({ name }) => name),

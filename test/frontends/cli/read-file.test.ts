@@ -22,7 +22,7 @@ t.test('a pipe is read to its end, however late its writer comes', { skip: noPip
   await saysWaiting(deps, 'late')
   await writeFile(join(deps.cwd, 'late'), 'hunter2')
   t.equal(await code, exitCodes.done, deps.err())
-  t.match(deps.state.calls, [{ verb: 'secrets.create', args: ['key', 'hunter2', {}] }])
+  t.match(deps.state.calls, [{ method: 'secrets.create', args: ['key', 'hunter2', {}] }])
 })
 
 for (const line of [

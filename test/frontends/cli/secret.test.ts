@@ -8,11 +8,11 @@ t.test('a secret is read from a file or from stdin, byte for byte, and its value
   const fromFile = fakeDeps({ cwd })
   t.equal(await run(fromFile, 'secret create db-password password.txt --label of=db'), 0, fromFile.err())
   t.equal(fromFile.out(), 'created secret db-password\n')
-  t.strictSame(fromFile.state.calls, [{ verb: 'secrets.create', args: ['db-password', 'hunter2\n', { of: 'db' }] }])
+  t.strictSame(fromFile.state.calls, [{ method: 'secrets.create', args: ['db-password', 'hunter2\n', { of: 'db' }] }])
   for (const line of ['secret create db-password', 'secret create db-password -', 'secret create db-password --format json']) {
     const deps = fakeDeps({ readStdin: async () => Buffer.from('hunter2') })
     t.equal(await run(deps, line), 0, deps.err())
-    t.strictSame(deps.state.calls, [{ verb: 'secrets.create', args: ['db-password', 'hunter2', {}] }])
+    t.strictSame(deps.state.calls, [{ method: 'secrets.create', args: ['db-password', 'hunter2', {}] }])
     t.notMatch(deps.out() + deps.err(), /hunter2/)
   }
 })
@@ -58,7 +58,7 @@ t.test('service create --secret gives secrets to the tasks, under their own name
   const deps = fakeDeps()
   t.equal(await run(deps, 'service create --name web --detach --secret a --secret b=key.pem -- node server.mjs'), 0, deps.err())
   t.match(deps.state.calls, [
-    { verb: 'services.create', args: [{ task: { secrets: ['a', { secret: 'b', target: 'key.pem' }] } }] },
+    { method: 'services.create', args: [{ task: { secrets: ['a', { secret: 'b', target: 'key.pem' }] } }] },
   ])
   const wrong = fakeDeps()
   t.equal(await run(wrong, 'service create --name web --detach --secret a=../up -- node server.mjs'), 1)

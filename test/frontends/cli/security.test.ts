@@ -9,7 +9,7 @@ t.test('token rotate prints the next join string, and nothing else with -q', asy
   const deps = fakeDeps()
   t.equal(await run(deps, 'token rotate worker'), 0)
   t.equal(deps.out(), 'skein://SKN-1-next-worker@127.0.0.1:7946\n')
-  t.strictSame(deps.state.calls, [{ verb: 'tokens.rotate', args: ['worker'] }])
+  t.strictSame(deps.state.calls, [{ method: 'tokens.rotate', args: ['worker'] }])
   const quiet = fakeDeps()
   t.equal(await run(quiet, 'token rotate manager -q'), 0)
   t.equal(quiet.out(), 'skein://SKN-1-next-manager@127.0.0.1:7946\n')

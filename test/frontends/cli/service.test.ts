@@ -14,7 +14,7 @@ t.test('every flag of service create arrives in the spec, exactly', async (t) =>
     --reserve-cpu 0.25 --reserve-memory 32M --limit-cpu 1.5 --limit-memory 64M --label tier=front --label a=b --driver process -- node server.mjs -p --replicas 9`
   t.equal(await run(deps, line.replaceAll('\n', ' ')), 0, deps.err())
   t.strictSame(deps.state.calls[0], {
-    verb: 'services.create',
+    method: 'services.create',
     args: [
       {
         name: 'web',
@@ -216,7 +216,7 @@ t.test('scaling down says which slots are gone', async (t) => {
   }
   t.equal(await run(deps, 'service scale web=1'), 0)
   t.equal(deps.err(), 'web.1 running m1\nweb.2 running m1\nweb.2 removed\n')
-  t.match(deps.state.calls[0], { verb: 'services.scale', args: ['web', 1] })
+  t.match(deps.state.calls[0], { method: 'services.scale', args: ['web', 1] })
 })
 
 const stopping = { task: 'id-web.1.1', name: 'web.1', node: 'w1', state: 'running' } as const
@@ -238,7 +238,7 @@ t.test('rm waits for the processes, and lists slow tasks and tasks on nodes that
   t.equal(deps.out(), 'web\n')
   t.equal(deps.err(), 'not waiting for web.2: its node w2 is down\nweb.1 is stopping on w1: its process has not exited yet\n')
   t.equal(deps.clock.waiting(), 0, 'no timer is left')
-  t.match(deps.state.calls.at(-1), { verb: 'follow', args: [[{ type: 'removed', service: 'id-web' }], {}] })
+  t.match(deps.state.calls.at(-1), { method: 'follow', args: [[{ type: 'removed', service: 'id-web' }], {}] })
 })
 
 t.test('a task whose node goes down during the wait is named as not waited for', async (t) => {
@@ -263,7 +263,7 @@ t.test("Docker's spellings of --detach decide whether a command waits", async (t
     deps.state.services = [fakeService('web')]
     t.equal(await run(deps, `service update ${flag} --env-add A=1 web`), 0)
     t.equal(
-      deps.state.calls.some(({ verb }) => verb === 'follow'),
+      deps.state.calls.some(({ method }) => method === 'follow'),
       waits,
       flag,
     )
@@ -276,13 +276,13 @@ t.test('drain waits for the processes of the node; --detach waits for nothing', 
   deps.state.services = [fakeService('web')]
   t.equal(await run(deps, 'node drain w1'), 0)
   t.match(
-    deps.state.calls.map(({ verb }) => verb),
+    deps.state.calls.map(({ method }) => method),
     ['nodes.drain', 'follow', 'nodes.get'],
   )
   for (const line of ['node drain w1', 'service rm web']) {
     deps.state.calls.splice(0)
     t.equal(await run(deps, `${line} --detach`), 0, line)
-    t.notOk(deps.state.calls.some(({ verb }) => verb === 'follow'))
+    t.notOk(deps.state.calls.some(({ method }) => method === 'follow'))
   }
 })
 
@@ -318,7 +318,7 @@ t.test('restart replaces the tasks of each service, and so does update --force w
     const deps = fakeDeps()
     deps.state.services = [fakeService('a'), fakeService('b')]
     t.equal(await run(deps, line), 0, deps.err())
-    return deps.state.calls.filter(({ verb }) => verb === 'services.restart').flatMap(({ args }) => args)
+    return deps.state.calls.filter(({ method }) => method === 'services.restart').flatMap(({ args }) => args)
   }
   t.strictSame(await restarts('service restart a b'), ['a', 'b'])
   t.strictSame(await restarts('service update a --force'), ['id-a'])
@@ -394,8 +394,8 @@ t.test('a service that does not converge in time exits 124; the limit is handed 
   )
   t.equal(await run(deps, 'service create --timeout 30s --name web -- x'), 124)
   t.match(deps.state.calls, [
-    { verb: 'services.create' },
-    { verb: 'follow', args: [[{ type: 'converged', service: 'id-web' }], { timeoutMs: 30_000 }] },
+    { method: 'services.create' },
+    { method: 'follow', args: [[{ type: 'converged', service: 'id-web' }], { timeoutMs: 30_000 }] },
   ])
   t.equal(deps.clock.waiting(), 0, 'no timer is left')
 })

@@ -36,7 +36,7 @@ function depsIn(cwd: string): FakeDeps {
 
 const writes = (deps: FakeDeps): readonly string[] =>
   deps.state.calls
-    .map(({ verb, args }) => `${verb} ${typeof args[0] === 'object' ? (args[0] as { name?: string }).name : String(args[0])}`)
+    .map(({ method, args }) => `${method} ${typeof args[0] === 'object' ? (args[0] as { name?: string }).name : String(args[0])}`)
     .filter((call) => /create|replace|remove/.test(call))
 
 t.test('the CLI and the stack reader use the same stack label', async (t) => {
@@ -47,7 +47,7 @@ t.test('deploy creates, updates against the version it saw, leaves the rest, and
   const deps = depsIn(t.testdir({ 'stack.yaml': file }))
   t.equal(await run(deps, 'stack deploy -c stack.yaml shop'), 0, deps.err())
   t.strictSame(writes(deps), ['services.create shop_new', 'services.replace id-shop_changed'])
-  t.equal(deps.state.calls.find(({ verb }) => verb === 'services.replace')?.args[2], 5)
+  t.equal(deps.state.calls.find(({ method }) => method === 'services.replace')?.args[2], 5)
   t.equal(
     deps.out(),
     `+ shop_new created
@@ -79,13 +79,13 @@ t.test('--prune removes what the file no longer names; --detach does not wait fo
     converged: true,
   })
   t.strictSame(
-    deps.state.calls.map(({ verb }) => verb).filter((verb) => verb === 'follow' || verb === 'services.remove'),
+    deps.state.calls.map(({ method }) => method).filter((method) => method === 'follow' || method === 'services.remove'),
     ['follow', 'services.remove'],
   )
   const plain = depsIn(deps.cwd)
   t.equal(await run(plain, 'stack deploy --detach -c stack.yaml shop --format json'), 0)
   t.match(JSON.parse(plain.out()), { converged: false, services: [{ name: 'shop_new', outcome: 'under-way' }] })
-  t.notOk(plain.state.calls.some(({ verb }) => verb === 'follow'))
+  t.notOk(plain.state.calls.some(({ method }) => method === 'follow'))
 })
 
 t.test('a bad file creates nothing, and asks no cluster', async (t) => {
@@ -133,7 +133,7 @@ t.test('all services are waited for together, in the time that is left; removed 
   t.equal(await run(deps, 'stack deploy --prune --timeout 30s -c stack.yaml shop'), 0, deps.err())
   t.strictSame(
     deps.state.calls
-      .filter(({ verb }) => verb === 'follow')
+      .filter(({ method }) => method === 'follow')
       .map(({ args }) => (args as { onWarning?: unknown }[]).map(({ onWarning: _, ...arg }) => ({ ...arg, signal: undefined }))),
     [
       [
@@ -203,7 +203,7 @@ t.test('an unchanged service that does not run is given a new try', async (t) =>
     each.name === 'shop_same' ? { ...each, running: 0, desired: 1 } : each,
   )
   t.equal(await run(deps, 'stack deploy --detach -c stack.yaml shop'), 0, deps.err())
-  const replaced = deps.state.calls.filter(({ verb, args }) => verb === 'services.replace' && args[0] === 'id-shop_same')
+  const replaced = deps.state.calls.filter(({ method, args }) => method === 'services.replace' && args[0] === 'id-shop_same')
   t.match(replaced, [{ args: ['id-shop_same', { task: { command: ['node', 'same.mjs'] } }, 5] }])
   t.match(deps.out(), /= shop_same unchanged/)
 })
@@ -218,7 +218,7 @@ t.test('several files are merged, also in one flag; - is stdin', async (t) => {
     const deps = fakeDeps({ cwd, readStdin: async () => Buffer.from(stdin) })
     t.equal(await run(deps, `stack deploy --detach shop ${line}`), 0, deps.err())
     if (line.includes('prod')) t.match(deps.err(), /^prod\.yml:4 {2}services\.api\.tty: not honoured/)
-    const specs = deps.state.calls.filter(({ verb }) => verb === 'services.create').map(({ args }) => args[0] as ServiceSpec)
+    const specs = deps.state.calls.filter(({ method }) => method === 'services.create').map(({ args }) => args[0] as ServiceSpec)
     return specs.map(({ name, task }) => [name, task.env])
   }
   const merged = [
@@ -235,7 +235,7 @@ t.test('variables come from the shell', async (t) => {
   const deps = depsIn(t.testdir({ 'stack.yaml': 'services: {web: {command: "run $WHAT"}}' }))
   Object.assign(deps.env, { WHAT: 'this' })
   t.equal(await run(deps, 'stack deploy --detach -c stack.yaml other'), 0)
-  t.match(deps.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { command: ['run', 'this'] } }])
+  t.match(deps.state.calls.find(({ method }) => method === 'services.create')?.args, [{ task: { command: ['run', 'this'] } }])
 })
 
 t.test('rm removes every service of the stacks, and nothing when one of them is not there', async (t) => {
@@ -312,5 +312,5 @@ secrets:
   const ready = depsIn(cwd)
   ready.state.secrets = [{ ...meta('id-password'), name: 'password', labels: {} }]
   t.equal(await run(ready, 'stack deploy -c stack.yaml shop'), 0, ready.err())
-  t.match(ready.state.calls.find(({ verb }) => verb === 'services.create')?.args, [{ task: { secrets: ['password'] } }])
+  t.match(ready.state.calls.find(({ method }) => method === 'services.create')?.args, [{ task: { secrets: ['password'] } }])
 })

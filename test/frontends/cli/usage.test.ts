@@ -51,7 +51,7 @@ t.test('wrong usage exits 2, says what was expected on stderr, and asks no clust
     t.match(deps.err(), message, `words of: ${line}`)
     t.equal(deps.out(), '', `stdout of: ${line}`)
     t.strictSame(
-      deps.state.calls.filter(({ verb }) => verb !== 'services.get'),
+      deps.state.calls.filter(({ method }) => method !== 'services.get'),
       [],
       `calls of: ${line}`,
     )

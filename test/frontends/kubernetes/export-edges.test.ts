@@ -144,7 +144,7 @@ t.test('a user without root can write its volumes', async (t) => {
 t.test('a running stack hides the variables that repeat a secret, and promises no Ingress without a route', async (t) => {
   const deps = fakeDeps()
   deps.state.secrets = [{ ...meta('key'), name: 's_key', labels: {} }]
-  deps.state.calls.push({ verb: 'secrets.create', args: ['s_key', 'hush-hush-hush\n'] })
+  deps.state.calls.push({ method: 'secrets.create', args: ['s_key', 'hush-hush-hush\n'] })
   const task = { image, secrets: ['s_key'], env: { URL: 'db://u:hush-hush-hush@db', SAME: 'hush-hush-hush', PLAIN: 'kept' } }
   const labels = { [stackLabel]: 's', 'traefik.enable': 'true' }
   deps.state.services = [fakeService('s_web', { spec: { name: 's_web', labels, task, note: '{}' } })]

@@ -7,13 +7,13 @@ function play(steps: string): string {
   let service: Pick<Service, 'spec' | 'ensured'> | undefined
   let earlier: ServiceSpec[] = []
   for (const [at, step] of steps.split(', ').entries()) {
-    const [verb, tag, count] = step.split(' ')
+    const [action, tag, count] = step.split(' ')
     const given: ServiceSpec = {
       name: 'web',
       task: { image: `app:${tag}` },
       mode: count === 'global' ? count : { replicas: Number(count) },
     }
-    const plan = verb === 'ensure' ? planEnsure(given, service, earlier) : { spec: given }
+    const plan = action === 'ensure' ? planEnsure(given, service, earlier) : { spec: given }
     if ('spec' in plan) {
       const { image = '' } = plan.spec.task
       earlier = service === undefined ? [] : [service.spec]

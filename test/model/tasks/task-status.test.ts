@@ -55,12 +55,12 @@ function reportedStatusAgain(report: typeof newer) {
 }
 
 t.test('a client gives a reason for the tasks and nodes of older and newer managers', async (t) => {
-  const get = (verb: 'tasks.get' | 'nodes.get', result: object) =>
-    withReasons({ call: async () => result } as never).call(verb, { ref: 'x' }, {} as never)
+  const get = (method: 'tasks.get' | 'nodes.get', result: object) =>
+    withReasons({ call: async () => result } as never).call(method, { ref: 'x' }, {} as never)
   t.same((await get('tasks.get', { why: 'exited with code 2' })).reason, { code: 'exited', exitCode: 2 })
   t.same((await get('nodes.get', { why: 'its process died' })).reason, { code: 'died' })
-  for (const verb of ['tasks.get', 'nodes.get'] as const)
-    t.same(await get(verb, { why: 'is throttled', reason: newer.reason }), {
+  for (const method of ['tasks.get', 'nodes.get'] as const)
+    t.same(await get(method, { why: 'is throttled', reason: newer.reason }), {
       why: 'is throttled',
       reason: { code: 'unknown', detail: 'is throttled' },
     })

@@ -690,7 +690,7 @@ t.test('a bulk link coexists with the main link, emits no events and closes inde
   t.strictSame(news, [])
 })
 
-t.test('a newcomer with a token reaches join verbs and nothing else, and checks the root before it says a word', async (t) => {
+t.test('a newcomer with a token reaches join methods and nothing else, and checks the root before it says a word', async (t) => {
   const [ws] = networks()
   const pools = new Pools(t, ws as ReturnType<typeof networks>[number])
   const server = await pools.listen('server', makeHost({ node: larger, handlers: { 'control.echo': async () => 1 } }))

@@ -49,7 +49,7 @@ export function makeHost(wishes: HostWishes = {}): TestHost {
     credentials: wishes.credentials ?? certified(),
     admit,
     // The authorisation table does not list the methods of these tests.
-    authorize: (as, verb) => (/^(control|session|raft)\./.test(verb) && as !== 'newcomer' ? 'any' : authorize(as, verb)),
+    authorize: (as, method) => (/^(control|session|raft)\./.test(method) && as !== 'newcomer' ? 'any' : authorize(as, method)),
     handlers: new Map(Object.entries(handlers)),
     frames: [],
     onRaftFrame(from, frame) {

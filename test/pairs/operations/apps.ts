@@ -10,7 +10,7 @@ const graceMs = 1_300
 
 export const apps = {
   sessions: {
-    verbs: ['kv.put', 'kv.puts'],
+    methods: ['kv.put', 'kv.puts'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, judge, terminal, time } = sim
@@ -32,7 +32,7 @@ export const apps = {
     },
   },
   burst: {
-    verbs: ['kv.put', 'kv.puts'],
+    methods: ['kv.put', 'kv.puts'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, judge, terminal, time } = sim
@@ -53,7 +53,7 @@ export const apps = {
     },
   },
   broadcasts: {
-    verbs: ['topics.send', 'topics.poll'],
+    methods: ['topics.send', 'topics.poll'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const { operator, judge, terminal, time } = sim

@@ -19,7 +19,7 @@ export const backups = {
 /** Without a setting, the volume keeps its mode, which is `pause` at first. */
 function backUp(setting?: Omit<MountBackup, 'target'>): Operation {
   return {
-    verbs: [],
+    methods: [],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       const { operator, cluster, terminal, time } = sim

@@ -7,11 +7,11 @@ import type { PairSimulation } from '../simulation/simulation.js'
 import type { Meanwhile, Operation } from './operation.js'
 
 export const composeMode = {
-  'compose-mode': { verbs: ['releases.submit'], shape: 'start-first', play },
-  'stack-move': { verbs: ['stacks.move'], shape: 'start-first', play: playMove },
-  'compose-down': { verbs: ['stacks.down'], shape: 'start-first', play: playDown },
-  'partial-deploy': { verbs: ['releases.begin'], shape: 'start-first', play: playPartial },
-  'container-reuse': { verbs: ['services.discardContainers'], shape: 'start-first', play: playReuse },
+  'compose-mode': { methods: ['releases.submit'], shape: 'start-first', play },
+  'stack-move': { methods: ['stacks.move'], shape: 'start-first', play: playMove },
+  'compose-down': { methods: ['stacks.down'], shape: 'start-first', play: playDown },
+  'partial-deploy': { methods: ['releases.begin'], shape: 'start-first', play: playPartial },
+  'container-reuse': { methods: ['services.discardContainers'], shape: 'start-first', play: playReuse },
 } satisfies Record<string, Operation>
 
 async function filesOf(stack: string, port: number, edition: number, others = {}) {

@@ -12,7 +12,7 @@ export const counts = {
   'scale-up': scaleTo(replicasMax + 1),
   'scale-down': scaleTo(1),
   'stop-start': {
-    verbs: ['services.scale'],
+    methods: ['services.scale'],
     shape: 'named-volume',
     play: (sim, meanwhile) =>
       returningToSlots(sim, async (count) => {
@@ -22,7 +22,7 @@ export const counts = {
       }),
   },
   'remove-create': {
-    verbs: ['services.remove', 'services.create'],
+    methods: ['services.remove', 'services.create'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       // No other command can do anything to a service that is gone, so the removal only comes between two steps.
@@ -31,7 +31,7 @@ export const counts = {
     },
   },
   grow: {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     async play(sim, meanwhile) {
       await autoscale(sim, 1)
       // A service at its maximum has to shrink first.
@@ -44,7 +44,7 @@ export const counts = {
     },
   },
   shrink: {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     async play(sim, meanwhile) {
       await autoscale(sim, 1)
       // The autoscaler decides a second or two into the next operation.
@@ -54,7 +54,7 @@ export const counts = {
     },
   },
   sleep: {
-    verbs: ['services.wake'],
+    methods: ['services.wake'],
     async play(sim, meanwhile) {
       await autoscale(sim, 0)
       await sim.visitors.during('none', async () => {
@@ -83,7 +83,7 @@ export async function returningToSlots(sim: PairSimulation, stopAndStart: (count
 
 function scaleTo(replicas: number): Operation {
   return {
-    verbs: ['services.scale'],
+    methods: ['services.scale'],
     async play(sim, meanwhile) {
       const { operator, ledger, cluster } = sim
       const given = await operator.give({

@@ -22,7 +22,7 @@ export const faults = {
   'hang-follower-disk': hungDisk((sim) => sim.hosts.find((host) => host !== sim.leader)),
   'hang-task-disk': hungDisk((sim) => sim.firstHost),
   'long-power-cut': {
-    verbs: [],
+    methods: [],
     async play(sim, meanwhile) {
       const { name } = sim.firstHost
       const expectFailover = async (): Promise<void> => {
@@ -42,7 +42,7 @@ export const faults = {
   },
   // No record shows this fault. Only the visitors' answers do.
   'app-fails': {
-    verbs: [],
+    methods: [],
     async play(sim, meanwhile) {
       sim.tell('FAULT the app answers with errors')
       sim.ledger.isAppFailing = true
@@ -63,7 +63,7 @@ export async function awaitRecovery(sim: PairSimulation): Promise<void> {
 
 function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
   return {
-    verbs: [],
+    methods: [],
     async play(sim, meanwhile) {
       const host = (fault.host === 'leader' ? sim.leader : undefined) ?? sim.firstHost
       const suffer = async (): Promise<void> => {
@@ -82,7 +82,7 @@ function faultOf(fault: Extract<Fault, { host: unknown }>): Operation {
 /** Of the 30 s in which the disk must be named, a real peer may need 10 for its test write. */
 function hungDisk(choose: (sim: PairSimulation) => PairSimulation['leader']): Operation {
   return {
-    verbs: [],
+    methods: [],
     async play(sim, meanwhile) {
       const host = choose(sim) ?? sim.firstHost
       const { peer } = host

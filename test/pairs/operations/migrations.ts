@@ -41,7 +41,7 @@ export const migrations = {
 /** Removes the stack afterwards, because its failed job is rightly listed as a problem. */
 function onBooks(play: (books: Books, meanwhile: Meanwhile) => Promise<void>): Operation {
   return {
-    verbs: ['releases.begin'],
+    methods: ['releases.begin'],
     shape: 'stop-first',
     async play(sim, meanwhile) {
       const books = new Books(sim)

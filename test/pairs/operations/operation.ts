@@ -1,4 +1,4 @@
-import type { Verb } from '../../../lib/protocol/contract/control.js'
+import type { UnaryMethod } from '../../../lib/protocol/contract/control.js'
 import type { Given } from '../simulation/operator.js'
 import type { Need, Shape } from '../simulation/shapes.js'
 import type { PairSimulation } from '../simulation/simulation.js'
@@ -8,8 +8,8 @@ export type Meanwhile = () => Promise<void>
 
 /** Something that an operator, the load or the app does to the service. It must cope with any state, and expects nothing. */
 export interface Operation {
-  /** The writing verbs that it calls or causes. */
-  readonly verbs: readonly Verb[]
+  /** The writing methods that it calls or causes. */
+  readonly methods: readonly UnaryMethod[]
   /** The only shape to which it can apply. */
   readonly shape?: Shape
   readonly needs?: readonly Need[]

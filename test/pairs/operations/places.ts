@@ -13,7 +13,7 @@ const drainMsMax = 90_000
 
 export const places = {
   drain: {
-    verbs: ['nodes.availability'],
+    methods: ['nodes.availability'],
     async play(sim, meanwhile) {
       const {
         operator,
@@ -37,7 +37,7 @@ export const places = {
     },
   },
   evacuate: {
-    verbs: ['volumes.evacuate'],
+    methods: ['volumes.evacuate'],
     shape: 'image-volume',
     async play(sim, meanwhile) {
       const { operator, ledger, terminal, firstHost } = sim
@@ -55,7 +55,7 @@ export const places = {
     },
   },
   'shut-down': {
-    verbs: ['nodes.shutdown'],
+    methods: ['nodes.shutdown'],
     async play(sim, meanwhile) {
       const { ledger, setting, hosts, firstHost: host } = sim
       // Hosts are patched in turn, because a second one would take the quorum with it.
@@ -83,7 +83,7 @@ export const places = {
     },
   },
   rebalance: {
-    verbs: ['services.rebalance'],
+    methods: ['services.rebalance'],
     needs: ['crowd'],
     async play(sim, meanwhile) {
       const write = () => sim.cluster.services.rebalance(names.service)
@@ -91,7 +91,7 @@ export const places = {
     },
   },
   move: {
-    verbs: ['volumes.move'],
+    methods: ['volumes.move'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       const to = hostAfter(sim.hosts.find(({ engine }) => engine.data.has(names.volume))?.name)
@@ -105,7 +105,7 @@ export const places = {
     },
   },
   copy: {
-    verbs: ['volumes.copy'],
+    methods: ['volumes.copy'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       const { ended } = await sim.operator.give({

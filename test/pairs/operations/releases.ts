@@ -21,7 +21,7 @@ export const releases = {
 
 function operationOf(disturbance: Disturbance): Operation {
   return {
-    verbs: disturbance === 'cancel' ? ['releases.cancel'] : ['releases.submit'],
+    methods: disturbance === 'cancel' ? ['releases.cancel'] : ['releases.submit'],
     shape: 'start-first',
     play: (sim, meanwhile) => rename(sim, disturbance, meanwhile),
   }
@@ -44,14 +44,14 @@ async function rename(sim: PairSimulation, disturbance: Disturbance, meanwhile: 
   const key = { name: team, role: 'deployer', namespace: team } as const
   const { id } = await operator.insist(() => cluster.access.create(key, { requestId: `${team}-key` }))
   const [inner, submitted, stop] = [callerIn(team, sim.terminal.caller), deferred<boolean>(), new AbortController()]
-  const call: ControlCaller['call'] = async (verb, params, head) => {
-    if (verb === 'releases.read' && disturbance === 'kill-client') await deferred().promise
-    if (verb !== 'releases.submit') return await inner.call(verb, params, head)
+  const call: ControlCaller['call'] = async (method, params, head) => {
+    if (method === 'releases.read' && disturbance === 'kill-client') await deferred().promise
+    if (method !== 'releases.submit') return await inner.call(method, params, head)
     // Simulated links carry no identity.
     const control = sim.leader?.peer?.manager.control
     if (control === undefined) throw new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader', { leader: undefined })
     const principal = { role: 'key', name: team, key: { ...key, id } } as const
-    return await control.call(verb, params, { ...head, requestId: `${team}-submit`, principal })
+    return await control.call(method, params, { ...head, requestId: `${team}-submit`, principal })
   }
   const onProgress = ({ type }: StackEvent) => void (type === 'submitted' && submitted.resolve(true))
   sim.tell(`$ stack deploy --prune in ${team}, disturbance: ${disturbance}`)

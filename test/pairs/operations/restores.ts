@@ -10,7 +10,7 @@ import { transfer } from './places.js'
 
 export const restores = {
   restore: {
-    verbs: ['volumes.restore'],
+    methods: ['volumes.restore'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       await sim.operator.run({ label: 'copy', ...transfer(sim, (call) => sim.cluster.volumes.copy(names.volume, call)) })
@@ -18,12 +18,12 @@ export const restores = {
     },
   },
   import: {
-    verbs: ['volumes.upload', 'volumes.feed'],
+    methods: ['volumes.upload', 'volumes.feed'],
     shape: 'named-volume',
     play: async (sim, meanwhile) => follow(sim, await importArchive(sim), meanwhile),
   },
   'undo-import': {
-    verbs: ['volumes.restore'],
+    methods: ['volumes.restore'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       await waitBriefly(sim, await importArchive(sim))
@@ -31,7 +31,7 @@ export const restores = {
     },
   },
   'cancel-import': {
-    verbs: ['volumes.cancel'],
+    methods: ['volumes.cancel'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       const {

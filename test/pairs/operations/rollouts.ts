@@ -22,7 +22,7 @@ export const rollouts = {
   'deploy-stalling': deployOf('stalling'),
   'deploy-deaf': deployOf('deaf'),
   'deploy-faulty': {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     // Without any visitor, nothing could tell this version from a sound version.
     play: (sim, meanwhile) =>
       sim.visitors.during('few', async () => {
@@ -31,7 +31,7 @@ export const rollouts = {
   },
   // The version is good, so it must neither pass nor fail while the engine of its first task is frozen.
   'deploy-unobserved': {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
       const given = await deploy(sim, version)
@@ -39,7 +39,7 @@ export const rollouts = {
     },
   },
   'docker-deploy': {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
       const given = await roll(
@@ -58,7 +58,7 @@ export const rollouts = {
   'canary-promote': canaryOf('promote'),
   'canary-abort': canaryOf('abort'),
   pause: {
-    verbs: ['rollouts.steer'],
+    methods: ['rollouts.steer'],
     async play(sim, meanwhile) {
       const [{ operator, ledger }, { services }] = [sim, sim.cluster]
       // It pauses the rollout that is open, or else its own.
@@ -74,13 +74,13 @@ export const rollouts = {
     },
   },
   rollback: {
-    verbs: ['rollouts.rollback'],
+    methods: ['rollouts.rollback'],
     needs: ['history'],
     play: async (sim, meanwhile) =>
       follow(sim, await roll(sim, 'rollback', () => sim.cluster.services.rollback(names.service)), meanwhile),
   },
   restart: {
-    verbs: ['services.restart'],
+    methods: ['services.restart'],
     play: async (sim, meanwhile) =>
       follow(sim, await roll(sim, 'restart', () => sim.cluster.services.restart(names.service)), meanwhile),
   },
@@ -88,7 +88,7 @@ export const rollouts = {
 
 function deployOf(quality: Quality, canary?: CanaryPolicy): Operation {
   return {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     play: async (sim, meanwhile) => follow(sim, await deploy(sim, sim.operator.newVersion(quality), canary), meanwhile),
   }
 }
@@ -113,7 +113,7 @@ async function freezeUnder(sim: PairSimulation, version: string, { ended }: Give
 
 function canaryOf(decision: 'promote' | 'abort'): Operation {
   return {
-    verbs: ['rollouts.decide'],
+    methods: ['rollouts.decide'],
     async play(sim, meanwhile) {
       const { operator } = sim
       const version = operator.newVersion('good')

@@ -11,7 +11,7 @@ const settleMs = 60_000
 
 export const routes = {
   'split-path': {
-    verbs: ['services.create'],
+    methods: ['services.create'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const site = new Site(sim)
@@ -24,7 +24,7 @@ export const routes = {
     },
   },
   'strip-path': {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const [site, api] = [new Site(sim), { path: '/api', assets: '/api/assets' }]
@@ -36,7 +36,7 @@ export const routes = {
     },
   },
   'delay-certificate': {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const site = new Site(sim)

@@ -6,14 +6,14 @@ import type { Operation } from './operation.js'
 
 export const settings = {
   guard: {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     async play(sim, meanwhile) {
       await sim.operator.set('guard the route', { routes: [{ ...route, allow: [`10.${sim.operator.commands}.0.0/16`] }] })
       await meanwhile()
     },
   },
   'drop-guard': {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const [name, { operator, cluster, hosts }] = [`office${sim.serial()}`, sim]
@@ -32,14 +32,14 @@ export const settings = {
     },
   },
   publish: {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     async play(sim, meanwhile) {
       await sim.operator.set('publish another port', { ports: [`${8_001 + sim.operator.commands}:80`] })
       await meanwhile()
     },
   },
   schedule: {
-    verbs: ['services.replace'],
+    methods: ['services.replace'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       await sim.operator.set('schedule more copies', { backup: { cron: '*/5 * * * * *' } })

@@ -6,7 +6,7 @@ import type { Operation } from './operation.js'
 
 export const shortRuns = {
   'periodic-task': {
-    verbs: [],
+    methods: [],
     shape: 'stop-first',
     async play(sim, meanwhile) {
       const chore = choreIn(sim, { delayMs: 7 * 86_400_000 })
@@ -17,7 +17,7 @@ export const shortRuns = {
     },
   },
   'rollback-finished': {
-    verbs: [],
+    methods: [],
     shape: 'stop-first',
     async play(sim, meanwhile) {
       const chore = choreIn(sim, { when: 'none' })

@@ -17,7 +17,7 @@ import { follow, type Operation } from './operation.js'
 
 export const stacks = {
   'stack-deploy': {
-    verbs: ['releases.enter', 'releases.begin', 'releases.report', 'releases.leave'],
+    methods: ['releases.enter', 'releases.begin', 'releases.report', 'releases.leave'],
     needs: ['stack'],
     async play(sim, meanwhile) {
       const version = sim.operator.newVersion('good')
@@ -32,7 +32,7 @@ export const stacks = {
     },
   },
   'stack-race': {
-    verbs: ['releases.enter'],
+    methods: ['releases.enter'],
     needs: ['stack'],
     async play(sim, meanwhile) {
       const { operator, cluster, setting, judge } = sim
@@ -40,10 +40,10 @@ export const stacks = {
       const filesOf = ({ spec }: Service, version: string) => ({ loaded: stackOf(withVersion(spec, setting, version)) })
       const [begun, built, { caller }] = [deferred(), deferred<boolean>(), sim.terminal]
       // A delay after the deploy has taken its place stands in for a slow build.
-      const call: ControlCaller['call'] = async (verb, params, head) => {
-        const answer = await caller.call(verb, params, head)
+      const call: ControlCaller['call'] = async (method, params, head) => {
+        const answer = await caller.call(method, params, head)
         begun.resolve()
-        if (!(await built.promise)) throw new SkeinError('ERR_SKEIN_ABORTED', 'the later deploy was refused', { what: verb })
+        if (!(await built.promise)) throw new SkeinError('ERR_SKEIN_ABORTED', 'the later deploy was refused', { what: method })
         return answer
       }
       sim.tell(`$ stack deploy ${older}, which is slow`)
@@ -68,7 +68,7 @@ export const stacks = {
     },
   },
   'shared-secret': {
-    verbs: ['secrets.create'],
+    methods: ['secrets.create'],
     shape: 'start-first',
     async play(sim, meanwhile) {
       const [owner, user, secret] = [`owner${sim.serial()}`, `user${sim.serial()}`, `password${sim.serial()}`]
@@ -87,7 +87,7 @@ export const stacks = {
     },
   },
   'stack-rollback': {
-    verbs: ['releases.begin', 'releases.report'],
+    methods: ['releases.begin', 'releases.report'],
     needs: ['stack', 'history'],
     async play(sim, meanwhile) {
       // This command asks for all settings of the earlier release.

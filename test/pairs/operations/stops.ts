@@ -7,7 +7,7 @@ import { follow, type Operation } from './operation.js'
 
 export const stops = {
   stop: {
-    verbs: ['services.stop'],
+    methods: ['services.stop'],
     play: (sim, meanwhile) =>
       whileStopped(sim, async () => {
         await follow(sim, await stop(sim), meanwhile)
@@ -15,7 +15,7 @@ export const stops = {
       }),
   },
   start: {
-    verbs: ['services.start'],
+    methods: ['services.start'],
     play: (sim, meanwhile) =>
       whileStopped(sim, async () => {
         await (await stop(sim)).ended

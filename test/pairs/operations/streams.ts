@@ -10,9 +10,9 @@ import { roll } from './rollouts.js'
 const rollbackMs = 15_000
 
 export const streams = {
-  'open-streams': { verbs: [], shape: 'start-first', play: withStreams },
+  'open-streams': { methods: [], shape: 'start-first', play: withStreams },
   'rollback-under-streams': {
-    verbs: ['rollouts.rollback'],
+    methods: ['rollouts.rollback'],
     shape: 'start-first',
     needs: ['history'],
     async play(sim, meanwhile) {

@@ -13,7 +13,7 @@ const noticeMs = 800
 
 export const surroundings = {
   unready: {
-    verbs: [],
+    methods: [],
     needs: ['ready-check'],
     async play(sim, meanwhile) {
       const [[container], { lastUnready }] = [sim.serving(), sim.ledger]
@@ -36,7 +36,7 @@ export const surroundings = {
     },
   },
   unreached: {
-    verbs: [],
+    methods: [],
     needs: ['ready-check'],
     async play(sim, meanwhile) {
       // The engines call a container healthy before its first probe has passed.
@@ -51,7 +51,7 @@ export const surroundings = {
     },
   },
   'busy-worker': {
-    verbs: ['queues.add', 'queues.exchange', 'leases.open', 'leases.setTask', 'leases.renew', 'leases.close'],
+    methods: ['queues.add', 'queues.exchange', 'leases.open', 'leases.setTask', 'leases.renew', 'leases.close'],
     needs: ['workers'],
     async play(sim, meanwhile) {
       const { workers, operator } = sim
@@ -70,7 +70,7 @@ export const surroundings = {
     },
   },
   'dependency-canary': {
-    verbs: ['services.replace', 'rollouts.decide'],
+    methods: ['services.replace', 'rollouts.decide'],
     needs: ['dependency'],
     async play({ operator, ledger, cluster: { services } }, meanwhile) {
       ledger.hasManualCanary = true
@@ -91,7 +91,7 @@ export const surroundings = {
     },
   },
   neighbour: {
-    verbs: ['namespaces.create', 'services.create'],
+    methods: ['namespaces.create', 'services.create'],
     play: (sim, meanwhile) =>
       besideTeam(sim, meanwhile, (team, services) =>
         judgeTeamWork(sim, team, 'second', () =>
@@ -100,7 +100,7 @@ export const surroundings = {
       ),
   },
   purge: {
-    verbs: ['namespaces.purge'],
+    methods: ['namespaces.purge'],
     play: (sim, meanwhile) =>
       besideTeam(sim, meanwhile, (team) => {
         sim.tell(`$ namespace rm ${team} --purge`)
@@ -108,7 +108,7 @@ export const surroundings = {
       }),
   },
   'over-quota': {
-    verbs: ['namespaces.create', 'namespaces.update', 'services.create'],
+    methods: ['namespaces.create', 'namespaces.update', 'services.create'],
     shape: 'named-volume',
     async play(sim, meanwhile) {
       const [team, { namespaces }] = [`team${sim.serial()}`, sim.cluster]

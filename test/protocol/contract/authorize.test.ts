@@ -2,23 +2,23 @@ import t from 'tap'
 import { SkeinError } from '../../../lib/base/errors.js'
 import { installHandlers } from '../../../lib/peer/rpc/peer-handlers.js'
 import { authorize, authorizeNode, methods, refuseToAsk } from '../../../lib/protocol/contract/authorize.js'
-import { verbNames } from '../../../lib/protocol/contract/control.js'
+import { methodNames } from '../../../lib/protocol/contract/control.js'
 import type { Identity, LinkRole } from '../../../lib/protocol/security/index.js'
 
 const names = [...methods.keys()]
 const roles: readonly LinkRole[] = ['manager', 'worker', 'operator', 'app', 'newcomer', 'returning', 'demoted']
-const allowed = (role: LinkRole, verb: string): boolean => typeof authorize(role, verb) === 'string'
+const allowed = (role: LinkRole, method: string): boolean => typeof authorize(role, method) === 'string'
 
-t.test('the permission table lists exactly the verbs that peers handle', async (t) => {
+t.test('the permission table lists exactly the methods that peers handle', async (t) => {
   const handlers = new Map<string, never>()
   installHandlers(handlers as never, {} as never)
   t.strictSame([...handlers.keys()].sort(), names.toSorted())
-  for (const verb of verbNames) t.ok(methods.get(`control.${verb}`), verb)
+  for (const method of methodNames) t.ok(methods.get(`control.${method}`), method)
 })
 
-t.test('an unlisted verb is denied to every role', async (t) => {
-  for (const verb of ['', 'control', 'control.', 'raft.vote', 'constructor', '__proto__', 'control.services.create.x'])
-    for (const role of roles) t.match(authorize(role, verb), { code: 'ERR_SKEIN_FORBIDDEN', detail: { role, verb } })
+t.test('an unlisted method is denied to every role', async (t) => {
+  for (const method of ['', 'control', 'control.', 'raft.vote', 'constructor', '__proto__', 'control.services.create.x'])
+    for (const role of roles) t.match(authorize(role, method), { code: 'ERR_SKEIN_FORBIDDEN', detail: { role, verb: method } })
 })
 
 t.test('a worker’s key reads, uses keys and acts on its own node; it operates nothing', async (t) => {
@@ -31,12 +31,12 @@ t.test('a worker’s key reads, uses keys and acts on its own node; it operates 
     'session.open',
     'join.renew',
   ]
-  for (const verb of may) t.ok(allowed('worker', verb), verb)
-  const mayNot = names.filter((verb) =>
-    /services\.(create|replace|scale|remove)|nodes\.(label|remove)|secrets|configs|invite|rotate|raft|agent/.test(verb),
+  for (const method of may) t.ok(allowed('worker', method), method)
+  const mayNot = names.filter((method) =>
+    /services\.(create|replace|scale|remove)|nodes\.(label|remove)|secrets|configs|invite|rotate|raft|agent/.test(method),
   )
   t.ok(mayNot.length >= 10)
-  for (const verb of mayNot) t.notOk(allowed('worker', verb), verb)
+  for (const method of mayNot) t.notOk(allowed('worker', method), method)
   t.match(authorize('worker', 'control.services.create'), { message: /manager’s/ }, 'the refusal names the remedy')
   const self: Identity = { node: 'node00000001', role: 'worker', cluster: 'c', key: 'k' }
   t.equal(authorizeNode(self, 'control.nodes.availability', 'node00000001'), undefined)
@@ -48,8 +48,8 @@ t.test('a worker’s key reads, uses keys and acts on its own node; it operates 
 })
 
 t.test('an app has at most a worker’s rights, a newcomer may only join, and a returning node may only renew', async (t) => {
-  for (const verb of names) if (verb.startsWith('control.') && allowed('app', verb)) t.ok(allowed('worker', verb), verb)
-  const rights = (role: LinkRole): string[] => names.filter((verb) => allowed(role, verb))
+  for (const method of names) if (method.startsWith('control.') && allowed('app', method)) t.ok(allowed('worker', method), method)
+  const rights = (role: LinkRole): string[] => names.filter((method) => allowed(role, method))
   t.strictSame(rights('newcomer').sort(), ['join.credential', 'join.join', 'join.managers', 'join.meet'])
   t.strictSame(rights('returning').sort(), ['join.managers', 'join.renew', 'join.trust'])
   t.strictSame(rights('demoted').sort(), ['join.managers', 'join.renew', 'join.trust'])
@@ -61,19 +61,19 @@ t.test('the refusal for a client with worker credentials explains how to reach a
   t.match(authorize('app', 'control.nodes.role'), { message })
 })
 
-t.test('an operator may call operator verbs but not peer verbs', async (t) => {
+t.test('an operator may call operator methods but not peer methods', async (t) => {
   t.ok(allowed('operator', 'control.services.create'))
-  for (const verb of ['session.open', 'raft.snapshot', 'agent.logs', 'join.renew', 'join.join'])
-    t.notOk(allowed('operator', verb), verb)
+  for (const method of ['session.open', 'raft.snapshot', 'agent.logs', 'join.renew', 'join.join'])
+    t.notOk(allowed('operator', method), method)
 })
 
 t.test('a non-manager is only sent calls that its own key would permit', async (t) => {
-  const code = (role: LinkRole, verb: string): string | undefined => refuseToAsk(role, verb, 'operator')?.code
-  for (const verb of [...names, 'not.there']) t.equal(code('manager', verb), undefined, verb)
-  const asked = names.filter((verb) => code('worker', verb) === undefined)
-  const relayed = asked.filter((verb) => verb.startsWith('control.'))
+  const code = (role: LinkRole, method: string): string | undefined => refuseToAsk(role, method, 'operator')?.code
+  for (const method of [...names, 'not.there']) t.equal(code('manager', method), undefined, method)
+  const asked = names.filter((method) => code('worker', method) === undefined)
+  const relayed = asked.filter((method) => method.startsWith('control.'))
   t.same(
-    asked.filter((verb) => !relayed.includes(verb)),
+    asked.filter((method) => !relayed.includes(method)),
     [
       'join.managers',
       'ingress.ticket',
@@ -89,16 +89,16 @@ t.test('a non-manager is only sent calls that its own key would permit', async (
       'agent.usage',
     ],
   )
-  for (const verb of relayed) t.notOk(authorize('worker', verb) instanceof SkeinError, verb)
+  for (const method of relayed) t.notOk(authorize('worker', method) instanceof SkeinError, method)
   t.equal(code('worker', 'control.secrets.create'), 'ERR_SKEIN_FORBIDDEN')
-  for (const verb of ['join.join', 'join.renew', 'join.trust', 'session.assignments', 'raft.snapshot'])
-    t.equal(code('worker', verb), 'ERR_SKEIN_NOT_LEADER', verb)
+  for (const method of ['join.join', 'join.renew', 'join.trust', 'session.assignments', 'raft.snapshot'])
+    t.equal(code('worker', method), 'ERR_SKEIN_NOT_LEADER', method)
   for (const role of ['returning', 'demoted'] as const) t.equal(code(role, 'control.status'), 'ERR_SKEIN_NOT_LEADER', role)
 })
 
 t.test('a caller that reaches a worker is redirected only if a manager would allow the call', async (t) => {
-  const verb = 'control.nodes.availability'
-  t.match(refuseToAsk('worker', verb, 'operator'), { code: 'ERR_SKEIN_NOT_LEADER', message: /ask by --dir of a manager/ })
-  t.match(refuseToAsk('worker', verb, 'app'), { code: 'ERR_SKEIN_FORBIDDEN', message: /^an app may not .* --dir of a manager/ })
+  const method = 'control.nodes.availability'
+  t.match(refuseToAsk('worker', method, 'operator'), { code: 'ERR_SKEIN_NOT_LEADER', message: /ask by --dir of a manager/ })
+  t.match(refuseToAsk('worker', method, 'app'), { code: 'ERR_SKEIN_FORBIDDEN', message: /^an app may not .* --dir of a manager/ })
   t.equal(refuseToAsk('worker', 'control.status', 'app'), undefined)
 })

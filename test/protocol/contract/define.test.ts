@@ -1,47 +1,47 @@
 import t from 'tap'
 import * as v from 'valibot'
 import { errorFromWire } from '../../../lib/overlay/transport/remote-errors.js'
-import { traitsOf, verbNames } from '../../../lib/protocol/contract/control.js'
-import { returns, verb } from '../../../lib/protocol/contract/define.js'
+import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
+import { defineMethod, returns } from '../../../lib/protocol/contract/define.js'
 import { readParams } from '../../../lib/protocol/contract/read-params.js'
 
 /** The build fails if one of these compiles. */
 export function incompleteDeclarations(): unknown[] {
   const [params, result] = [v.strictObject({ name: v.string() }), returns<boolean>()]
   return [
-    verb({ params, result, effect: 'read', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'read', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no schema
-    verb({ result, effect: 'write', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ result, effect: 'write', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no effect
-    verb({ params, result, access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no access
-    verb({ params, result, effect: 'write', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'write', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no role for access keys
-    verb({ params, result, effect: 'write', access: 'operators', level: 5 }),
+    defineMethod({ params, result, effect: 'write', access: 'operators', level: 5 }),
     // @ts-expect-error no level
-    verb({ params, result, effect: 'write', access: 'operators', keyRole: 'admin' }),
+    defineMethod({ params, result, effect: 'write', access: 'operators', keyRole: 'admin' }),
     // @ts-expect-error a read must say whether it may be stale
-    verb({ params, result, effect: 'read', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'read', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a boolean cannot carry the mark `stale`
-    verb({ params, result, effect: 'read', stale: 'marked', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'read', stale: 'marked', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a write is never stale
-    verb({ params, result, effect: 'write', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'write', stale: 'refused', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error a stream must say who serves it
-    verb({ params, result, effect: 'stream', access: 'operators', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'stream', access: 'operators', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no parameter names the node
-    verb({ params, result, effect: 'write', access: 'ownNode', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'write', access: 'ownNode', keyRole: 'admin', level: 5 }),
     // @ts-expect-error no parameter carries the restriction
-    verb({ params, result, effect: 'write', access: 'restricted', keyRole: 'admin', level: 5 }),
+    defineMethod({ params, result, effect: 'write', access: 'restricted', keyRole: 'admin', level: 5 }),
   ]
 }
 
-t.test('a verb that only lists or gets is a read, so it is linearizable', async (t) => {
-  const reads = verbNames.filter((name) => /\.(list|get|show|why|read|versions)$/.test(name))
+t.test('a method that only lists or gets is a read, so it is linearizable', async (t) => {
+  const reads = methodNames.filter((name) => /\.(list|get|show|why|read|versions)$/.test(name))
   t.ok(reads.length > 20)
   for (const name of reads) t.equal(traitsOf(name).effect, 'read', name)
 })
 
-t.test('an older peer’s refusal of a verb names the release that knows it', async (t) => {
+t.test('an older peer’s refusal of a method names the release that knows it', async (t) => {
   const refusal = errorFromWire('ERR_SKEIN_UNKNOWN_METHOD', 'no method control.volumes.bind', {}, 'control.volumes.bind')
   t.match(refusal.message, /^no method control.volumes.bind, which needs 0.5.0; that peer runs an older release/)
   const passedOn = errorFromWire(refusal.code, refusal.message, {}, 'control.volumes.bind')

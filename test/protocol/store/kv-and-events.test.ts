@@ -69,14 +69,14 @@ t.test('keys expire at their time, unless a later write replaced the lifetime', 
 
 t.test('reads skip a key that ended while no leader could delete it', async (t) => {
   const { store, submit, pass } = await open()
-  const verbs = kvHandlers(store, writerOf(store))
+  const handlers = kvHandlers(store, writerOf(store))
   const context = { requestId: 'id', deadlineMs: 1_000, namespace: 'default', principal: { role: 'app' } } as const
   await submit(...ttl('ended', 100), ...ttl('later', 60_000))
   await pass(5_000)
-  t.equal(await verbs['kv.get']({ key: 'ended', stale: false }, context), null)
-  t.equal((await verbs['kv.read']({ key: 'ended' }, context)).keyVersion, 'absent')
-  t.match(await verbs['kv.list']({ prefix: '', limit: 1 }, context), { items: [{ key: 'later' }], more: false })
-  t.ok(await verbs['kv.get']({ key: 'ended', stale: true }, context), 'a stale read shows the copy as it is')
+  t.equal(await handlers['kv.get']({ key: 'ended', stale: false }, context), null)
+  t.equal((await handlers['kv.read']({ key: 'ended' }, context)).keyVersion, 'absent')
+  t.match(await handlers['kv.list']({ prefix: '', limit: 1 }, context), { items: [{ key: 'later' }], more: false })
+  t.ok(await handlers['kv.get']({ key: 'ended', stale: true }, context), 'a stale read shows the copy as it is')
 })
 
 t.test('a counter keeps its first lifetime, restarts when expired, and refuses what is not a safe integer', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { traitsOf, verbNames } from '../../../lib/protocol/contract/control.js'
+import { methodNames, traitsOf } from '../../../lib/protocol/contract/control.js'
 import { fingerprintsOf } from '../../../lib/protocol/contract/fingerprint.js'
 import { decodeCommand } from '../../../lib/protocol/store/command-codec.js'
 import { found, openHarness, put } from './harness.js'
@@ -35,8 +35,8 @@ t.test('every write has a target, or a reason to have none', async (t) => {
     'topics.poll',
   ]
   const checkedPerItem = ['kv.puts']
-  const without = verbNames.filter((verb) => {
-    const traits = traitsOf(verb)
+  const without = methodNames.filter((method) => {
+    const traits = traitsOf(method)
     return traits.effect === 'write' && !('of' in traits.target) && traits.target.length === 0
   })
   t.strictSame(without.sort(), [...onlyOneObject, ...neverWithCallersId, ...checkedPerItem].sort())

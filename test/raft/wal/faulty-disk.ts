@@ -12,13 +12,24 @@ interface Inode {
 export type Fault = (operation: Operation) => Error | undefined
 
 export interface Operation {
-  readonly verb: 'create' | 'write' | 'truncate' | 'sync' | 'rename' | 'remove' | 'syncDir' | 'makeDir' | 'list' | 'open' | 'read'
+  readonly method:
+    | 'create'
+    | 'write'
+    | 'truncate'
+    | 'sync'
+    | 'rename'
+    | 'remove'
+    | 'syncDir'
+    | 'makeDir'
+    | 'list'
+    | 'open'
+    | 'read'
   readonly path: string
   readonly count: number
 }
 
 /** Read-only operations, which `operations` does not count. */
-const looks: ReadonlySet<Operation['verb']> = new Set(['makeDir', 'list', 'open', 'read'])
+const looks: ReadonlySet<Operation['method']> = new Set(['makeDir', 'list', 'open', 'read'])
 
 /** A disk with a page cache: what was not synced may or may not survive a power cut, sector by sector, name by name. */
 export class FaultyDisk implements WalFiles {
@@ -153,10 +164,10 @@ export class FaultyDisk implements WalFiles {
     }
   }
 
-  #operate(verb: Operation['verb'], path: string): void {
-    const error = this.fault({ verb, path, count: this.operations })
+  #operate(method: Operation['method'], path: string): void {
+    const error = this.fault({ method, path, count: this.operations })
     if (error !== undefined) throw error
-    if (!looks.has(verb)) this.operations++
+    if (!looks.has(method)) this.operations++
   }
 
   #find(path: string): Inode {

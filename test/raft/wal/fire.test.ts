@@ -243,7 +243,7 @@ async function work(disk: RaftDisk, done: (acknowledged: number) => void): Promi
   }
 }
 
-for (const [verb, code] of [
+for (const [method, code] of [
   ['write', 'EIO'],
   ['write', 'ENOSPC'],
   ['sync', 'EIO'],
@@ -254,16 +254,16 @@ for (const [verb, code] of [
   ['create', 'EMFILE'],
   ['remove', 'EIO'],
 ] as const) {
-  t.test(`${code} on any ${verb}: the peer hears of it, and a restart finds all that was acknowledged`, async (t) => {
+  t.test(`${code} on any ${method}: the peer hears of it, and a restart finds all that was acknowledged`, async (t) => {
     let failures = 0
     for (let skip = 0; ; skip++) {
       const files = new FaultyDisk()
       let seen = 0
       let failed: Operation | undefined
       files.fault = (operation) => {
-        if (operation.verb !== verb || seen++ !== skip) return undefined
+        if (operation.method !== method || seen++ !== skip) return undefined
         failed = operation
-        return systemError(code, verb)
+        return systemError(code, method)
       }
       let acknowledged = 0
       const told = await open(files)
@@ -288,13 +288,13 @@ for (const [verb, code] of [
   })
 }
 
-for (const [verb, code] of [
+for (const [method, code] of [
   ['open', 'EIO'],
   ['read', 'EIO'],
   ['list', 'EIO'],
   ['open', 'EMFILE'],
 ] as const) {
-  t.test(`${code} on any ${verb} at the start: a refusal that names the place, and nothing has changed`, async (t) => {
+  t.test(`${code} on any ${method} at the start: a refusal that names the place, and nothing has changed`, async (t) => {
     const files = await written(8)
     let failures = 0
     for (let skip = 0; ; skip++) {
@@ -302,14 +302,14 @@ for (const [verb, code] of [
       let seen = 0
       let failed: Operation | undefined
       damaged.fault = (operation) => {
-        if (operation.verb !== verb || seen++ !== skip) return undefined
+        if (operation.method !== method || seen++ !== skip) return undefined
         failed = operation
-        return Object.assign(systemError(code, verb), { path: operation.path })
+        return Object.assign(systemError(code, method), { path: operation.path })
       }
       const told = await open(damaged).catch((error: unknown) => error)
       if (failed === undefined) break
       failures++
-      t.match(told, { code: 'ERR_SKEIN_STORAGE', detail: { file: failed.path, syscall: verb } })
+      t.match(told, { code: 'ERR_SKEIN_STORAGE', detail: { file: failed.path, syscall: method } })
       damaged.fault = () => undefined
       const again = await openAndCheck(damaged)
       t.match(again, { kind: 'opened', entries: 8 })
@@ -320,10 +320,10 @@ for (const [verb, code] of [
 
 for (const code of ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR']) {
   t.test(`${code} at the start: the directory is unusable, and the refusal says what would be usable`, async (t) => {
-    for (const verb of ['makeDir', 'list', 'create'] as const) {
+    for (const method of ['makeDir', 'list', 'create'] as const) {
       const files = new FaultyDisk()
-      files.fault = (operation) => (operation.verb === verb ? systemError(code, verb) : undefined)
-      await t.rejects(open(files), { code: 'ERR_SKEIN_DIR_UNUSABLE', message: /may create, read and write/ }, verb)
+      files.fault = (operation) => (operation.method === method ? systemError(code, method) : undefined)
+      await t.rejects(open(files), { code: 'ERR_SKEIN_DIR_UNUSABLE', message: /may create, read and write/ }, method)
     }
   })
 }

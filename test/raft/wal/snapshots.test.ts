@@ -55,7 +55,7 @@ t.test('a source that fails, or a disk that is full, leaves no file behind', asy
     throw new Error('the link broke')
   }
   await t.rejects(snapshots.save(meta(3), broken()), /the link broke/)
-  files.fault = (operation) => (operation.verb === 'write' ? systemError('ENOSPC', 'write') : undefined)
+  files.fault = (operation) => (operation.method === 'write' ? systemError('ENOSPC', 'write') : undefined)
   await t.rejects(snapshots.save(meta(3), chunks), { code: 'ERR_SKEIN_STORAGE', detail: { syscall: 'write' } })
   t.strictSame(files.paths(), [])
   t.strictSame(snapshots.list(), [])

@@ -224,16 +224,16 @@ t.test('the log of another cluster or another raft id is refused', async (t) => 
   t.match(await refusal(open(disk, { nodeId: 5 })), { code: 'ERR_SKEIN_DIR_UNUSABLE' })
 })
 
-for (const [verb, code] of [
+for (const [method, code] of [
   ['sync', 'EIO'],
   ['write', 'ENOSPC'],
 ] as const) {
-  t.test(`after a failed ${verb} every later call is refused, also when the disk is well again`, async (t) => {
+  t.test(`after a failed ${method} every later call is refused, also when the disk is well again`, async (t) => {
     const disk = new FaultyDisk()
     const { wal } = await open(disk)
     await wal.append([{ entries: run(1, 2), hardState: hard(1, 0, 0) }])
-    disk.fault = (operation) => (operation.verb === verb ? systemError(code, verb) : undefined)
-    t.match(await refusal(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE', detail: { syscall: verb } })
+    disk.fault = (operation) => (operation.method === method ? systemError(code, method) : undefined)
+    t.match(await refusal(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE', detail: { syscall: method } })
     disk.fault = () => undefined
     t.match(await refusal(wal.append([{ entries: run(3, 3) }])), { code: 'ERR_SKEIN_STORAGE' })
     t.match(await refusal(wal.release()), { code: 'ERR_SKEIN_STORAGE' })
@@ -336,8 +336,8 @@ t.test('what is read back and may have failed to reach the disk is written again
   const [path = ''] = segmentPaths(disk)
   const before = disk.bytes(path)
   const done: string[] = []
-  disk.fault = ({ verb, path: at }) => {
-    if (at === path && (verb === 'write' || verb === 'sync')) done.push(verb)
+  disk.fault = ({ method, path: at }) => {
+    if (at === path && (method === 'write' || method === 'sync')) done.push(method)
     return undefined
   }
   await open(disk)

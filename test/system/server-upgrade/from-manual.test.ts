@@ -88,8 +88,8 @@ t.test('an upgrade from 0.5.0', { skip: serversObstacle() ?? withoutRelease }, a
     await onAll(`iptables -I ${rule}`)
     t.match(await skein('doctor'), { code: 0 })
     const second = async () => {
-      for (const verb of ['upgrade', 'add', 'rm h3'])
-        t.match(await skein(`server ${verb} --yes`), { code: 1, text: /another skein server upgrade/ })
+      for (const subcommand of ['upgrade', 'add', 'rm h3'])
+        t.match(await skein(`server ${subcommand} --yes`), { code: 1, text: /another skein server upgrade/ })
     }
     t.notMatch(await killUpgradeAt(servers, /waiting: .*no connection succeeds between/, second), 'switching')
     await onAll(`iptables -D ${rule}`)

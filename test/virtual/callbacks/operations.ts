@@ -124,9 +124,9 @@ export const operationRows: readonly Row[] = [
     named: /onOutput/,
     outcomes: cancelling,
     run(cell) {
-      const verbs: string[] = []
-      const call = async (verb: string) => verbs.push(verb) && { lines: ['step 1'], next: 1, end: {} }
-      cell.atEnd(() => assert.equal(verbs.at(-1), 'builds.end'))
+      const methods: string[] = []
+      const call = async (method: string) => methods.push(method) && { lines: ['step 1'], next: 1, end: {} }
+      cell.atEnd(() => assert.equal(methods.at(-1), 'builds.end'))
       const context = dirWith(cell, { Dockerfile: 'FROM scratch' })
       return imagesClient({ call } as never).images.build({ image: 'app', context }, { onOutput: cell.faulty() })
     },

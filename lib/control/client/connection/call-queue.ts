@@ -4,7 +4,7 @@ import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
 import { busyPauseMs, type CallHead } from '../../../protocol/contract/call.js'
-import { type ControlCaller, type Params, type Result, traitsOf, type Verb } from '../../../protocol/contract/control.js'
+import { type ControlCaller, type Params, type Result, traitsOf, type UnaryMethod } from '../../../protocol/contract/control.js'
 
 /** More would add no throughput, and each turn of the event loop would take longer. A link takes 1,024 calls and streams. */
 const atOnceMax = 900
@@ -40,16 +40,16 @@ export class CallQueue implements ControlCaller {
     return this.#semaphore.isIdle
   }
 
-  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    if (!traitsOf(verb).isQueued) return this.#caller.call(verb, params, head)
+  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+    if (!traitsOf(method).isQueued) return this.#caller.call(method, params, head)
     if (this.isIdle) this.#semaphore.atOnce = atOnceMin
-    if (this.#semaphore.hasRoom) return this.#semaphore.pass(() => this.#caller.call(verb, params, head))
-    if (this.#semaphore.waiting < waitingMax) return this.#callLater(verb, withOwnBytes(params), head)
-    return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(verb, `${waitingMax} calls of this process wait`)))
+    if (this.#semaphore.hasRoom) return this.#semaphore.pass(() => this.#caller.call(method, params, head))
+    if (this.#semaphore.waiting < waitingMax) return this.#callLater(method, withOwnBytes(params), head)
+    return pause(this.#clock, busyPauseMs).then(() => Promise.reject(busy(method, `${waitingMax} calls of this process wait`)))
   }
 
   /** A call waits for half of its deadline at most. With less time left, its outcome would often be unknown. */
-  #callLater<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  #callLater<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     const [clock, { deadlineMs, signal }] = [this.#clock, head]
     const endMs = clock.now() + deadlineMs
     return new Promise((resolve, reject) => {
@@ -61,9 +61,9 @@ export class CallQueue implements ControlCaller {
         unlisten?.()
         reject(error)
       }
-      const cancel = clock.after(deadlineMs / 2, () => refuse(busy(verb, `it waited ${deadlineMs / 2} ms behind other calls`)))
+      const cancel = clock.after(deadlineMs / 2, () => refuse(busy(method, `it waited ${deadlineMs / 2} ms behind other calls`)))
       unlisten = whenAborted(signal, () =>
-        refuse(new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })),
+        refuse(new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })),
       )
       void this.#semaphore.pass(async () => {
         if (isRefused) return
@@ -74,7 +74,7 @@ export class CallQueue implements ControlCaller {
         const restMs = Number.isFinite(deadlineMs)
           ? (Math.floor((10 * (endMs - sentMs)) / deadlineMs) * deadlineMs) / 10
           : deadlineMs
-        await this.#caller.call(verb, params, { ...head, deadlineMs: Math.max(1, restMs) }).then(resolve, reject)
+        await this.#caller.call(method, params, { ...head, deadlineMs: Math.max(1, restMs) }).then(resolve, reject)
         this.#adapt(clock.now() - sentMs)
       })
     })
@@ -86,8 +86,8 @@ export class CallQueue implements ControlCaller {
   }
 }
 
-function busy(verb: Verb, why: string): SkeinError {
-  return new SkeinError('ERR_SKEIN_BUSY', `${verb} was not sent: ${why}; make fewer calls at once`, { limit: 'calls' })
+function busy(method: UnaryMethod, why: string): SkeinError {
+  return new SkeinError('ERR_SKEIN_BUSY', `${method} was not sent: ${why}; make fewer calls at once`, { limit: 'calls' })
 }
 
 /** The app may reuse a buffer as soon as its call has begun. */

@@ -8,17 +8,17 @@ import type { Random } from '../../../base/random.js'
 import { isDisconnect, retry, retryClassOf } from '../../../base/retry.js'
 import { namespacesLevel } from '../../../model/tenants/namespace.js'
 import type { Link } from '../../../overlay/transport/index.js'
-import { methodOf } from '../../../protocol/contract/authorize.js'
+import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import { busyPauseMs } from '../../../protocol/contract/call.js'
 import {
   type ControlCaller,
   type Params,
   type Result,
-  type StreamVerb,
+  type StreamMethod,
   traitsOf,
+  type UnaryMethod,
   unknownOutcome,
-  type Verb,
 } from '../../../protocol/contract/control.js'
 import type { Cursor } from '../../../protocol/contract/define.js'
 import { callEnvelope, channelOf, isFoundInEveryRelease, streamEnvelope } from '../../../protocol/contract/envelope.js'
@@ -61,7 +61,7 @@ const lookEveryMs = 1_000
 const noQuorumMs = 3_000
 
 /**
- * Sends verbs to a manager over a link. If the link is lost or the manager is cut off from the leader, the call is retried on
+ * Sends calls to a manager over a link. If the link is lost or the manager is cut off from the leader, the call is retried on
  * another manager with the same request id.
  */
 export class LinkCaller implements ControlCaller {
@@ -79,17 +79,17 @@ export class LinkCaller implements ControlCaller {
     return this.#deps.stopping
   }
 
-  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  async call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     const { clock, random, stopping, choice } = this.#deps
     const beginMs = clock.now()
     const endMs = beginMs + head.deadlineMs
-    const writes = traitsOf(verb).effect === 'write'
+    const writes = traitsOf(method).effect === 'write'
     let lost: unknown
     let link: Link | undefined
-    const attempt = async (): Promise<Result<V>> => {
+    const attempt = async (): Promise<Result<M>> => {
       link = undefined
       // An abort also ends each pause at once, so further attempts would block the event loop until the deadline.
-      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
+      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
       const leftMs = Math.max(1, endMs - clock.now())
       link = await choice.link(leftMs, head.signal)
       refuseOldPeer(link, head)
@@ -97,8 +97,8 @@ export class LinkCaller implements ControlCaller {
       // Wait slightly longer than the manager does, so that the caller gets the manager's error instead of a bare timeout.
       const o = { deadlineMs: leftMs + 500, ...(head.signal && { signal: head.signal }) }
       const chosen = link
-      const ask = (): Promise<unknown> => this.#ask(chosen, verb, envelope, o)
-      return (await (writes ? this.#order.send(ask) : ask())) as Result<V>
+      const ask = (): Promise<unknown> => this.#ask(chosen, method, envelope, o)
+      return (await (writes ? this.#order.send(ask) : ask())) as Result<M>
     }
     return await retry(attempt, async (error, retries) => {
       const misleading = this.#isMisled(error) ? link : undefined
@@ -113,19 +113,19 @@ export class LinkCaller implements ControlCaller {
         if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(clock, busyPauseMs)
         if (!writes) throw error
         // A manager that did not answer may still have applied the write.
-        if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(verb, head.requestId, error)
+        if (link !== undefined && isSkeinError(error, 'ERR_SKEIN_TIMEOUT')) throw unknownOutcome(method, head.requestId, error)
         // An earlier attempt whose link was lost may have been applied too, whatever stopped this attempt.
         throw lost !== undefined && ((link === undefined && !head.signal?.aborted) || isInconclusive(error))
-          ? unknownOutcome(verb, head.requestId, lost)
+          ? unknownOutcome(method, head.requestId, lost)
           : error
       }
       if (link !== undefined && isDisconnect(error)) lost = error
-      if (lost !== undefined && 'isSentOnce' in traitsOf(verb)) throw unknownOutcome(verb, head.requestId, lost)
+      if (lost !== undefined && 'isSentOnce' in traitsOf(method)) throw unknownOutcome(method, head.requestId, lost)
       // A manager whose stop waits for a hung disk keeps its links open.
       if (link?.isUp && isSkeinError(error, 'ERR_SKEIN_STOPPED')) void choice.better(link)
       const waitMs = backoffMs(retries, { firstMs: 50, maxMs: 500 }, random)
       const isLast = stopping.aborted || clock.now() + waitMs >= endMs
-      if (isLast) throw writes && lost !== undefined ? unknownOutcome(verb, head.requestId, lost) : error
+      if (isLast) throw writes && lost !== undefined ? unknownOutcome(method, head.requestId, lost) : error
       await pause(clock, waitMs, head.signal)
     })
   }
@@ -138,16 +138,21 @@ export class LinkCaller implements ControlCaller {
    * Calls the manager, but abandons the call if a better manager is found. A manager without a leader could use up the deadline.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the errors of `Link.call`
    */
-  async #ask(link: Link, verb: Verb, envelope: object, o: { deadlineMs: number; signal?: AbortSignal }): Promise<unknown> {
+  async #ask(
+    link: Link,
+    method: UnaryMethod,
+    envelope: object,
+    o: { deadlineMs: number; signal?: AbortSignal },
+  ): Promise<unknown> {
     const { clock, choice } = this.#deps
     const elsewhere = this.#cancellers.lend(o.signal)
     const cancel = clock.every(lookEveryMs, () => {
       void choice.better(link).then((isFound) => isFound && elsewhere.abort())
     })
     try {
-      const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(verb) }
+      const options = { deadlineMs: o.deadlineMs, signal: elsewhere.signal, channel: channelOf(method) }
       const sentMs = clock.now()
-      const answer = await link.call(methodOf(verb), envelope, options)
+      const answer = await link.call(wireNameOf(method), envelope, options)
       choice.answered?.(link, clock.now() - sentMs)
       return answer
     } catch (error) {
@@ -178,13 +183,13 @@ export class LinkCaller implements ControlCaller {
     return isFound
   }
 
-  async *stream<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  async *stream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncGenerator<Result<V>> {
-    const cursor = traitsOf(verb).cursor?.(params)
+  ): AsyncGenerator<Result<M>> {
+    const cursor = traitsOf(method).cursor?.(params)
     const goesOn = cursor !== undefined
     for (let attempt = 0; ; attempt++) {
       if (signal?.aborted) return
@@ -193,9 +198,9 @@ export class LinkCaller implements ControlCaller {
         link = await this.#deps.choice.link(10_000, signal)
         refuseOldPeer(link, head)
         const envelope = streamEnvelope(cursor?.request() ?? params, head, 'direct')
-        for await (const item of this.#read(link, verb, envelope, signal, cursor)) {
+        for await (const item of this.#read(link, method, envelope, signal, cursor)) {
           attempt = 0
-          if (cursor?.isNew(item) ?? true) yield item as Result<V>
+          if (cursor?.isNew(item) ?? true) yield item as Result<M>
         }
         return
       } catch (error) {
@@ -214,13 +219,13 @@ export class LinkCaller implements ControlCaller {
    */
   async *#read(
     link: Link,
-    verb: StreamVerb,
+    method: StreamMethod,
     envelope: object,
     signal: AbortSignal | undefined,
     cursor: Pick<Cursor<unknown, unknown>, 'isExact'> | undefined,
   ): AsyncGenerator<unknown> {
-    if (cursor === undefined && !('isReopened' in traitsOf(verb)))
-      return yield* link.stream(methodOf(verb), envelope, { ...(signal && { signal }) })
+    if (cursor === undefined && !('isReopened' in traitsOf(method)))
+      return yield* link.stream(wireNameOf(method), envelope, { ...(signal && { signal }) })
     const elsewhere = new AbortController()
     let reason: Move['reason'] | undefined
     const moveIfDue = (): void => {
@@ -234,7 +239,7 @@ export class LinkCaller implements ControlCaller {
     })
     try {
       const either = signal === undefined ? elsewhere.signal : anySignal([signal, elsewhere.signal])
-      for await (const item of link.stream(methodOf(verb), envelope, { signal: either })) {
+      for await (const item of link.stream(wireNameOf(method), envelope, { signal: either })) {
         yield item
         moveIfDue()
       }

@@ -25,7 +25,7 @@ export interface ManagersInReach {
 }
 
 /**
- * Chooses the manager for a caller's verbs. Switches if the current manager knows no leader and another manager does, or if the
+ * Chooses the manager for a caller's requests. Switches if the current manager knows no leader and another manager does, or if the
  * `Shortcut` finds the leader faster. No switch for speed leads to a follower, so the choice cannot swing.
  */
 export class ManagerChoice {

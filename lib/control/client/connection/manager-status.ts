@@ -1,6 +1,6 @@
 /** Asks a manager what it knows of the leader. */
 import type { Link } from '../../../overlay/transport/index.js'
-import { methodOf } from '../../../protocol/contract/authorize.js'
+import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import { callEnvelope } from '../../../protocol/contract/envelope.js'
 import type { Status } from '../../../protocol/contract/status.js'
 
@@ -13,7 +13,7 @@ export async function statusOf(link: Link): Promise<Status | undefined> {
   // The session channel overtakes ordinary calls. A large call that takes seconds to send must not make this probe fail.
   const o = { deadlineMs: answerMs, channel: 'session' } as const
   try {
-    return (await link.call(methodOf('status'), envelope, o)) as Status
+    return (await link.call(wireNameOf('status'), envelope, o)) as Status
   } catch {
     return undefined
   }

@@ -8,10 +8,10 @@ import {
   type ControlCaller,
   type Params,
   type Result,
-  type StreamVerb,
+  type StreamMethod,
   traitsOf,
+  type UnaryMethod,
   unknownOutcome,
-  type Verb,
 } from '../../../protocol/contract/control.js'
 import { isInconclusive } from './link-caller.js'
 
@@ -55,30 +55,30 @@ export class PutGatherer implements ControlCaller {
     if (caller.stopping !== undefined) this.stopping = caller.stopping
   }
 
-  call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const traits = traitsOf(verb)
+  call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+    const traits = traitsOf(method)
     const put = traits.effect === 'write' && traits.isPut ? plainPut(params as Params<'kv.put'>, head) : undefined
     if (put !== undefined && this.#group?.head.deadlineMs === head.deadlineMs && this.#group.head.namespace === head.namespace) {
-      if (this.#mayGather) return this.#add(put) as Promise<Result<V>>
+      if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
       this.#askIfDue(head)
     }
     this.#flush()
     if (put !== undefined) {
       this.#group = { head, puts: [] }
       this.#flushSoon()
-      if (this.#mayGather) return this.#add(put) as Promise<Result<V>>
+      if (this.#mayGather) return this.#add(put) as Promise<Result<M>>
     }
-    return put === undefined ? this.#caller.call(verb, params, head) : (this.#sendAlone(put, head) as Promise<Result<V>>)
+    return put === undefined ? this.#caller.call(method, params, head) : (this.#sendAlone(put, head) as Promise<Result<M>>)
   }
 
-  stream<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  stream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head?: StreamHead,
-  ): AsyncIterable<Result<V>> {
+  ): AsyncIterable<Result<M>> {
     this.#flush()
-    return this.#caller.stream(verb, params, signal, head)
+    return this.#caller.stream(method, params, signal, head)
   }
 
   get #mayGather(): boolean {

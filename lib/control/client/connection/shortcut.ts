@@ -1,7 +1,7 @@
 /** Finds out whether a client's calls would be faster on the leader than through its follower. */
 import type { Clock } from '../../../base/clock.js'
 import type { Link } from '../../../overlay/transport/index.js'
-import { methodOf } from '../../../protocol/contract/authorize.js'
+import { wireNameOf } from '../../../protocol/contract/authorize.js'
 import { callEnvelope } from '../../../protocol/contract/envelope.js'
 import { statusOf } from './manager-status.js'
 
@@ -89,7 +89,7 @@ export class Shortcut {
     for (let sample = 0; sample < samples; sample++) {
       const beginMs = clock.now()
       try {
-        await link.call(methodOf('queues.get'), envelope, { deadlineMs: readMs, channel: 'session' })
+        await link.call(wireNameOf('queues.get'), envelope, { deadlineMs: readMs, channel: 'session' })
       } catch {
         return undefined
       }

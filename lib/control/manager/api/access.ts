@@ -1,9 +1,9 @@
-/** The verbs about access keys. */
+/** The RPC methods for access keys. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { checkKeyName, hourOf, idOfKey, type KeyAnchor, type AccessKey as KeyRecord } from '../../../model/tenants/access-key.js'
 import { inNamespace, namespaceOf } from '../../../model/tenants/namespace.js'
-import type { AccessKey, accessVerbs } from '../../../protocol/contract/access.js'
+import type { AccessKey, accessMethods } from '../../../protocol/contract/access.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import { digestOf, issuingRoot, makeAnchor } from '../../../protocol/security/index.js'
 import { keysCreatedBy } from '../../../protocol/store/nouns/access-key/queries.js'
@@ -13,7 +13,7 @@ import { byName } from './filter.js'
 import type { CallContext, Handlers } from './handlers.js'
 import { callerName, type Writer } from './writer.js'
 
-export function accessHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof accessVerbs> {
+export function accessHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<keyof typeof accessMethods> {
   const view = () => deps.store.view()
   /** Keys that are created at the same time share the new anchor. */
   let newest: { readonly root: string; readonly anchor: Promise<KeyAnchor> } | undefined

@@ -1,8 +1,8 @@
-/** The verbs of the audit trail. */
+/** The RPC methods of the audit trail. */
 
 import type { StoredAudit } from '../../../model/tenants/audit.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import type { AuditEntry, auditVerbs } from '../../../protocol/contract/insight/audit.js'
+import type { AuditEntry, auditMethods } from '../../../protocol/contract/insight/audit.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
@@ -11,7 +11,7 @@ import type { Writer } from './writer.js'
 /** Entries in one answer: a few hundred KiB. */
 const pageEntries = 1_000
 
-export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditVerbs> {
+export function auditHandlers(view: () => View, { submit }: Writer): Handlers<keyof typeof auditMethods> {
   return {
     'audit.list': async ({ after, sinceMs }, { principal, namespace, isClusterWide }) => {
       const isTenant = homeOf(principal) !== undefined

@@ -1,9 +1,9 @@
-/** The verbs about the cluster itself: status, join tokens and the certificate authority. */
+/** The RPC methods for the cluster itself: status, join tokens and the certificate authority. */
 
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import type { authorityVerbs } from '../../../protocol/contract/authority.js'
+import type { authorityMethods } from '../../../protocol/contract/authority.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
-import type { statusVerbs } from '../../../protocol/contract/status.js'
+import type { statusMethods } from '../../../protocol/contract/status.js'
 import type { ControlDeps } from './deps.js'
 import type { Handlers } from './handlers.js'
 import type { Writer } from './writer.js'
@@ -11,7 +11,7 @@ import type { Writer } from './writer.js'
 export function clusterHandlers(
   deps: ControlDeps,
   { once }: Writer,
-): Handlers<keyof typeof statusVerbs | keyof typeof authorityVerbs> {
+): Handlers<keyof typeof statusMethods | keyof typeof authorityMethods> {
   return {
     status: async () => deps.status(),
     invite: async ({ role }) => deps.invite(role),

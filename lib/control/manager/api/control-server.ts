@@ -7,15 +7,15 @@ import { isStalled } from '../../../model/nodes/stalled-disk.js'
 import { defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import { busyPauseMs } from '../../../protocol/contract/call.js'
-import type { AnyVerb } from '../../../protocol/contract/control.js'
+import type { AnyMethod } from '../../../protocol/contract/control.js'
 import {
   type ControlCaller,
   type Params,
   type Result,
-  type StreamVerb,
+  type StreamMethod,
   traitsOf,
+  type UnaryMethod,
   unknownOutcome,
-  type Verb,
 } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
@@ -45,7 +45,7 @@ const noLeader = new SkeinError('ERR_SKEIN_NOT_LEADER', 'no leader is known', { 
 export class ControlServer implements ControlCaller {
   readonly audit: Auditor
   readonly #deps: ControlDeps
-  readonly #handlers: Handlers<AnyVerb>
+  readonly #handlers: Handlers<AnyMethod>
   readonly #cancellers = new Cancellers()
   #lists: Promise<void> = Promise.resolve()
   readonly #absence: LeaderAbsence
@@ -59,16 +59,16 @@ export class ControlServer implements ControlCaller {
     this.audit = new Auditor({ clock: deps.clock, logger: deps.logger, control: this, view: () => deps.store.view() })
   }
 
-  async call<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const { stale } = traitsOf(verb)
+  async call<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+    const { stale } = traitsOf(method)
     const wantsOwn = stale === 'ifAsked' && 'stale' in params && params.stale && !this.#deps.isStopped()
-    if (stale === 'always' || wantsOwn) return await this.#handle(verb, params, head)
+    if (stale === 'always' || wantsOwn) return await this.#handle(method, params, head)
     try {
-      return await this.#callLeader(verb, params, head)
+      return await this.#callLeader(method, params, head)
     } catch (error) {
       if (isSkeinError(error, 'ERR_SKEIN_BUSY')) await pause(this.#deps.clock, busyPauseMs)
       if (!isSkeinError(error, 'ERR_SKEIN_NO_QUORUM') || stale !== 'marked') throw error
-      return await this.#stale(verb, params, head).catch((absent: unknown) => {
+      return await this.#stale(method, params, head).catch((absent: unknown) => {
         // An error carries no mark, and the object may exist in entries that this manager lacks.
         throw isSkeinError(absent, 'ERR_SKEIN_NOT_FOUND') ? error : absent
       })
@@ -76,26 +76,26 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Retries across leader changes, until the deadline or until there has been no leader for `leaderWaitMs`. */
-  #callLeader<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  #callLeader<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     const { clock, leaderWaitMs } = this.#deps
     const endMs = clock.now() + head.deadlineMs
     let giveUpMs = Math.min(endMs, clock.now() + leaderWaitMs)
     let lastError: unknown
     const checkActive = (): void => {
-      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${verb} was aborted by its caller`, { what: verb })
-      if (this.#deps.isStopped()) throw this.#stopped(verb, lastError)
+      if (head.signal?.aborted) throw new SkeinError('ERR_SKEIN_ABORTED', `${method} was aborted by its caller`, { what: method })
+      if (this.#deps.isStopped()) throw this.#stopped(method, lastError)
     }
     let askedAtMs = 0
     const attempt = () => {
       askedAtMs = clock.now()
-      return this.#route(verb, params, { ...head, deadlineMs: Math.max(1, endMs - askedAtMs) })
+      return this.#route(method, params, { ...head, deadlineMs: Math.max(1, endMs - askedAtMs) })
     }
     checkActive()
     return retry(attempt, async (error) => {
       const kind = retryClassOf(error)
-      if (kind === 'unknown' && 'isSentOnce' in traitsOf(verb)) throw outcomeUnknown(verb, head, error)
+      if (kind === 'unknown' && 'isSentOnce' in traitsOf(method)) throw outcomeUnknown(method, head, error)
       // If an earlier attempt may have been executed, a later refusal does not settle the outcome.
-      if (kind === 'refused' && isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
+      if (kind === 'refused' && isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
       if (kind === 'refused' || kind === undefined) throw error
       if (error !== noLeader && retryClassOf(lastError) !== 'unknown') lastError = error
       // There was a leader until now, so the wait for the next leader starts here.
@@ -103,8 +103,8 @@ export class ControlServer implements ControlCaller {
       // The time for which a leader worked on the call before it stepped down was no wait for a leader.
       if (isSkeinError(error, 'ERR_SKEIN_NOT_LEADER')) giveUpMs = Math.min(endMs, giveUpMs + clock.now() - askedAtMs)
       if (clock.now() >= giveUpMs) {
-        if (isOpen(verb, lastError)) throw outcomeUnknown(verb, head, lastError)
-        throw withoutLeader(verb, this.#deps.status().quorum, lastError)
+        if (isOpen(method, lastError)) throw outcomeUnknown(method, head, lastError)
+        throw withoutLeader(method, this.#deps.status().quorum, lastError)
       }
       await this.#deps.leaderChange(Math.min(retryMs, Math.max(1, giveUpMs - clock.now())), head.signal)
       // A slow leader may use the caller's whole deadline. The call ends early only if there is no leader.
@@ -113,18 +113,19 @@ export class ControlServer implements ControlCaller {
     })
   }
 
-  #route<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    if (this.#deps.leading()) return this.carryOut(verb, params, head)
+  #route<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+    if (this.#deps.leading()) return this.carryOut(method, params, head)
     const leader = this.#deps.leaderNode()
     if (leader === undefined || leader === this.#deps.node) throw noLeader
-    return this.#ask(leader, verb, params, head)
+    return this.#ask(leader, method, params, head)
   }
 
   /** The error for a call on a stopped manager. The caller may retry on another manager with the same request id. */
-  #stopped(verb: Verb, lastError: unknown): SkeinError {
-    if (!isOpen(verb, lastError)) return new SkeinError('ERR_SKEIN_STOPPED', `${verb}: this peer has stopped`, { what: 'peer' })
+  #stopped(method: UnaryMethod, lastError: unknown): SkeinError {
+    if (!isOpen(method, lastError))
+      return new SkeinError('ERR_SKEIN_STOPPED', `${method}: this peer has stopped`, { what: 'peer' })
     const { node } = this.#deps.status()
-    const message = `${verb}: this peer stopped being a manager before the response arrived; it may have happened`
+    const message = `${method}: this peer stopped being a manager before the response arrived; it may have happened`
     return new SkeinError('ERR_SKEIN_LINK_LOST', message, { node }, { cause: lastError })
   }
 
@@ -133,14 +134,14 @@ export class ControlServer implements ControlCaller {
    * with the same request id.
    * @throws {SkeinError} ERR_SKEIN_LINK_LOST (abandoned, outcome unknown) and the leader's errors
    */
-  async #ask<V extends Verb>(leader: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  async #ask<M extends UnaryMethod>(leader: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     const { clock, forward, leaderNode } = this.#deps
     const deposed = this.#cancellers.lend(head.signal)
     const cancel = clock.every(retryMs, () => {
       if (leaderNode() !== leader) deposed.abort()
     })
     try {
-      return await forward(leader, verb, params, { ...head, signal: deposed.signal })
+      return await forward(leader, method, params, { ...head, signal: deposed.signal })
     } catch (error) {
       if (!deposed.signal.aborted || head.signal?.aborted) throw error
       const message = `node ${leader} is no longer the leader, and has not responded`
@@ -151,57 +152,61 @@ export class ControlServer implements ControlCaller {
     }
   }
 
-  /** Executes a verb on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
-  async carryOut<V extends Verb>(verb: V, params: Params<V>, head: CallHead & Pick<CallContext, 'amend'>): Promise<Result<V>> {
-    if (traitsOf(verb).stale === 'always') return await this.#handle(verb, params, head)
+  /** Executes a method on this manager, which must be the leader. @throws {SkeinError} ERR_SKEIN_NOT_LEADER */
+  async carryOut<M extends UnaryMethod>(
+    method: M,
+    params: Params<M>,
+    head: CallHead & Pick<CallContext, 'amend'>,
+  ): Promise<Result<M>> {
+    if (traitsOf(method).stale === 'always') return await this.#handle(method, params, head)
     if (!this.#deps.leading()) {
       const leader = this.#deps.leaderNode()
       throw new SkeinError('ERR_SKEIN_NOT_LEADER', `this manager is not the leader; ask ${leader ?? 'again later'}`, { leader })
     }
-    const traits = traitsOf(verb)
+    const traits = traitsOf(method)
     if (traits.effect === 'read') {
       await this.#deps.linearizable(Math.min(head.deadlineMs, this.#deps.leaderWaitMs))
       if (traits.isList) await this.#listTurn()
-    } else this.#refuseWithoutQuorum(verb)
-    return await this.#handle(verb, params, head)
+    } else this.#refuseWithoutQuorum(method)
+    return await this.#handle(method, params, head)
   }
 
-  #handle<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
-    const whole = this.#handlers[verb] as (params: Params<V>, context: CallContext) => Promise<Result<V>>
+  #handle<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
+    const whole = this.#handlers[method] as (params: Params<M>, context: CallContext) => Promise<Result<M>>
     const principal = head.principal ?? { role: 'manager', node: head.by }
-    const redact = this.#admit(verb, principal)
+    const redact = this.#admit(method, principal)
     const handler: typeof whole = redact === undefined ? whole : (...call) => whole(...call).then(redact)
-    const visibility = visibilityOf(principal, head.namespace, verb)
-    const audit = this.audit.entryOfChange(verb, params, { principal, namespace: visibility.namespace })
+    const visibility = visibilityOf(principal, head.namespace, method)
+    const audit = this.audit.entryOfChange(method, params, { principal, namespace: visibility.namespace })
     const isClusterWide = visibility.seesAll ?? (head.namespace === undefined && homeOf(principal) === undefined)
-    const fingerprints = fingerprintsOf(verb, params)
+    const fingerprints = fingerprintsOf(method, params)
     // A literal that begins with a spread and adds keys gets a new hidden class each time on Node 20.
     const context = Object.assign({}, head, visibility, { principal, audit, isClusterWide, fingerprints })
     const handle = (own: CallContext) =>
-      this.audit.before(verb, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
-    if (visibility.namespace === defaultNamespace || traitsOf(verb).stale === 'always') return handle(context)
-    if ('outlivesNamespace' in traitsOf(verb) && homeOf(principal) === undefined) {
+      this.audit.before(method, params, own)?.then(() => handler(params, own)) ?? handler(params, own)
+    if (visibility.namespace === defaultNamespace || traitsOf(method).stale === 'always') return handle(context)
+    if ('outlivesNamespace' in traitsOf(method) && homeOf(principal) === undefined) {
       const [entry] = this.#deps.store.view().audit.after(0, visibility.namespace)
       if (entry !== undefined) return handle(context)
     }
-    return this.#handleInNamespace(verb, head, visibility, (requestId) => handle({ ...context, requestId }))
+    return this.#handleInNamespace(method, head, visibility, (requestId) => handle({ ...context, requestId }))
   }
 
   /**
    * Checks an access key again where the handler runs, because a follower may not know of a revocation yet.
    * @returns What the key's answers must pass through. @throws {SkeinError} ERR_SKEIN_BAD_ACCESS_KEY
    */
-  #admit<V extends AnyVerb>(verb: V, principal: Principal): ((answer: Result<V>) => Result<V>) | undefined {
+  #admit<M extends AnyMethod>(method: M, principal: Principal): ((answer: Result<M>) => Result<M>) | undefined {
     if (principal.key === undefined) return undefined
     const { store, clock } = this.#deps
     const refusal = refusalOfKey(store.view(), principal.key.id, clock.wallMs())
     // A new leader may not have applied the key yet, for which the follower vouches.
     if (refusal !== undefined && refusal.detail.reason !== 'unknown') throw refusal
-    return redactionOf(verb, principal, () => store.view())
+    return redactionOf(method, principal, () => store.view())
   }
 
   async #handleInNamespace<T>(
-    verb: Verb,
+    method: UnaryMethod,
     head: CallHead,
     { namespace }: Visibility,
     handle: (requestId: string) => Promise<T>,
@@ -211,7 +216,7 @@ export class ControlServer implements ControlCaller {
       return await handle(requestIdIn(this.#deps.store.view(), namespace, head.requestId))
     } catch (error) {
       // The handler knows the request under another id than its caller.
-      throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(verb, head.requestId, error) : error
+      throw isSkeinError(error, 'ERR_SKEIN_OUTCOME_UNKNOWN') ? unknownOutcome(method, head.requestId, error) : error
     }
   }
 
@@ -227,56 +232,56 @@ export class ControlServer implements ControlCaller {
     await this.#lists
   }
 
-  stream<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  stream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncIterable<Result<V>> {
+  ): AsyncIterable<Result<M>> {
     const { leading, leaderNode, node } = this.#deps
-    const leader = traitsOf(verb).servedBy === 'leader' && !leading() ? leaderNode() : undefined
-    if (leader === undefined || leader === node) return this.carryOutStream(verb, params, signal, head)
-    return this.#deps.forwardStream(leader, verb, params, signal, head)
+    const leader = traitsOf(method).servedBy === 'leader' && !leading() ? leaderNode() : undefined
+    if (leader === undefined || leader === node) return this.carryOutStream(method, params, signal, head)
+    return this.#deps.forwardStream(leader, method, params, signal, head)
   }
 
   /** Like `stream`, for remote callers. A stream that another manager could continue ends after a few elections without a leader. */
-  streamWhileLed<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  streamWhileLed<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncIterable<Result<V>> {
-    const { servedBy, cursor } = traitsOf(verb)
-    if (servedBy === 'leader' || cursor === undefined) return this.stream(verb, params, signal, head)
-    return whileLed(this.#absence, signal, (led) => this.carryOutStream(verb, params, led, head))
+  ): AsyncIterable<Result<M>> {
+    const { servedBy, cursor } = traitsOf(method)
+    if (servedBy === 'leader' || cursor === undefined) return this.stream(method, params, signal, head)
+    return whileLed(this.#absence, signal, (led) => this.carryOutStream(method, params, led, head))
   }
 
-  async *carryOutStream<V extends StreamVerb>(
-    verb: V,
-    params: Params<V>,
+  async *carryOutStream<M extends StreamMethod>(
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head: StreamHead = {},
-  ): AsyncIterable<Result<V>> {
-    const handler = this.#handlers[verb] as (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
+  ): AsyncIterable<Result<M>> {
+    const handler = this.#handlers[method] as (params: Params<M>, context: StreamContext) => AsyncIterable<Result<M>>
     const { principal = { role: 'manager' } } = head
-    const visibility = visibilityOf(principal, head.namespace, verb)
+    const visibility = visibilityOf(principal, head.namespace, method)
     const { namespace } = visibility
     if (namespace !== defaultNamespace && this.#deps.store.view().namespace(namespace) === undefined)
       await this.#awaitNamespace(namespace)
     const context = { ...visibility, signal, principal }
-    const redact = this.#admit(verb, principal)
-    await this.audit.before(verb, params, context)
+    const redact = this.#admit(method, principal)
+    await this.audit.before(method, params, context)
     if (redact === undefined) return yield* handler(params, context)
     for await (const item of handler(params, context)) yield redact(item)
   }
 
   /** A leader that has lost its majority refuses writes at once. Proposing them would leave their outcome unknown. */
-  #refuseWithoutQuorum(verb: Verb): void {
+  #refuseWithoutQuorum(method: UnaryMethod): void {
     const { voters, reachable } = this.#deps.quorum()
     if (reachable > voters / 2) return
     throw new SkeinError(
       'ERR_SKEIN_NO_QUORUM',
-      `${verb} refused: only ${reachable} of ${voters} managers respond. Bring managers back`,
+      `${method} refused: only ${reachable} of ${voters} managers respond. Bring managers back`,
       {
         voters,
         reachable,
@@ -285,28 +290,32 @@ export class ControlServer implements ControlCaller {
   }
 
   /** Answers from this manager's own tables and marks the answer as stale. */
-  async #stale<V extends Verb>(verb: V, params: Params<V>, head: CallHead): Promise<Result<V>> {
+  async #stale<M extends UnaryMethod>(method: M, params: Params<M>, head: CallHead): Promise<Result<M>> {
     // The wait for a leader may have used up the caller's deadline.
-    const answer = await this.#handle(verb, params, { ...head, deadlineMs: this.#deps.leaderWaitMs })
-    return { ...(answer as object), stale: true } as Result<V>
+    const answer = await this.#handle(method, params, { ...head, deadlineMs: this.#deps.leaderWaitMs })
+    return { ...(answer as object), stale: true } as Result<M>
   }
 }
 
 /** True if an attempt left the outcome of a write unknown. Always false for a read. */
-function isOpen(verb: Verb, lastError: unknown): boolean {
-  return traitsOf(verb).effect === 'write' && retryClassOf(lastError) === 'unknown'
+function isOpen(method: UnaryMethod, lastError: unknown): boolean {
+  return traitsOf(method).effect === 'write' && retryClassOf(lastError) === 'unknown'
 }
 
-function outcomeUnknown(verb: Verb, { requestId }: CallHead, cause: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
-  return unknownOutcome(verb, requestId, cause, 'the leader went away before it responded')
+function outcomeUnknown(method: UnaryMethod, { requestId }: CallHead, cause: unknown): SkeinError<'ERR_SKEIN_OUTCOME_UNKNOWN'> {
+  return unknownOutcome(method, requestId, cause, 'the leader went away before it responded')
 }
 
 /** The error when no leader was found in time. Either too few managers are up, or this manager cannot reach the leader. */
-function withoutLeader(verb: Verb, { voters, reachable }: Status['quorum'], cause: unknown): SkeinError<'ERR_SKEIN_NO_QUORUM'> {
+function withoutLeader(
+  method: UnaryMethod,
+  { voters, reachable }: Status['quorum'],
+  cause: unknown,
+): SkeinError<'ERR_SKEIN_NO_QUORUM'> {
   const needed = Math.floor(voters / 2) + 1
   const why =
     reachable < needed
       ? `no leader; ${reachable} of ${voters} managers reachable, ${needed} needed. Bring managers back, or if they are lost for good, run skein raft recover`
       : `this manager knows no leader, though ${reachable} of ${voters} managers seem reachable: it may be cut off, or an election is in progress. Ask another manager, or try again`
-  return new SkeinError('ERR_SKEIN_NO_QUORUM', `${verb} refused: ${why}`, { voters, reachable }, { cause })
+  return new SkeinError('ERR_SKEIN_NO_QUORUM', `${method} refused: ${why}`, { voters, reachable }, { cause })
 }

@@ -1,4 +1,4 @@
-/** The interface between the control verbs and the manager. */
+/** The interface between the control methods and the manager. */
 
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/logger.js'
@@ -9,7 +9,7 @@ import type { Task as TaskRecord } from '../../../model/tasks/task.js'
 import type { CatalogService } from '../../../model/traffic/catalog.js'
 import type { CertificateAuthority } from '../../../protocol/contract/authority.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
-import type { Params, Result, StreamVerb, Verb } from '../../../protocol/contract/control.js'
+import type { Params, Result, StreamMethod, UnaryMethod } from '../../../protocol/contract/control.js'
 import type { NodeLine } from '../../../protocol/contract/insight/logs.js'
 import type { Endpoint } from '../../../protocol/contract/networks.js'
 import type { AskTask } from '../../../protocol/contract/peers/task-access.js'
@@ -50,14 +50,14 @@ export interface ControlDeps extends LiveFacts {
   /** Resolves when the tables include every write committed before the call. @throws ERR_SKEIN_NO_QUORUM, ERR_SKEIN_NOT_LEADER */
   linearizable(deadlineMs: number): Promise<void>
   /** Sends a call to another manager's control server. */
-  forward<V extends Verb>(node: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
-  forwardStream<V extends StreamVerb>(
+  forward<M extends UnaryMethod>(node: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
+  forwardStream<M extends StreamMethod>(
     node: string,
-    verb: V,
-    params: Params<V>,
+    method: M,
+    params: Params<M>,
     signal: AbortSignal | undefined,
     head: StreamHead,
-  ): AsyncIterable<Result<V>>
+  ): AsyncIterable<Result<M>>
   invite(role: NodeRole): string
   /** This manager's own address comes first. */
   managerAddresses(): readonly string[]

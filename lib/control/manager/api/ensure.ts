@@ -1,4 +1,4 @@
-/** `services.ensure`. It writes through the verbs that create and replace, so images and rollouts behave as they do there. */
+/** `services.ensure`. It writes through the methods that create and replace, so images and rollouts behave as they do there. */
 
 import { nanoid } from 'nanoid'
 import { isOneOf, SkeinError } from '../../../base/errors.js'

@@ -1,7 +1,7 @@
-/** The verb that reads the cluster's history. */
+/** The method that reads the cluster's history. */
 
 import type { EventKind, StoredEvent } from '../../../model/event.js'
-import type { ClusterEvent, eventVerbs } from '../../../protocol/contract/insight/events.js'
+import type { ClusterEvent, eventMethods } from '../../../protocol/contract/insight/events.js'
 import { homeOf } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import type { Handlers } from './handlers.js'
@@ -9,7 +9,7 @@ import type { Handlers } from './handlers.js'
 /** A worker's key may not list these objects, so it must not learn their names from events. */
 const operatorsKinds = new Set<EventKind>(['secret', 'config'])
 
-export function eventHandlers(view: () => View): Handlers<keyof typeof eventVerbs> {
+export function eventHandlers(view: () => View): Handlers<keyof typeof eventMethods> {
   return {
     'events.list': async ({ after, sinceMs, restrictedTo }, context) => {
       const { events } = view()

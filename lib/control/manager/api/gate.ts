@@ -1,17 +1,17 @@
-/** The one way to a verb's handler, for links, local calls and streams alike: authorise, validate, route. */
+/** The one way to a method's handler, for links, local calls and streams alike: authorise, validate, route. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { decode, encode } from '../../../base/wire/codec.js'
-import { authorize, authorizeKey, authorizeNode, laneOf, methodOf } from '../../../protocol/contract/authorize.js'
+import { authorize, authorizeKey, authorizeNode, laneOf, wireNameOf } from '../../../protocol/contract/authorize.js'
 import type { CallHead, StreamHead } from '../../../protocol/contract/call.js'
 import {
-  type AnyVerb,
+  type AnyMethod,
   type ControlCaller,
   type Params,
   type Result,
-  type StreamVerb,
+  type StreamMethod,
   traitsOf,
-  type Verb,
+  type UnaryMethod,
 } from '../../../protocol/contract/control.js'
 import { isOperator, type Principal } from '../../../protocol/contract/principal.js'
 import { readParams } from '../../../protocol/contract/read-params.js'
@@ -39,51 +39,51 @@ export class Gate {
     this.#deps = deps
   }
 
-  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, and the verb's own errors */
-  async call<V extends Verb>(
+  /** @throws {SkeinError} ERR_SKEIN_INVALID_OPTION, ERR_SKEIN_TOO_LARGE, ERR_SKEIN_FORBIDDEN, and the method's own errors */
+  async call<M extends UnaryMethod>(
     origin: Origin,
-    verb: V,
+    method: M,
     given: unknown,
     asked: CallHead & { readonly principal: Principal },
-  ): Promise<Result<V>> {
+  ): Promise<Result<M>> {
     try {
-      let params = admit(verb, given, asked.principal)
-      let head = placed(verb, asked)
+      let params = admit(method, given, asked.principal)
+      let head = placed(method, asked)
       const { server, relay, own, admission } = this.#deps
       // Renewals, locks and status probes never wait behind an app's reads and writes.
-      const turn = server() && laneOf(methodOf(verb)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
+      const turn = server() && laneOf(wireNameOf(method)) === 'other' ? admission.enter(head.deadlineMs / 2) : undefined
       if (turn !== undefined) {
         // A caller in this process may reuse its buffers as soon as the call returns.
-        if (origin === 'process') params = decode(encode(params), Number.POSITIVE_INFINITY) as Params<V>
+        if (origin === 'process') params = decode(encode(params), Number.POSITIVE_INFINITY) as Params<M>
         head = { ...head, deadlineMs: Math.ceil(head.deadlineMs - (await turn)) }
       }
-      if (origin === 'process') return await own.call(verb, params, head)
+      if (origin === 'process') return await own.call(method, params, head)
       const here = server()
-      if (here === undefined) return await relay.call(verb, params, head)
-      return await (origin === 'forwarded' ? here.carryOut(verb, params, head) : here.call(verb, params, head))
+      if (here === undefined) return await relay.call(method, params, head)
+      return await (origin === 'forwarded' ? here.carryOut(method, params, head) : here.call(method, params, head))
     } catch (error) {
-      await this.#auditorOf(origin)?.failed(verb, given, asked, error)
+      await this.#auditorOf(origin)?.failed(method, given, asked, error)
       throw error
     }
   }
 
   /** Throws as `call` does, when the stream is first read. */
-  async *stream<V extends StreamVerb>(
+  async *stream<M extends StreamMethod>(
     origin: Origin,
-    verb: V,
+    method: M,
     given: unknown,
     signal: AbortSignal | undefined,
     head: StreamHead & { readonly principal: Principal },
-  ): AsyncGenerator<Result<V>> {
+  ): AsyncGenerator<Result<M>> {
     try {
-      const request = [verb, admit(verb, given, head.principal), signal, placed(verb, head)] as const
+      const request = [method, admit(method, given, head.principal), signal, placed(method, head)] as const
       const { server, relay, own } = this.#deps
       if (origin === 'process') return yield* own.stream(...request)
       const here = server()
       if (here === undefined) return yield* relay.stream(...request)
       yield* origin === 'forwarded' ? here.carryOutStream(...request) : here.streamWhileLed(...request)
     } catch (error) {
-      await this.#auditorOf(origin)?.failed(verb, given, head, error)
+      await this.#auditorOf(origin)?.failed(method, given, head, error)
       throw error
     }
   }
@@ -102,31 +102,31 @@ export class Gate {
     const { stopping } = this.#deps.own
     return {
       ...(stopping && { stopping }),
-      call: (verb, params, head) => this.call('process', verb, params, { ...head, principal: principalOf(head.by) }),
-      stream: (verb, params, signal, head) =>
-        this.stream('process', verb, params, signal, { ...head, principal: principalOf(undefined) }),
+      call: (method, params, head) => this.call('process', method, params, { ...head, principal: principalOf(head.by) }),
+      stream: (method, params, signal, head) =>
+        this.stream('process', method, params, signal, { ...head, principal: principalOf(undefined) }),
     }
   }
 }
 
-/** Returns the parameters with which the principal may call the verb. Pure. */
-function admit<V extends AnyVerb>(verb: V, given: unknown, principal: Principal): Params<V> {
-  const method = methodOf(verb)
+/** Returns the parameters with which the principal may call the method. Pure. */
+function admit<M extends AnyMethod>(methodName: M, given: unknown, principal: Principal): Params<M> {
+  const wireName = wireNameOf(methodName)
   // The role comes first, so that a caller without access learns nothing from the validation.
-  const scope = authorizeKey(principal, verb) ?? authorize(principal.role, method)
+  const scope = authorizeKey(principal, methodName) ?? authorize(principal.role, wireName)
   if (scope instanceof SkeinError) throw scope
-  const params = readParams(verb, given)
+  const params = readParams(methodName, given)
   const { ref, restrictedTo }: { readonly ref?: string; readonly restrictedTo?: string } = params as object
-  const refusal = scope === 'own' ? authorizeNode(principal, method, ref) : undefined
+  const refusal = scope === 'own' ? authorizeNode(principal, wireName, ref) : undefined
   if (refusal !== undefined) throw refusal
-  if (traitsOf(verb).access !== 'restricted' || isOperator(principal)) return params
+  if (traitsOf(methodName).access !== 'restricted' || isOperator(principal)) return params
   // A worker that relays a client's call has already named the client's role.
   return { ...params, restrictedTo: restrictedTo ?? principal.role }
 }
 
 /** Cuts the namespace to what the caller reaches, because a worker that relays the call does so with its own, wider rights. */
-function placed<Head extends StreamHead & { readonly principal: Principal }>(verb: AnyVerb, head: Head): Head {
+function placed<Head extends StreamHead & { readonly principal: Principal }>(method: AnyMethod, head: Head): Head {
   if (head.namespace === undefined) return head
-  const { namespace, seesAll, node } = visibilityOf(head.principal, head.namespace, verb)
+  const { namespace, seesAll, node } = visibilityOf(head.principal, head.namespace, method)
   return seesAll || node !== undefined ? head : { ...head, namespace }
 }

@@ -1,6 +1,6 @@
-/** The handlers of the core's verbs, collected from one file per noun. */
+/** The handlers of the core's methods, collected from one file per noun. */
 
-import type { AnyVerb } from '../../../protocol/contract/control.js'
+import type { AnyMethod } from '../../../protocol/contract/control.js'
 import { accessHandlers } from './access.js'
 import { auditHandlers } from './audit.js'
 import { clusterHandlers } from './cluster.js'
@@ -21,8 +21,8 @@ import { taskHandlers } from './tasks.js'
 import { watch } from './watch.js'
 import { type Writer, writerOf } from './writer.js'
 
-/** The handlers of all verbs that the core leaves to the features. */
-export type FeatureHandlers = Handlers<Exclude<AnyVerb, keyof ReturnType<typeof coreHandlers>>>
+/** The handlers of all methods that the core leaves to the features. */
+export type FeatureHandlers = Handlers<Exclude<AnyMethod, keyof ReturnType<typeof coreHandlers>>>
 
 export function coreHandlers(deps: ControlDeps) {
   const { store } = deps

@@ -1,9 +1,9 @@
-/** The type of a verb's handler. Each file of handlers names its noun's verbs, so a verb without a handler does not compile. */
+/** The type of a method's handler. Each file of handlers names its noun's methods, so a method without a handler does not compile. */
 
 import type { DeployFence, StackWrite } from '../../../model/stacks/release.js'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
-import type { AnyVerb, Params, Result, StreamVerb } from '../../../protocol/contract/control.js'
+import type { AnyMethod, Params, Result, StreamMethod } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
 
@@ -31,8 +31,8 @@ export interface StreamContext extends Visibility {
   readonly signal: AbortSignal | undefined
 }
 
-export type Handlers<Verbs extends AnyVerb> = {
-  readonly [V in Verbs]: V extends StreamVerb
-    ? (params: Params<V>, context: StreamContext) => AsyncIterable<Result<V>>
-    : (params: Params<V>, context: CallContext) => Promise<Result<V>>
+export type Handlers<Methods extends AnyMethod> = {
+  readonly [M in Methods]: M extends StreamMethod
+    ? (params: Params<M>, context: StreamContext) => AsyncIterable<Result<M>>
+    : (params: Params<M>, context: CallContext) => Promise<Result<M>>
 }

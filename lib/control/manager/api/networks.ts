@@ -1,4 +1,4 @@
-/** The verbs about networks. */
+/** The RPC methods for networks. */
 
 import { limited } from '../../../base/async/limited.js'
 import { checkLabels } from '../../../model/nodes/check-node.js'
@@ -7,7 +7,7 @@ import { checkRoutedPool } from '../../../model/routed/network.js'
 import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import { checkEngineNetwork, checkNetworkName } from '../../../model/traffic/network.js'
 import { formatSubnet } from '../../../model/traffic/subnet.js'
-import type { Network, networkVerbs } from '../../../protocol/contract/networks.js'
+import type { Network, networkMethods } from '../../../protocol/contract/networks.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNetwork } from '../../../protocol/store/index.js'
 import { refuseTakenName } from '../../../protocol/store/nouns/network/ops.js'
@@ -21,9 +21,9 @@ import { presentNetwork } from './present/present.js'
 import { awaitNodeReports, chooseSubnets, presentRouting, surveyFor } from './routed-networks.js'
 import type { Writer } from './writer.js'
 
-type NetworkVerb = keyof typeof networkVerbs
+type NetworkMethod = keyof typeof networkMethods
 
-export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NetworkVerb> {
+export function networkHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NetworkMethod> {
   const view = (): View => deps.store.view()
   const shown = (ref: string, visibility: Visibility): Network => {
     const network = findNetwork(within(view(), visibility), ref)

@@ -1,9 +1,9 @@
-/** The verbs about nodes. */
+/** The RPC methods for nodes. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { replacedError } from '../../../base/installation.js'
 import { levelOf } from '../../../model/level.js'
-import type { Node, nodeVerbs } from '../../../protocol/contract/nodes.js'
+import type { Node, nodeMethods } from '../../../protocol/contract/nodes.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { drainOps, refuseDrainOverBudget, shutdownProgress } from '../../orchestrator/index.js'
 import { checkDiallable, checkOthersLinked } from '../dials/guards.js'
@@ -19,16 +19,16 @@ import type { Writer } from './writer.js'
 /** Longer node lists omit the health fields of workers, so that the largest allowed cluster still fits in one message. */
 const wholeLoadsMax = 5_000
 
-type NodeVerb = keyof typeof nodeVerbs
+type NodeMethod = keyof typeof nodeMethods
 
-export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NodeVerb> {
+export function nodeHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<NodeMethod> {
   const { clock, store, survey } = deps
   /** Asked once for each answer. */
   const facts = (): LiveFacts => ({ ...deps, isSilent: deps.features().offers.unrecordedSilence() })
   const view = () => store.view()
   const shown = (ref: string, { principal }: CallContext): Node =>
     withOwnTasks(presentNode(view(), findNode(view(), ref), facts()), principal)
-  const remove: Handlers<NodeVerb>['nodes.remove'] = async ({ ref, force }, context) =>
+  const remove: Handlers<NodeMethod>['nodes.remove'] = async ({ ref, force }, context) =>
     await once(context, async () => {
       const record = findNode(view(), ref)
       // Check first what `force` cannot override.

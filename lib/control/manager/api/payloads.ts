@@ -1,5 +1,5 @@
 /**
- * The verbs about secrets and configs. A secret's value is encrypted before it reaches the store, and no verb returns it.
+ * The RPC methods for secrets and configs. A secret's value is encrypted before it reaches the store, and no method returns it.
  * Operators may read a config's data.
  */
 
@@ -11,7 +11,7 @@ import { checkLabels } from '../../../model/nodes/check-node.js'
 import { checkedNote } from '../../../model/object-note.js'
 import { inNamespace, type Visibility } from '../../../model/tenants/namespace.js'
 import type { Params } from '../../../protocol/contract/control.js'
-import type { Config, ConfigWithData, payloadVerbs, Secret } from '../../../protocol/contract/data/payloads.js'
+import type { Config, ConfigWithData, payloadMethods, Secret } from '../../../protocol/contract/data/payloads.js'
 import type { Filter } from '../../../protocol/contract/objects.js'
 import { findConfig, findSecret } from '../../../protocol/store/index.js'
 import { within } from '../../../protocol/store/within.js'
@@ -22,9 +22,9 @@ import { idFrom } from './object-id.js'
 import { ownCopy } from './present/present.js'
 import type { Writer } from './writer.js'
 
-type PayloadVerb = keyof typeof payloadVerbs
+type PayloadMethod = keyof typeof payloadMethods
 
-export function payloadHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<PayloadVerb> {
+export function payloadHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<PayloadMethod> {
   const { store, sealSecret: seal, openSecret: open } = deps
   const view = () => store.view()
   const secretOf = (ref: string, visibility: Visibility): SecretRecord => findSecret(within(view(), visibility), ref)

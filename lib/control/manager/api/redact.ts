@@ -2,7 +2,7 @@
 
 import { withoutValues } from '../../../model/tenants/hidden.js'
 import { namespaceOf } from '../../../model/tenants/namespace.js'
-import type { AnyVerb, Result } from '../../../protocol/contract/control.js'
+import type { AnyMethod, Result } from '../../../protocol/contract/control.js'
 import type { Node } from '../../../protocol/contract/nodes.js'
 import { hasRole, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -10,8 +10,8 @@ import { reservationsOf } from './present/present.js'
 
 type Cut = (node: Node) => Node
 
-/** The verbs that answer with nodes, which all namespaces share. */
-const withNodes: { readonly [V in AnyVerb]?: (answer: Result<V>, cut: Cut) => Result<V> } = {
+/** The RPC methods that answer with nodes, which all namespaces share. */
+const withNodes: { readonly [M in AnyMethod]?: (answer: Result<M>, cut: Cut) => Result<M> } = {
   'nodes.get': (node, cut) => cut(node),
   'nodes.list': (list, cut) => ({ ...list, items: list.items.map(cut) }),
   watch(change, cut) {
@@ -21,18 +21,18 @@ const withNodes: { readonly [V in AnyVerb]?: (answer: Result<V>, cut: Cut) => Re
   },
 }
 
-/** Returns undefined if the caller sees the verb's answers whole. */
-export function redactionOf<V extends AnyVerb>(
-  verb: V,
+/** Returns undefined if the caller sees the method's answers whole. */
+export function redactionOf<M extends AnyMethod>(
+  method: M,
   principal: Principal,
   view: () => View,
-): ((answer: Result<V>) => Result<V>) | undefined {
+): ((answer: Result<M>) => Result<M>) | undefined {
   const namespace = principal.key?.namespace
   if (namespace === undefined) return undefined
-  const nodes = withNodes[verb] as ((answer: Result<V>, cut: Cut) => Result<V>) | undefined
-  const ofNodes = nodes && ((answer: Result<V>) => nodes(answer, (node) => nodeFor(view(), namespace, node)))
+  const nodes = withNodes[method] as ((answer: Result<M>, cut: Cut) => Result<M>) | undefined
+  const ofNodes = nodes && ((answer: Result<M>) => nodes(answer, (node) => nodeFor(view(), namespace, node)))
   const isViewer = hasRole(principal, 'viewer') && !hasRole(principal, 'deployer')
-  return isViewer ? (answer) => withoutValues(ofNodes ? ofNodes(answer) : answer) as Result<V> : ofNodes
+  return isViewer ? (answer) => withoutValues(ofNodes ? ofNodes(answer) : answer) as Result<M> : ofNodes
 }
 
 /** Counts only the namespace's own tasks. A host's load would tell of the others. */

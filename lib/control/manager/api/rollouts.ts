@@ -1,4 +1,4 @@
-/** The verbs about rollouts, rollbacks and plans. */
+/** The RPC methods for rollouts, rollbacks and plans. */
 
 import type { Clock } from '../../../base/clock.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -6,7 +6,7 @@ import { setImmediate } from '../../../base/timers.js'
 import { newServiceSpec } from '../../../model/spec/new-spec.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
-import type { rolloutVerbs } from '../../../protocol/contract/rollouts.js'
+import type { rolloutMethods } from '../../../protocol/contract/rollouts.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findNode, findService } from '../../../protocol/store/index.js'
 import { refuseStopped } from '../../../protocol/store/nouns/service/stopped.js'
@@ -32,9 +32,9 @@ import { presentVersions } from './present/present-rollout.js'
 import { withChanges } from './present/version-changes.js'
 import type { Writer } from './writer.js'
 
-type RolloutVerb = keyof typeof rolloutVerbs
+type RolloutMethod = keyof typeof rolloutMethods
 
-export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<RolloutVerb> {
+export function rolloutHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<RolloutMethod> {
   const { store, clock } = deps
   const view = () => store.view()
   const find = (ref: string, visibility: Visibility) => findService(within(view(), visibility), ref)

@@ -1,4 +1,4 @@
-/** The verbs about services. */
+/** The RPC methods for services. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { SkeinError } from '../../../base/errors.js'
@@ -17,7 +17,7 @@ import { openPortWarnings } from '../../../model/traffic/open-ports.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { List } from '../../../protocol/contract/objects.js'
 import type { Service } from '../../../protocol/contract/service-state.js'
-import type { serviceVerbs } from '../../../protocol/contract/services.js'
+import type { serviceMethods } from '../../../protocol/contract/services.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { findService, transact } from '../../../protocol/store/index.js'
 import { decide } from '../../../protocol/store/nouns/service/decide.js'
@@ -37,9 +37,9 @@ import { presentService, withWarnings } from './present/present.js'
 import { withRequests } from './present/present-rollout.js'
 import { callerName, stackOps, submissionOf, type Writer } from './writer.js'
 
-type ServiceVerb = Exclude<keyof typeof serviceVerbs, 'services.ensure'>
+type ServiceMethod = Exclude<keyof typeof serviceMethods, 'services.ensure'>
 
-export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<ServiceVerb> {
+export function serviceHandlers(deps: ControlDeps, { submit, once }: Writer): Handlers<ServiceMethod> {
   const { store, endpoints } = deps
   const hooks = () => deps.features().offers
   const view = () => store.view()

@@ -1,4 +1,4 @@
-/** The verb `tasks.addresses`: asks one node's proxy for addresses that lead to tasks. */
+/** The method `tasks.addresses`: asks one node's proxy for addresses that lead to tasks. */
 
 import { nodeLevelOf } from '../../../model/level.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'

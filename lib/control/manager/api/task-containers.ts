@@ -1,4 +1,4 @@
-/** The verb `tasks.containers`: asks the engines on which a service's tasks have run. */
+/** The method `tasks.containers`: asks the engines on which a service's tasks have run. */
 
 import { SkeinError } from '../../../base/errors.js'
 import { nodeLevelOf } from '../../../model/level.js'

@@ -1,4 +1,4 @@
-/** The verbs about tasks. All are read-only. */
+/** The RPC methods for tasks. All are read-only. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import { isFailing } from '../../../model/spec/health.js'
@@ -7,9 +7,9 @@ import { wasUnobserved } from '../../../model/tasks/rollout.js'
 import { type Task as TaskRecord, taskId } from '../../../model/tasks/task.js'
 import { taskText } from '../../../model/tasks/task-status.js'
 import type { Visibility } from '../../../model/tenants/namespace.js'
-import type { Params, StreamVerb } from '../../../protocol/contract/control.js'
+import type { Params, StreamMethod } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
-import type { Task, TaskPage, taskVerbs, Why } from '../../../protocol/contract/tasks.js'
+import type { Task, TaskPage, taskMethods, Why } from '../../../protocol/contract/tasks.js'
 import { findNode, findService, findTask } from '../../../protocol/store/index.js'
 import { newestTask } from '../../../protocol/store/queries.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -25,7 +25,7 @@ export const pageTasks = 500
 export function taskHandlers(
   deps: ControlDeps,
   silence: () => LiveFacts['isSilent'] = () => undefined,
-): Handlers<Exclude<keyof typeof taskVerbs, StreamVerb | 'tasks.addresses' | 'tasks.containers'>> {
+): Handlers<Exclude<keyof typeof taskMethods, StreamMethod | 'tasks.addresses' | 'tasks.containers'>> {
   const view = () => deps.store.view()
   const facts = (): ControlDeps => ({ ...deps, isSilent: silence() })
   return {

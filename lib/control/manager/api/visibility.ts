@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { SkeinError } from '../../../base/errors.js'
 import { allNamespaces, defaultNamespace, type Visibility } from '../../../model/tenants/namespace.js'
-import { methodOf } from '../../../protocol/contract/authorize.js'
-import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
+import { wireNameOf } from '../../../protocol/contract/authorize.js'
+import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 
@@ -11,16 +11,16 @@ import type { View } from '../../../protocol/store/view.js'
  * @param asked The namespace that the call names. Without one, it acts in the caller's own namespace or in `default`.
  * @throws {SkeinError} ERR_SKEIN_FORBIDDEN, ERR_SKEIN_INVALID_OPTION
  */
-export function visibilityOf(principal: Principal, asked: string | undefined, verb: AnyVerb): Visibility {
+export function visibilityOf(principal: Principal, asked: string | undefined, method: AnyMethod): Visibility {
   const home = homeOf(principal)
   const namespace = home ?? defaultNamespace
   if (asked === undefined) return { namespace }
   if (asked !== allNamespaces) {
-    refuseForeign(principal, asked, verb)
+    refuseForeign(principal, asked, method)
     return { namespace: asked }
   }
-  if (traitsOf(verb).effect === 'write') {
-    const message = `${verb}: "${allNamespaces}" serves only for reading; name the namespace to change`
+  if (traitsOf(method).effect === 'write') {
+    const message = `${method}: "${allNamespaces}" serves only for reading; name the namespace to change`
     throw new SkeinError('ERR_SKEIN_INVALID_OPTION', message, { option: 'namespace', got: asked })
   }
   if (home === undefined) return { namespace, seesAll: true }
@@ -28,11 +28,11 @@ export function visibilityOf(principal: Principal, asked: string | undefined, ve
 }
 
 /** The message does not depend on whether the namespace exists. @throws {SkeinError} ERR_SKEIN_FORBIDDEN */
-export function refuseForeign(principal: Principal, namespace: string, verb: AnyVerb): void {
+export function refuseForeign(principal: Principal, namespace: string, method: AnyMethod): void {
   const home = homeOf(principal)
   if (home === undefined || home === namespace) return
   const message = `this key reaches namespace ${home} only, and not ${namespace}; the cluster's admin can create an access key for that`
-  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: methodOf(verb) })
+  throw new SkeinError('ERR_SKEIN_FORBIDDEN', message, { role: principal.role, verb: wireNameOf(method) })
 }
 
 /** Callers choose their request ids. Under the same id, no namespace gets the outcome of another's request, or of a namesake's. */

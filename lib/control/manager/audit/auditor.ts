@@ -3,7 +3,7 @@ import { nanoid } from 'nanoid'
 import { levelOf } from '../../../model/level.js'
 import { type AuditFacts, auditLevel } from '../../../model/tenants/audit.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
-import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
+import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import type { Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
 import { auditingOf, describeCall, describeRefusal } from './describe.js'
@@ -30,32 +30,32 @@ export class Auditor {
   }
 
   /** The entry that the call's commands carry. A node that drains itself leaves an event, and no entry. */
-  entryOfChange(verb: AnyVerb, params: unknown, { principal, namespace }: Caller): AuditFacts | undefined {
-    if (auditingOf(verb, params) !== 'changes' || principal.node !== undefined) return undefined
-    const { auditedIn } = traitsOf(verb)
+  entryOfChange(method: AnyMethod, params: unknown, { principal, namespace }: Caller): AuditFacts | undefined {
+    if (auditingOf(method, params) !== 'changes' || principal.node !== undefined) return undefined
+    const { auditedIn } = traitsOf(method)
     const where = auditedIn === undefined ? namespace : String((params as Record<string, unknown>)[auditedIn])
-    return describeCall(this.#deps.view(), verb, params, principal, where)
+    return describeCall(this.#deps.view(), method, params, principal, where)
   }
 
-  /** Stores the entry of a verb that is `always` recorded. If that fails, the call must not begin. Undefined for other verbs. */
+  /** Stores the entry of a method that is `always` recorded. If that fails, the call must not begin. Undefined for other methods. */
   before(
-    verb: AnyVerb,
+    method: AnyMethod,
     params: unknown,
     { principal, namespace, signal, deadlineMs = 10_000 }: Caller,
   ): Promise<unknown> | undefined {
-    if (auditingOf(verb, params) !== 'always' || !this.#isKept) return undefined
-    const entries = [describeCall(this.#deps.view(), verb, params, principal, namespace)]
+    if (auditingOf(method, params) !== 'always' || !this.#isKept) return undefined
+    const entries = [describeCall(this.#deps.view(), method, params, principal, namespace)]
     return this.#deps.control.call('audit.report', { entries }, { requestId: nanoid(), deadlineMs, ...(signal && { signal }) })
   }
 
   /** Records a call's error, if it is a refusal. Never rejects. */
   async failed(
-    verb: AnyVerb,
+    method: AnyMethod,
     params: unknown,
     head: StreamHead & { readonly principal: Principal },
     error: unknown,
   ): Promise<void> {
-    const facts = describeRefusal(this.#deps.view(), verb, params, head, error)
+    const facts = describeRefusal(this.#deps.view(), method, params, head, error)
     if (facts !== undefined) await this.refused(facts)
   }
 

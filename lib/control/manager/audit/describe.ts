@@ -7,7 +7,7 @@ import type { AuditFacts } from '../../../model/tenants/audit.js'
 import { allNamespaces, defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { settingGroups } from '../../../model/tenants/tenant.js'
 import type { StreamHead } from '../../../protocol/contract/call.js'
-import { type AnyVerb, traitsOf } from '../../../protocol/contract/control.js'
+import { type AnyMethod, traitsOf } from '../../../protocol/contract/control.js'
 import type { Auditing } from '../../../protocol/contract/define.js'
 import { homeOf, type Principal } from '../../../protocol/contract/principal.js'
 import type { View } from '../../../protocol/store/view.js'
@@ -36,19 +36,25 @@ const details = {
 const charsMax = 120
 
 /** @param params Must be valid. */
-export function auditingOf(verb: AnyVerb, params: unknown): Auditing {
-  const { audit, effect, access, keyRole } = traitsOf(verb)
+export function auditingOf(method: AnyMethod, params: unknown): Auditing {
+  const { audit, effect, access, keyRole } = traitsOf(method)
   if (audit !== undefined) return typeof audit === 'string' ? audit : audit.choose(params as never)
   // Apps and agents write all the time, and would leave no room for what people do.
   return effect === 'write' && access !== 'agents' && keyRole !== 'coordinator' ? 'changes' : 'refusals'
 }
 
-function isAudited(verb: AnyVerb): boolean {
-  return typeof traitsOf(verb).audit === 'object' || auditingOf(verb, undefined) !== 'refusals'
+function isAudited(method: AnyMethod): boolean {
+  return typeof traitsOf(method).audit === 'object' || auditingOf(method, undefined) !== 'refusals'
 }
 
 /** @param params Need not be valid. */
-export function describeCall(view: View, verb: AnyVerb, params: unknown, principal: Principal, namespace: string): AuditFacts {
+export function describeCall(
+  view: View,
+  method: AnyMethod,
+  params: unknown,
+  principal: Principal,
+  namespace: string,
+): AuditFacts {
   const given = names.map((path) => textAt(params, path)).find((each) => each !== undefined) ?? ''
   const seen = within(view, { namespace })
   const named = seen.secret(given) ?? seen.config(given) ?? seen.network(given) ?? view.node(given)
@@ -59,7 +65,7 @@ export function describeCall(view: View, verb: AnyVerb, params: unknown, princip
   return {
     by: principal.name || principal.node || principal.role,
     from: principal.from ?? '',
-    action: verb,
+    action: method,
     name: seen.service(given)?.spec.name ?? named?.name ?? given,
     detail: facts
       .join(', ')
@@ -75,31 +81,31 @@ export function describeCall(view: View, verb: AnyVerb, params: unknown, princip
  */
 export function describeRefusal(
   view: View,
-  verb: AnyVerb,
+  method: AnyMethod,
   params: unknown,
   { principal, namespace: asked }: StreamHead & { readonly principal: Principal },
   error: unknown,
 ): AuditFacts | undefined {
   if (!(error instanceof SkeinError)) return undefined
   const { code, detail } = error as SkeinError
-  if (isReadOfStack(verb, params, principal)) return undefined
+  if (isReadOfStack(method, params, principal)) return undefined
   const named = asked === allNamespaces ? undefined : asked
   const namespace = homeOf(principal) ?? named ?? defaultNamespace
   if (code !== 'ERR_SKEIN_FORBIDDEN') {
     const isOpen = retryClassOf(error) !== undefined || notRefusals.has(code)
     const isWatched = principal.key !== undefined || namespace !== defaultNamespace
-    if (isOpen || !isWatched || !isAudited(verb)) return undefined
+    if (isOpen || !isWatched || !isAudited(method)) return undefined
   }
-  const facts = describeCall(view, verb, params, principal, namespace)
+  const facts = describeCall(view, method, params, principal, namespace)
   const cause =
     named !== undefined && named !== namespace ? `namespace ${named}` : (textAt(detail, 'path') ?? textAt(detail, 'what'))
   return { ...facts, detail: [facts.detail, cause].filter(Boolean).join(', '), error: code }
 }
 
 /** `stacks.get` also asks for the names of the stack's secrets, and does without them for a viewer. */
-function isReadOfStack(verb: AnyVerb, params: unknown, { key }: Principal): boolean {
+function isReadOfStack(method: AnyMethod, params: unknown, { key }: Principal): boolean {
   const { filter } = (params ?? {}) as { readonly filter?: { readonly labels?: unknown } }
-  return traitsOf(verb).effect === 'read' && key?.role === 'viewer' && stackLabel in Object(filter?.labels)
+  return traitsOf(method).effect === 'read' && key?.role === 'viewer' && stackLabel in Object(filter?.labels)
 }
 
 /** The call may have happened, or its caller simply tries again. */

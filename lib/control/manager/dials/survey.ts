@@ -18,7 +18,7 @@ import type { Node } from '../../../model/nodes/node.js'
 import { describeStall, isStalled } from '../../../model/nodes/stalled-disk.js'
 import type { LinkPool } from '../../../overlay/transport/index.js'
 import type { CallHead } from '../../../protocol/contract/call.js'
-import type { Params, Result, Verb } from '../../../protocol/contract/control.js'
+import type { Params, Result, UnaryMethod } from '../../../protocol/contract/control.js'
 import type { NodeLoad } from '../../../protocol/contract/nodes.js'
 import {
   type AskDial,
@@ -37,7 +37,7 @@ export interface SurveyDeps {
   readonly clock: Clock
   readonly pool: Pick<LinkPool, 'link' | 'call' | 'observe'>
   readonly askDial: AskDial
-  forward<V extends Verb>(node: string, verb: V, params: Params<V>, head: CallHead): Promise<Result<V>>
+  forward<M extends UnaryMethod>(node: string, method: M, params: Params<M>, head: CallHead): Promise<Result<M>>
   readonly store: Pick<Store, 'view' | 'onChange'>
   leaderNode(): string | undefined
   /** Node ids. */

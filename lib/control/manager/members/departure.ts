@@ -25,7 +25,7 @@ export interface DepartureDeps extends Pick<FeatureDeps, 'clock' | 'features' | 
   readonly store: Pick<Store, 'view' | 'submit'>
   /** The leader, if it is reachable. */
   leaderNode(): string | undefined
-  forward(node: string, verb: 'nodes.remove', params: Params<'nodes.remove'>, head: CallHead): Promise<unknown>
+  forward(node: string, method: 'nodes.remove', params: Params<'nodes.remove'>, head: CallHead): Promise<unknown>
 }
 
 /** Long enough for a learner to catch up, an election and a removal. A supervisor would kill a much slower shutdown. */

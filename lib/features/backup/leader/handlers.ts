@@ -1,4 +1,4 @@
-/** The verbs of off-site backups. */
+/** The RPC methods of off-site backups. */
 
 import { anySignal } from '../../../base/async/any-signal.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -8,7 +8,7 @@ import { pinsLevel } from '../../../model/data/volume-backup.js'
 import { levelOf } from '../../../model/level.js'
 import type { Service } from '../../../model/spec/service.js'
 import type { Task } from '../../../model/tasks/task.js'
-import type { offSiteVerbs, RunPlan } from '../../../protocol/contract/data/off-site.js'
+import type { offSiteMethods, RunPlan } from '../../../protocol/contract/data/off-site.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { hasRole, isOperator } from '../../../protocol/contract/principal.js'
 import { levelReached } from '../../../protocol/store/level-reached.js'
@@ -32,7 +32,10 @@ import { scheduleHandlers } from './schedule-handlers.js'
 import { backupStatus, unsavedData } from './status.js'
 import { askInTime, guardedTarget, markerOf, scheduled, targetOf } from './stored-target.js'
 
-export function offSiteHandlers(deps: FeatureDeps & { readonly bulk: Bulk }, data: RunData): Handlers<keyof typeof offSiteVerbs> {
+export function offSiteHandlers(
+  deps: FeatureDeps & { readonly bulk: Bulk },
+  data: RunData,
+): Handlers<keyof typeof offSiteMethods> {
   const [{ store, clock }, { submit, once }] = [deps, deps.writer]
   const atLevel = ({ signal }: Pick<CallContext, 'signal'>) =>
     levelReached(store, [{ op: 'backups.record', history: {} }], clock, { signal })

@@ -1,4 +1,4 @@
-/** The verbs that change the schedule. Copies of an app may call them at once. */
+/** The RPC methods that change the schedule. Copies of an app may call them at once. */
 
 import { Semaphore } from '../../../base/async/semaphore.js'
 import { SkeinError } from '../../../base/errors.js'

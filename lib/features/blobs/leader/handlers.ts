@@ -1,4 +1,4 @@
-/** The verbs about blobs. A key leaves the managers only for a node that has a task with that blob. */
+/** The RPC methods for blobs. A key leaves the managers only for a node that has a task with that blob. */
 
 import { isSkeinError, messageOf, SkeinError } from '../../../base/errors.js'
 import { makeId } from '../../../base/ids.js'
@@ -13,7 +13,7 @@ import { blobBytesMax, blobReservedMs, blobsOfTask, type StoredBlob } from '../.
 import { isTerminal, taskId } from '../../../model/tasks/task.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import type { Params, Result } from '../../../protocol/contract/control.js'
-import type { blobVerbs } from '../../../protocol/contract/data/blobs.js'
+import type { blobMethods } from '../../../protocol/contract/data/blobs.js'
 import { makeSealKey } from '../../../protocol/security/index.js'
 import type { Op } from '../../../protocol/store/command.js'
 import { refuseAbove } from '../../../protocol/store/level-reached.js'
@@ -34,7 +34,7 @@ const awaitMs = 2_000
 /** The most nodes that are asked for room. */
 const askedMax = 8
 
-export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handlers<keyof typeof blobVerbs> {
+export function blobHandlers(deps: BlobHandlerDeps, { submit }: Writer): Handlers<keyof typeof blobMethods> {
   const { store, clock } = deps
   const isStored = (blob: StoredBlob | undefined): boolean => blob !== undefined && liveHolders(store.view(), blob).length > 0
   return {

@@ -1,11 +1,11 @@
-/** The verbs of leases, claims and runs. */
+/** The RPC methods of leases, claims and runs. */
 
 import { isSkeinError, SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
 import type { Writer } from '../../../control/manager/api/writer.js'
 import { keyIn, leaseId, nameKey, type Run, reserveMs } from '../../../model/apps/lease.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
-import type { LeaseAnswer, leaseVerbs } from '../../../protocol/contract/apps/leases.js'
+import type { LeaseAnswer, leaseMethods } from '../../../protocol/contract/apps/leases.js'
 import type { LeaseChange } from '../../../protocol/store/nouns/lease/ops.js'
 import { leaseEnded } from '../../../protocol/store/nouns/lease/ops.js'
 import { hasHandBack } from '../../../protocol/store/nouns/lease/queries.js'
@@ -26,7 +26,7 @@ const defaultElections = 5
 /** Work that ran this long before it failed starts again after the shortest delay. */
 const steadyMs = 60_000
 
-export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseVerbs> {
+export function leaseHandlers(deps: LeaseDeps, { submit }: Pick<Writer, 'submit'>): Handlers<keyof typeof leaseMethods> {
   const { store, clock, electionMs } = deps
   const write = (change: LeaseChange, context: CallContext) =>
     submit([{ wallMs: clock.wallMs(), ...change, ...inNamespace(context.namespace) }], context)

@@ -87,7 +87,7 @@ export class LeaseKeeper implements Keeper {
     for (const id of this.#tracked.keys()) this.#forget(id)
   }
 
-  /** Resolves to `sent` of the verb `leases.renew`. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER */
+  /** Resolves to `sent` of the method `leases.renew`. @throws {SkeinError} ERR_SKEIN_SESSION_INVALID, ERR_SKEIN_NOT_LEADER */
   async renew(id: string, namespace: string): Promise<number | null> {
     const early = this.#renewable(id, namespace)
     if (early !== undefined) this.#extend(early)

@@ -1,4 +1,4 @@
-/** The verbs of job queues. */
+/** The RPC methods of job queues. */
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -8,7 +8,7 @@ import { jobSchedulesLevel } from '../../../model/apps/job-schedule.js'
 import { keyIn, nameKey } from '../../../model/apps/lease.js'
 import { jobsPerCommand, type QueueJobState, type QueueRecord } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import type { queueVerbs } from '../../../protocol/contract/apps/queues.js'
+import type { queueMethods } from '../../../protocol/contract/apps/queues.js'
 import type { Params } from '../../../protocol/contract/control.js'
 import { fingerprintsOf } from '../../../protocol/contract/fingerprint.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -37,7 +37,7 @@ const purgeOrder = ['blocked', 'waiting', 'delayed', 'completed', 'dead'] as con
 /** For these, a job that no worker has received must not count as active. */
 const opsOnUnstartedJobs = new Set<QueueOp['op']>(['queue.purge', 'queue.cancel', 'queue.configure'])
 
-export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueVerbs> {
+export function queueHandlers(deps: QueueDeps): Handlers<keyof typeof queueMethods> {
   const { store } = deps
   const submit = (op: QueueOp, context: CallContext) => {
     if (opsOnUnstartedJobs.has(op.op)) keeper()?.followers.earlyTakes.withdrawFrom(keyIn(context.namespace, op.queue))

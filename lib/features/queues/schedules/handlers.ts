@@ -1,4 +1,4 @@
-/** The verbs of job schedules. */
+/** The RPC methods of job schedules. */
 
 import type { ControlDeps } from '../../../control/manager/api/deps.js'
 import type { Handlers } from '../../../control/manager/api/handlers.js'
@@ -7,14 +7,14 @@ import { type JobScheduleRecord, nextDueMs } from '../../../model/apps/job-sched
 import { keyIn } from '../../../model/apps/lease.js'
 import { asBytes, dataBytesMax, jobKey } from '../../../model/apps/queue.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
-import type { jobScheduleVerbs, QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
+import type { jobScheduleMethods, QueueSchedule } from '../../../protocol/contract/apps/job-schedules.js'
 import { checkCron, neverFires } from '../../coordination/duty-options.js'
 import { firstDueMs } from './plan.js'
 
 export function scheduleHandlers({
   store,
   clock,
-}: Pick<ControlDeps, 'store' | 'clock'>): Handlers<keyof typeof jobScheduleVerbs> {
+}: Pick<ControlDeps, 'store' | 'clock'>): Handlers<keyof typeof jobScheduleMethods> {
   const schedules = () => store.view().queues.schedules
   return {
     async 'queues.schedule'(request, context) {

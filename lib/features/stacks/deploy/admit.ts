@@ -69,7 +69,7 @@ function adviceOn(
 async function problemsInDefault(flow: Workflow, writes: Writes): Promise<readonly ClosedSetting[]> {
   const services = serviceChangesOf(writes).services.filter(({ ports, routes }) => ports?.length || routes?.length)
   if (services.length === 0) return []
-  // An older manager lacks the verb, and a worker's key may not call it. Each write is checked in any case.
+  // An older manager lacks the method, and a worker's key may not call it. Each write is checked in any case.
   return await flow.cluster.namespaces.check({ services }, flow.call).catch(() => [])
 }
 

@@ -112,7 +112,7 @@ export async function removeOutdated(
     services.flatMap(({ spec, previous = spec }) => [spec, previous].flatMap((each) => namesUsed(each, kind))),
   )
   for (const { id, rollout } of services) {
-    // A service without a rollout has no kept versions, and an older manager lacks the verb.
+    // A service without a rollout has no kept versions, and an older manager lacks the method.
     const versions = rollout === undefined ? [] : await cluster.services.versions(id, flow.call)
     for (const name of versions.flatMap((version) => version[`${kind}s`])) needed.add(name)
   }

@@ -1,4 +1,4 @@
-/** The verbs by which clients submit, follow and cancel the releases that the leader executes. */
+/** The RPC methods by which clients submit, follow and cancel the releases that the leader executes. */
 
 import { deferred } from '../../../base/async/deferred.js'
 import { SkeinError } from '../../../base/errors.js'
@@ -26,7 +26,7 @@ import {
 import { storedWarnings, warningsOf } from '../../../model/stacks/release-warnings.js'
 import { inNamespace } from '../../../model/tenants/namespace.js'
 import { refuseObjections } from '../../../model/tenants/wall.js'
-import type { releaseRunVerbs } from '../../../protocol/contract/release-runs.js'
+import type { releaseRunMethods } from '../../../protocol/contract/release-runs.js'
 import { measured } from '../../../protocol/store/nouns/release/capture.js'
 import { displaced, overtakingOfRemoval, refuseOvertaken } from '../../../protocol/store/nouns/release/fence-ops.js'
 import { rejectedImagesOf } from '../rejected-images.js'
@@ -40,7 +40,7 @@ export function releaseRunHandlers({
   store,
   clock,
   writer: { submit, once },
-}: FeatureDeps): Handlers<keyof typeof releaseRunVerbs> {
+}: FeatureDeps): Handlers<keyof typeof releaseRunMethods> {
   const view = () => store.view()
   const stackIn = (stack: string, { namespace }: CallContext) => ({ stack, ...inNamespace(namespace) })
   const checked = (specs: readonly ServiceSpec[], { namespace }: CallContext) =>

@@ -288,9 +288,9 @@ class LeaderRun {
         ? { ...named, role: 'key', key }
         : { ...named, role: 'operator' }
     return {
-      stream: (verb, params, signal) =>
-        control.carryOutStream(verb, params, signal, { namespace, principal: principalFor(false) }),
-      call: async (verb, params, given) => {
+      stream: (method, params, signal) =>
+        control.carryOutStream(method, params, signal, { namespace, principal: principalFor(false) }),
+      call: async (method, params, given) => {
         // Only the write of a step carries the fence.
         const isChange = given.deploy !== undefined
         const head = { ...given, namespace, deadlineMs: callWithinMs, principal: principalFor(isChange) }
@@ -303,9 +303,9 @@ class LeaderRun {
           { op: 'release.step', ...this.#ref, at: results.length, service: existing ?? idFrom(requestId), ...warning() },
         ]
         try {
-          return await control.carryOut(verb, params, { ...head, ...(isChange && { amend }) })
+          return await control.carryOut(method, params, { ...head, ...(isChange && { amend }) })
         } catch (error) {
-          if (isChange) await control.audit.failed(verb, params, head, error)
+          if (isChange) await control.audit.failed(method, params, head, error)
           throw error
         }
       },

@@ -1,4 +1,4 @@
-/** The verbs that move a stack in Compose mode, and that restore its project files. */
+/** The RPC methods that move a stack in Compose mode, and that restore its project files. */
 
 import { SkeinError } from '../../../base/errors.js'
 import type { CallContext, Handlers } from '../../../control/manager/api/handlers.js'
@@ -12,7 +12,7 @@ import { type StackNode, stackConstraintOf, stackNodesLevel } from '../../../mod
 import { isTerminal } from '../../../model/tasks/task.js'
 import { defaultNamespace, inNamespace } from '../../../model/tenants/namespace.js'
 import { isAllowed } from '../../../model/tenants/tenant.js'
-import type { BegunStackMove, stackMoveVerbs } from '../../../protocol/contract/data/stack-moves.js'
+import type { BegunStackMove, stackMoveMethods } from '../../../protocol/contract/data/stack-moves.js'
 import { findNode } from '../../../protocol/store/index.js'
 import { bindingsOfStack } from '../../../protocol/store/nouns/stack/data.js'
 import {
@@ -34,7 +34,7 @@ import { FilesWriter } from './write-files.js'
 
 const never = new AbortController().signal
 
-export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Handlers<keyof typeof stackMoveVerbs> {
+export function stackMoveHandlers(deps: FilesDeps, { submit, once }: Writer): Handlers<keyof typeof stackMoveMethods> {
   const view = () => deps.store.view()
   const arrived = ({ stack, namespace, node }: StackNode, path: string) =>
     deps.store.submit([{ op: 'stackNode.filesArrived', stack, ...inNamespace(namespace), node, paths: [path] }], {

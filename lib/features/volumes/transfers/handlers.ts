@@ -1,4 +1,4 @@
-/** The verbs that move, copy, export and restore the data of volumes. */
+/** The RPC methods that move, copy, export and restore the data of volumes. */
 
 import { messageOf, SkeinError } from '../../../base/errors.js'
 import { pause } from '../../../base/pause.js'
@@ -22,7 +22,7 @@ import { levelOf } from '../../../model/level.js'
 import { describeTransferReason } from '../../../model/reasons/transfer.js'
 import { isTerminal } from '../../../model/tasks/task.js'
 import { inNamespace, sees, type Visibility } from '../../../model/tenants/namespace.js'
-import type { SpareCopy, transferVerbs, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
+import type { SpareCopy, transferMethods, VolumeTransfer } from '../../../protocol/contract/data/transfers.js'
 import type { Bulk } from '../../../protocol/contract/peers/bulk.js'
 import { homeOf as namespaceOfCaller } from '../../../protocol/contract/principal.js'
 import type { Op } from '../../../protocol/store/command.js'
@@ -65,7 +65,7 @@ export function transferHandlers(
   deps: ControlDeps & { readonly bulk: Bulk },
   { submit, once }: Writer,
   finished: FinishedTransfers,
-): Handlers<keyof typeof transferVerbs> {
+): Handlers<keyof typeof transferMethods> {
   const { engines, bulk, clock } = deps
   const view = () => deps.store.view()
   const nodeNamed = (ref: string | undefined) => (ref === undefined ? undefined : findNode(view(), ref))

@@ -76,7 +76,7 @@ export interface ServiceRow {
   /** Changes with each write of the service, and with each run of a job. The page then reads the details again. */
   readonly revision: string
   /** The changes that the cluster would accept now, the most urgent first. */
-  readonly verbs: readonly ServiceVerb[]
+  readonly verbs: readonly ServiceActionName[]
   /** `lines`: the driver runs commands, but has no terminal. */
   readonly shell: 'terminal' | 'lines' | undefined
   readonly state: string
@@ -324,7 +324,7 @@ export interface VolumeRow {
   readonly isCopyOverdue: boolean
 }
 
-export type ServiceVerb = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume' | 'stop' | 'start'
+export type ServiceActionName = 'scale' | 'restart' | 'run' | 'promote' | 'abort' | 'resume' | 'stop' | 'start'
 
 export type Action =
   | { readonly verb: 'scale'; readonly target: string; readonly replicas: number }
@@ -332,7 +332,7 @@ export type Action =
   | { readonly verb: 'rollbackStack'; readonly target: string; readonly to: number }
   | { readonly verb: 'retryJob' | 'promoteJob' | 'cancelJob'; readonly target: string; readonly id: string }
   | {
-      readonly verb: Exclude<ServiceVerb, 'scale'> | 'drain' | 'activate' | 'retryAll' | 'stopStack' | 'startStack'
+      readonly verb: Exclude<ServiceActionName, 'scale'> | 'drain' | 'activate' | 'retryAll' | 'stopStack' | 'startStack'
       readonly target: string
     }
 

@@ -20,7 +20,7 @@ import type { Node } from '../../../protocol/contract/nodes.js'
 import type { Rollout, Service } from '../../../protocol/contract/service-state.js'
 import type { Status } from '../../../protocol/contract/status.js'
 import type { Task } from '../../../protocol/contract/tasks.js'
-import type { EventRow, NodeRow, ProblemRow, ServiceRow, ServiceVerb, StatusRow, TaskRow, UsageRow } from './protocol.js'
+import type { EventRow, NodeRow, ProblemRow, ServiceActionName, ServiceRow, StatusRow, TaskRow, UsageRow } from './protocol.js'
 
 type Condition = Pick<TaskRow, 'state' | 'tone' | 'why'>
 
@@ -59,7 +59,7 @@ export function serviceRow(service: Service, wallMs: number): ServiceRow {
     desired,
     reached: service.job?.completed ?? service.ready ?? service.running,
     revision: `${service.version} ${rollout?.phase} ${service.job?.state} ${service.running > 0}`,
-    verbs: verbsOf(service),
+    verbs: actionsOf(service),
     shell: canExec ? (isContainer(spec.task) ? 'terminal' : 'lines') : undefined,
     rollout: rollout && isOpen(rollout) ? { done: rollout.done, failed: rollout.failed, total: rollout.total } : undefined,
     ...serviceCondition(service, wallMs),
@@ -89,11 +89,11 @@ function targetsOf({ spec }: Service): string | undefined {
   return targets.join(' or ') || undefined
 }
 
-function verbsOf({ spec, job, rollout, desired, stopped }: Service): ServiceVerb[] {
+function actionsOf({ spec, job, rollout, desired, stopped }: Service): ServiceActionName[] {
   if (stopped) return isOneOff(spec) ? [] : ['start']
   const open = rollout && isOpen(rollout) ? rollout : undefined
   const isCanary = open?.rollback === undefined && (open?.canary?.state ?? 'promoted') !== 'promoted'
-  const offered: Record<Exclude<ServiceVerb, 'start'>, boolean> = {
+  const offered: Record<Exclude<ServiceActionName, 'start'>, boolean> = {
     promote: isCanary,
     abort: isCanary,
     resume: open?.phase === 'paused',

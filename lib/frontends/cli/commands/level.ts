@@ -8,7 +8,7 @@ import type { Session } from '../session.js'
 export function addLevelCommands(program: Command, act: Act): void {
   const level = program.command('level').description('manage the cluster feature level during upgrades')
   const add = (name: string, description: string): Command => addSharedOptions(level.command(name).description(description))
-  const does = (verb: keyof Level) => act((session) => carryOut(session, verb))
+  const does = (method: keyof Level) => act((session) => carryOut(session, method))
   add('show', 'show the feature level and which managers prevent it from being raised').action(does('show'))
   add('hold', 'hold the current feature level so that you can downgrade to the previous release').action(does('hold'))
   add('release', 'raise the feature level once all managers support the next one; older releases are then rejected').action(
@@ -16,8 +16,8 @@ export function addLevelCommands(program: Command, act: Act): void {
   )
 }
 
-async function carryOut(session: Session, verb: keyof Level): Promise<ExitCode> {
-  const status = await (await session.cluster()).level[verb](session.call)
+async function carryOut(session: Session, method: keyof Level): Promise<ExitCode> {
+  const status = await (await session.cluster()).level[method](session.call)
   const { level, waitsFor, stale } = status
   if (stale) session.output.sayStale()
   session.output.value(status, [`level ${level}`, ...waitsFor.map(obstacleText)], String(level))

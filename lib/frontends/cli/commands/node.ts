@@ -154,10 +154,10 @@ async function drain(
   return printAvailability(session, node)
 }
 
-function setAvailability(verb: 'pause' | 'activate'): (session: Session, ref: string) => Promise<ExitCode> {
+function setAvailability(method: 'pause' | 'activate'): (session: Session, ref: string) => Promise<ExitCode> {
   return async (session, ref) => {
     const { nodes } = await session.cluster()
-    return printAvailability(session, await nodes[verb](ref, session.call))
+    return printAvailability(session, await nodes[method](ref, session.call))
   }
 }
 
@@ -166,10 +166,10 @@ function printAvailability(session: Session, node: Node): ExitCode {
   return exitCodes.done
 }
 
-function setRole(verb: 'promote' | 'demote'): (session: Session, ref: string) => Promise<ExitCode> {
+function setRole(method: 'promote' | 'demote'): (session: Session, ref: string) => Promise<ExitCode> {
   return async (session, ref) => {
     const { nodes } = await session.cluster()
-    const node = await nodes[verb](ref, session.call)
+    const node = await nodes[method](ref, session.call)
     const status = node.becoming === undefined ? `is a ${node.role}` : `is becoming a ${node.becoming}`
     session.output.value(node, `${node.name} ${status}`, node.id)
     return exitCodes.done

@@ -1,6 +1,6 @@
 import { actionLabels } from '../action-labels.js'
 import { goalText } from '../check-link.js'
-import { verbs } from '../link.js'
+import { scriptVerbs } from '../link.js'
 import { ContrastButton } from './controls.js'
 import type { Props } from './player.js'
 import { Button } from './widgets.js'
@@ -31,7 +31,7 @@ export function LessonCard({ player }: Props) {
 export function ChallengeCard({ player }: Props) {
   const { challenge, attempt } = player
   if (challenge === undefined || attempt === undefined) return null
-  const forbidden = verbs.filter((verb) => !challenge.verbs.includes(verb))
+  const forbidden = scriptVerbs.filter((verb) => !challenge.verbs.includes(verb))
   const limits =
     forbidden.length > challenge.verbs.length
       ? `Allowed: ${challenge.verbs.map((verb) => actionLabels[verb]).join(', ')}.`

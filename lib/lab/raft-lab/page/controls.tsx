@@ -1,5 +1,5 @@
 import { actionLabels } from '../action-labels.js'
-import { seconds, stepMs, type Verb } from '../link.js'
+import { type ScriptVerb, seconds, stepMs } from '../link.js'
 import { reasonOf } from '../moments.js'
 import { mainRules, ruleNames, rules, switched } from '../rules.js'
 import { brokenText } from '../safety.js'
@@ -157,7 +157,7 @@ export function ServerControls({ player }: Props) {
   const ids = [...servers.keys()]
   const [isDown, isVoter] = [power !== 'up', conf.voters.includes(id)]
   const cannotCampaign = isDown || !isVoter || role === 'leader'
-  const action = (verb: Verb, isOff = false) => (
+  const action = (verb: ScriptVerb, isOff = false) => (
     <Button isOff={isOff || !player.allows(verb)} onUse={() => player.act(verb, id)}>
       {actionLabels[verb]}
     </Button>

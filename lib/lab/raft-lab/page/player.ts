@@ -1,7 +1,7 @@
 import type { Challenge } from '../challenges.js'
 import { type Course, resolveLink } from '../course.js'
 import type { Lesson, Telling } from '../lessons.js'
-import { actionsMax, formatLink, type Link, parseLink, runMaxMs, type Settings, stepMs, type Verb } from '../link.js'
+import { actionsMax, formatLink, type Link, parseLink, runMaxMs, type ScriptVerb, type Settings, stepMs } from '../link.js'
 import { latestMoment, type Moment, tellingOf } from '../moments.js'
 import type { Server } from '../server.js'
 import { Timeline } from '../timeline.js'
@@ -215,11 +215,11 @@ export class Player {
     this.#tell("Forked: later actions are discarded. The browser's Back button returns to the original run.")
   }
 
-  allows(verb: Verb): boolean {
+  allows(verb: ScriptVerb): boolean {
     return this.challenge?.verbs.includes(verb) ?? true
   }
 
-  act(verb: Verb, ...args: number[]): void {
+  act(verb: ScriptVerb, ...args: number[]): void {
     if (!this.allows(verb)) {
       this.#tell(`The challenge does not allow the action "${verb}".`)
       return

@@ -10,7 +10,7 @@ import {
   valueBytesMax,
 } from '../../../model/apps/cache.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { bytes, count, nothing } from '../schemas.js'
 import { ttlSchema } from './kv.js'
 
@@ -70,9 +70,9 @@ const { least, most } = cacheBytesRange
 const sizeMessage = `expected whole bytes from ${least} (2 MiB) to ${most} (1 GiB)`
 
 /** @internal */
-export const cacheVerbs = {
+export const cacheMethods = {
   /** Runs the operations in order, after a majority has confirmed the leader. It writes nothing to the log. */
-  'cache.batch': verb({
+  'cache.batch': defineMethod({
     params: v.strictObject({
       ops: v.pipe(v.array(op), v.maxLength(batchOpsMax)),
       pass: v.optional(v.strictObject({ id, ageMsMax: v.number() })),
@@ -86,7 +86,7 @@ export const cacheVerbs = {
     isBrief: true,
     isSentOnce: true,
   }),
-  'caches.status': verb({
+  'caches.status': defineMethod({
     params: nothing,
     result: returns<CacheStatus>(),
     effect: 'read',
@@ -95,7 +95,7 @@ export const cacheVerbs = {
     keyRole: 'any',
     level: 8,
   }),
-  'caches.configure': verb({
+  'caches.configure': defineMethod({
     params: v.strictObject({
       cacheBytes: v.pipe(
         v.number(sizeMessage),

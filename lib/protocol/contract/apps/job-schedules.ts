@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import { isScheduleId, jobSchedulesLevel, scheduleIdMessage } from '../../../model/apps/job-schedule.js'
 import { isInRange, isName, isNewJob, type NewJob, queueNameMessage, rangeMessage } from '../../../model/apps/queue.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { count } from '../schemas.js'
 
 /** A schedule that adds a job to its queue at each of its times. */
@@ -64,9 +64,9 @@ const within = (option: 'everyMs' | 'runsMax') => v.custom<number>((value) => is
 const ofApps = { access: 'everybody', keyRole: 'coordinator', level: jobSchedulesLevel } as const
 
 /** @internal */
-export const jobScheduleVerbs = {
+export const jobScheduleMethods = {
   /** `job` has the schedule's id. Its delay is ignored. */
-  'queues.schedule': verb({
+  'queues.schedule': defineMethod({
     params: v.strictObject({
       queue,
       job: v.custom<NewJob>((value) => isNewJob(value) && isScheduleId(value[0]), 'expected a job'),
@@ -83,7 +83,7 @@ export const jobScheduleVerbs = {
     audit: 'refusals',
     isQueued: true,
   }),
-  'queues.unschedule': verb({
+  'queues.unschedule': defineMethod({
     params: v.strictObject({ queue, id }),
     result: returns<boolean>(),
     effect: 'write',
@@ -92,7 +92,7 @@ export const jobScheduleVerbs = {
     audit: 'refusals',
     isQueued: true,
   }),
-  'queues.schedules': verb({
+  'queues.schedules': defineMethod({
     params: v.strictObject({ queue, limit: v.pipe(count, v.minValue(1), v.maxValue(500)), after: v.optional(id) }),
     result: returns<QueueSchedulePage<Uint8Array>>(),
     effect: 'read',

@@ -5,7 +5,7 @@ import type { SkeinError } from '../../../base/errors.js'
 import { transactionItemsMax, ttlMsMax } from '../../../model/apps/kv.js'
 import type { Call } from '../call.js'
 import { requestIdCharsMax } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List, Version } from '../objects.js'
 import { bytes, count, ref, key as text } from '../schemas.js'
 import { key } from './key.js'
@@ -220,8 +220,8 @@ const write = v.strictObject({ key, value, ttlMs: ttlSchema, lease: v.optional(v
 const requestId = v.pipe(v.string(), v.nonEmpty(), v.maxLength(requestIdCharsMax))
 
 /** @internal */
-export const kvVerbs = {
-  'kv.get': verb({
+export const kvMethods = {
+  'kv.get': defineMethod({
     params: v.strictObject({ key, stale: v.boolean() }),
     result: returns<Omit<KeyEntry, 'key'> | null>(),
     effect: 'read',
@@ -231,7 +231,7 @@ export const kvVerbs = {
     level: 1,
     isQueued: true,
   }),
-  'kv.read': verb({
+  'kv.read': defineMethod({
     params: v.strictObject({ key }),
     result: returns<KeyReading>(),
     effect: 'read',
@@ -242,7 +242,7 @@ export const kvVerbs = {
     isQueued: true,
   }),
   /** A page: the keys past `after`. In a list of all namespaces, `afterIn` is the namespace of that key. `start` and `limit` came with release 0.5.0. */
-  'kv.list': verb({
+  'kv.list': defineMethod({
     params: v.strictObject({
       prefix: key,
       after: v.optional(text),
@@ -259,7 +259,7 @@ export const kvVerbs = {
     isList: true,
     isQueued: true,
   }),
-  'kv.put': verb({
+  'kv.put': defineMethod({
     params: v.strictObject({ key, value: requiredValue, ifVersion: condition }),
     result: returns<Version>(),
     effect: 'write',
@@ -272,7 +272,7 @@ export const kvVerbs = {
     isQueued: true,
   }),
   /** Answers with the version or the final refusal of each put. If the call fails, its error holds for every put. */
-  'kv.puts': verb({
+  'kv.puts': defineMethod({
     params: v.strictObject({ puts: v.pipe(v.array(v.strictTuple([requestId, key, bytes])), v.maxLength(gatheredPutsMax)) }),
     result: returns<readonly (Version | Pick<SkeinError, 'code' | 'message' | 'detail'>)[]>(),
     effect: 'write',
@@ -283,7 +283,7 @@ export const kvVerbs = {
     isBrief: true,
     isQueued: true,
   }),
-  'kv.delete': verb({
+  'kv.delete': defineMethod({
     params: v.strictObject({ key, ifVersion: v.optional(count) }),
     result: returns<null>(),
     effect: 'write',
@@ -294,7 +294,7 @@ export const kvVerbs = {
     isBrief: true,
     isQueued: true,
   }),
-  'kv.transaction': verb({
+  'kv.transaction': defineMethod({
     params: v.strictObject({
       checks: v.pipe(v.array(check), v.maxLength(transactionItemsMax)),
       writes: v.pipe(v.array(write), v.maxLength(transactionItemsMax)),
@@ -308,7 +308,7 @@ export const kvVerbs = {
     isBrief: true,
     isQueued: true,
   }),
-  'kv.touch': verb({
+  'kv.touch': defineMethod({
     params: v.strictObject({ key, ttlMs: ttlSchema.wrapped }),
     result: returns<boolean>(),
     effect: 'write',
@@ -319,7 +319,7 @@ export const kvVerbs = {
     isBrief: true,
     isQueued: true,
   }),
-  'kv.increment': verb({
+  'kv.increment': defineMethod({
     params: v.strictObject({ key, by: v.pipe(v.number(), v.safeInteger('expected a whole number')), ttlMs: ttlSchema }),
     result: returns<number>(),
     effect: 'write',

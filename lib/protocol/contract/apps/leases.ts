@@ -11,7 +11,7 @@ import {
   runErrorCharsMax,
 } from '../../../model/apps/lease.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { count, nothing } from '../schemas.js'
 
@@ -258,9 +258,9 @@ const claimName = v.custom<string>(isClaimName, claimNameMessage)
 const byLease = v.strictObject({ lease: id })
 
 /** @internal */
-export const leaseVerbs = {
+export const leaseMethods = {
   /** Only a peer sends `epoch`. With `mayExtend`, the leader lengthens a lease that is too short instead of refusing it. */
-  'leases.open': verb({
+  'leases.open': defineMethod({
     params: v.strictObject({
       nonce: v.pipe(id, v.maxLength(32)),
       node: id,
@@ -280,7 +280,7 @@ export const leaseVerbs = {
    * Writes nothing to the log. `sent` counts the grants on the holder's `lease` stream, and is null if the leader has none.
    * `isKeyless`: the lease has no ephemeral key. Never set in `default`, where a process keeps its one lease for keys.
    */
-  'leases.renew': verb({
+  'leases.renew': defineMethod({
     params: byLease,
     result: returns<LeaseAnswer & { readonly sent: number | null; readonly isKeyless?: true }>(),
     effect: 'write',
@@ -291,7 +291,7 @@ export const leaseVerbs = {
     lane: 'upkeep',
   }),
   /** Names the task in which the holder works on a queue, so that the leader stops idle workers first. */
-  'leases.setTask': verb({
+  'leases.setTask': defineMethod({
     params: v.strictObject({ ...byLease.entries, task: v.pipe(v.string(), v.maxLength(64)) }),
     result: returns<null>(),
     effect: 'write',
@@ -302,7 +302,7 @@ export const leaseVerbs = {
     lane: 'claims',
   }),
   /** A worker, or the holder of a schedule's ticket, starts no more work and is finishing the rest. */
-  'leases.announceStop': verb({
+  'leases.announceStop': defineMethod({
     params: v.strictObject({ ...byLease.entries, work: id }),
     result: returns<null>(),
     effect: 'write',
@@ -313,7 +313,7 @@ export const leaseVerbs = {
     lane: 'claims',
   }),
   /** With `isExpired`, the lease's jobs wait a moment for the holder's late reports. */
-  'leases.close': verb({
+  'leases.close': defineMethod({
     params: v.strictObject({ ...byLease.entries, isExpired: v.optional(v.boolean()) }),
     result: returns<null>(),
     effect: 'write',
@@ -324,7 +324,7 @@ export const leaseVerbs = {
     lane: 'claims',
   }),
   /** The grants of a lease. If the stream breaks, the leader checks whether the holder has died. */
-  lease: verb({
+  lease: defineMethod({
     params: byLease,
     result: returns<Grant>(),
     effect: 'stream',
@@ -336,7 +336,7 @@ export const leaseVerbs = {
     lane: 'grants',
   }),
   /** Returns null if the claim must wait. The grant then arrives on the `lease` stream. */
-  'claims.ask': verb({
+  'claims.ask': defineMethod({
     params: v.pipe(
       v.strictObject({
         ticket: id,
@@ -358,7 +358,7 @@ export const leaseVerbs = {
     lane: 'claims',
     isBrief: true,
   }),
-  'claims.drop': verb({
+  'claims.drop': defineMethod({
     params: v.strictObject({ ticket: id }),
     result: returns<null>(),
     effect: 'write',
@@ -370,7 +370,7 @@ export const leaseVerbs = {
     isBrief: true,
   }),
   /** Returns the run's fence, or null if this time may not start. */
-  'runs.start': verb({
+  'runs.start': defineMethod({
     params: v.strictObject({ ticket: id, forMs: timeMs }),
     result: returns<number | null>(),
     effect: 'write',
@@ -381,7 +381,7 @@ export const leaseVerbs = {
     lane: 'claims',
   }),
   /** Starts the run that `duties.run` requested. Returns null if no request waits. */
-  'runs.take': verb({
+  'runs.take': defineMethod({
     params: v.strictObject({ ticket: id }),
     result: returns<{ readonly fence: number; readonly forMs: number } | null>(),
     effect: 'write',
@@ -392,7 +392,7 @@ export const leaseVerbs = {
     lane: 'claims',
   }),
   /** Returns how many runs in a row have failed, on any peer. */
-  'runs.end': verb({
+  'runs.end': defineMethod({
     params: v.strictObject({ ticket: id, fence: count, error: v.optional(v.pipe(v.string(), v.maxLength(runErrorCharsMax))) }),
     result: returns<number>(),
     effect: 'write',
@@ -402,7 +402,7 @@ export const leaseVerbs = {
     level: 3,
     lane: 'claims',
   }),
-  'runs.skip': verb({
+  'runs.skip': defineMethod({
     params: v.strictObject({ ticket: id, fromMs: timeMs, toMs: timeMs, why: v.picklist(['busy', 'absent']) }),
     result: returns<null>(),
     effect: 'write',
@@ -413,7 +413,7 @@ export const leaseVerbs = {
     lane: 'claims',
   }),
   /** For a scheduled run that returned after its claim had ended. */
-  'runs.succeed': verb({
+  'runs.succeed': defineMethod({
     params: v.strictObject({ name: claimName, ticket: id, fence: count }),
     result: returns<null>(),
     effect: 'write',
@@ -423,7 +423,7 @@ export const leaseVerbs = {
     level: 5,
     lane: 'claims',
   }),
-  'duties.run': verb({
+  'duties.run': defineMethod({
     params: v.strictObject({ name: claimName }),
     result: returns<null>(),
     effect: 'write',
@@ -432,7 +432,7 @@ export const leaseVerbs = {
     keyRole: 'coordinator',
     level: 5,
   }),
-  'duties.evict': verb({
+  'duties.evict': defineMethod({
     params: nothing,
     result: returns<null>(),
     effect: 'write',
@@ -442,7 +442,7 @@ export const leaseVerbs = {
     audit: 'always',
     level: 5,
   }),
-  'duties.list': verb({
+  'duties.list': defineMethod({
     params: v.strictObject({ only: v.optional(v.literal('lock')) }),
     result: returns<List<Duty<number>>>(),
     effect: 'read',

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { AnySnapshot, SnapshotChunks } from '../../../base/machines/snapshot-chunks.js'
 import { isMachineName, machineNameMessage, messageBytesMax } from '../../../model/apps/machine.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { bytes, nothing } from '../schemas.js'
 
@@ -162,9 +162,9 @@ const name = v.custom<string>(isMachineName, machineNameMessage)
 const message = v.pipe(bytes, v.maxLength(messageBytesMax))
 
 /** @internal */
-export const machineVerbs = {
+export const machineMethods = {
   /** `index` is the command's place in the log. */
-  'machines.propose': verb({
+  'machines.propose': defineMethod({
     params: v.strictObject({
       name,
       command: message,
@@ -179,7 +179,7 @@ export const machineVerbs = {
     isQueued: true,
   }),
   /** `message` is encoded plain data. */
-  'machines.query': verb({
+  'machines.query': defineMethod({
     params: v.strictObject({ name, message }),
     result: returns<MachineAnswer>(),
     effect: 'read',
@@ -189,7 +189,7 @@ export const machineVerbs = {
     level: 4,
     isQueued: true,
   }),
-  'machines.list': verb({
+  'machines.list': defineMethod({
     params: nothing,
     result: returns<List<MachineInfo>>(),
     effect: 'read',
@@ -200,7 +200,7 @@ export const machineVerbs = {
     isList: true,
     isQueued: true,
   }),
-  'machines.remove': verb({
+  'machines.remove': defineMethod({
     params: v.strictObject({ name }),
     result: returns<null>(),
     effect: 'write',

@@ -25,13 +25,13 @@ import {
   stackCharsMax,
 } from '../../../model/apps/queue.js'
 import { type Call, requestIdCharsMax } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { bytes, count, nothing, key as text } from '../schemas.js'
 import type { QueueScheduleFilter, QueueSchedulePage } from './job-schedules.js'
 import { key } from './key.js'
 import { ttlSchema } from './kv.js'
-import { handoverVerb } from './topics.js'
+import { handoverMethod } from './topics.js'
 
 export type { QueueJobState, QueueTotals }
 
@@ -327,9 +327,9 @@ const notes = atMost(
 const ofApps = { access: 'everybody', keyRole: 'coordinator', level: 5 } as const
 
 /** @internal */
-export const queueVerbs = {
+export const queueMethods = {
   /** Each entry is one command, and gets its own answer: which of its jobs are new, or its final refusal. */
-  'queues.add': verb({
+  'queues.add': defineMethod({
     params: v.strictObject({
       queue: name,
       entries: atMost(
@@ -362,7 +362,7 @@ export const queueVerbs = {
     isQueued: true,
   }),
   /** Always writes, so that a delayed duplicate cannot take jobs of which the worker never learns. */
-  'queues.exchange': verb({
+  'queues.exchange': defineMethod({
     params: v.strictObject({
       queue: name,
       lease: token,
@@ -385,7 +385,7 @@ export const queueVerbs = {
     isBrief: true,
   }),
   /** Reports the ends of attempts after the worker's lease was lost. */
-  'queues.endLate': verb({
+  'queues.endLate': defineMethod({
     params: v.strictObject({ queue: name, ends: atMost(end, jobsPerCommand) }),
     result: returns<null>(),
     effect: 'write',
@@ -396,7 +396,7 @@ export const queueVerbs = {
     isBrief: true,
   }),
   /** Reports progress and log lines of running attempts. It changes only the leader's memory, and answers with the leader's term. */
-  'queues.note': verb({
+  'queues.note': defineMethod({
     params: v.strictObject({ queue: name, lease: token, notes }),
     result: returns<number>(),
     effect: 'write',
@@ -404,9 +404,9 @@ export const queueVerbs = {
     ...ofApps,
     level: jobSchedulesLevel,
   }),
-  'queues.handover': handoverVerb,
+  'queues.handover': handoverMethod,
   /** Ends with the leader's term. An empty page is a mark. */
-  'queues.events': verb({
+  'queues.events': defineMethod({
     params: v.pipe(
       v.strictObject({ queue: name, after: v.optional(v.strictObject({ recording: token, index: count })) }),
       // The field keeps its mark, because the call may be passed on to a leader of an earlier release.
@@ -419,7 +419,7 @@ export const queueVerbs = {
     level: jobSchedulesLevel,
   }),
   /** Wakes the worker, and names its revoked attempts. False is a mark. Ends with the leader's term. */
-  'queues.follow': verb({
+  'queues.follow': defineMethod({
     params: v.strictObject({
       queue: name,
       lease: token,
@@ -436,7 +436,7 @@ export const queueVerbs = {
     lane: 'grants',
   }),
   /** Ends when all the jobs have finished, or with the leader's term. An empty item is a mark. */
-  'queues.results': verb({
+  'queues.results': defineMethod({
     params: v.pipe(
       v.strictObject({
         queue: name,
@@ -453,7 +453,7 @@ export const queueVerbs = {
     isReopened: true,
     ...ofApps,
   }),
-  'queues.list': verb({
+  'queues.list': defineMethod({
     params: nothing,
     result: returns<List<QueueStatus>>(),
     effect: 'read',
@@ -462,7 +462,7 @@ export const queueVerbs = {
     keyRole: 'any',
     isList: true,
   }),
-  'queues.get': verb({
+  'queues.get': defineMethod({
     params: v.strictObject({ queue: name }),
     result: returns<QueueStatus>(),
     effect: 'read',
@@ -472,7 +472,7 @@ export const queueVerbs = {
     isQueued: true,
   }),
   /** Here and in `queues.job`, `progress` is encoded. */
-  'queues.jobs': verb({
+  'queues.jobs': defineMethod({
     params: v.strictObject({
       queue: name,
       state: v.optional(v.picklist(jobStates)),
@@ -485,7 +485,7 @@ export const queueVerbs = {
     ...ofApps,
     isList: true,
   }),
-  'queues.job': verb({
+  'queues.job': defineMethod({
     params: v.strictObject({ queue: name, id: name }),
     result: returns<(Omit<QueueJob<Uint8Array, Uint8Array>, 'logs'> & Partial<Pick<QueueJob, 'logs'>>) | null>(),
     effect: 'read',
@@ -494,7 +494,7 @@ export const queueVerbs = {
     isQueued: true,
   }),
   /** An app may retry or cancel single jobs at any rate, so only calls for a whole queue enter the audit trail. */
-  'queues.retry': verb({
+  'queues.retry': defineMethod({
     params: v.strictObject({ queue: name, ids }),
     result: returns<number>(),
     effect: 'write',
@@ -503,7 +503,7 @@ export const queueVerbs = {
     audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
     isQueued: true,
   }),
-  'queues.cancel': verb({
+  'queues.cancel': defineMethod({
     params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand), force: v.optional(v.boolean()) }),
     result: returns<number>(),
     effect: 'write',
@@ -513,7 +513,7 @@ export const queueVerbs = {
     audit: 'refusals',
     isQueued: true,
   }),
-  'queues.promote': verb({
+  'queues.promote': defineMethod({
     params: v.strictObject({ queue: name, ids: atMost(name, jobsPerCommand) }),
     result: returns<number>(),
     effect: 'write',
@@ -523,7 +523,7 @@ export const queueVerbs = {
     audit: 'refusals',
     isQueued: true,
   }),
-  'queues.purge': verb({
+  'queues.purge': defineMethod({
     params: v.strictObject({
       queue: name,
       ids,
@@ -536,7 +536,7 @@ export const queueVerbs = {
     audit: { choose: ({ ids }) => (ids === undefined ? 'changes' : 'refusals') },
     isQueued: true,
   }),
-  'queues.configure': verb({
+  'queues.configure': defineMethod({
     params: v.strictObject({
       queue: name,
       isPaused: v.optional(v.boolean()),

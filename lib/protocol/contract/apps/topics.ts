@@ -11,7 +11,7 @@ import {
   topicsMax,
 } from '../../../model/apps/topic.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { bytes, count } from '../schemas.js'
 import { key } from './key.js'
 
@@ -61,7 +61,7 @@ const message = v.strictObject({ topic: topicSchema, data: v.pipe(bytes, v.maxLe
  * backlogs. Null if there is no such page.
  * @internal
  */
-export const handoverVerb = verb({
+export const handoverMethod = defineMethod({
   params: v.strictObject({ term: count, version: count, page: count }),
   result: returns<BacklogPage | null>(),
   effect: 'read',
@@ -72,9 +72,9 @@ export const handoverVerb = verb({
 })
 
 /** @internal */
-export const topicVerbs = {
-  'topics.handover': handoverVerb,
-  'topics.send': verb({
+export const topicMethods = {
+  'topics.handover': handoverMethod,
+  'topics.send': defineMethod({
     params: v.strictObject({
       sender: v.pipe(v.string(), v.maxLength(128)),
       messages: v.pipe(v.array(message), v.maxLength(batchMessagesMax)),
@@ -90,7 +90,7 @@ export const topicVerbs = {
    * Without `after`, returns only the current position. With `wait`, waits for a message. It is no read of the tables, so it
    * needs a leader with a quorum but no round of Raft.
    */
-  'topics.poll': verb({
+  'topics.poll': defineMethod({
     params: v.pipe(
       v.strictObject({
         topics: v.pipe(v.array(topicSchema), v.maxLength(topicsMax)),

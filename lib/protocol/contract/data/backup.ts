@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import type { WarningListener } from '../../../model/warning.js'
 import { passphraseSaltBytes, sealKeyBytes } from '../../security/index.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { bytes } from '../schemas.js'
 
 /** The options of `cluster.backup`. */
@@ -24,9 +24,9 @@ const bytesOf = (length: number) => v.pipe(bytes, v.length(length, `expected ${l
 export const backupKey = { salt: bytesOf(passphraseSaltBytes), key: bytesOf(sealKeyBytes) }
 
 /** @internal */
-export const backupVerbs = {
+export const backupMethods = {
   /** The chunks of the backup file, encrypted with this key. */
-  backup: verb({
+  backup: defineMethod({
     params: v.strictObject({ ...backupKey, images: v.exactOptional(v.literal(true)) }),
     result: returns<Uint8Array>(),
     effect: 'stream',

@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import { blobDigestForm, expectedBlobDigest, type ImageFacts } from '../../../model/data/blob.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { Offer } from '../peers/bulk.js'
 import { bytes, count, nothing, shortText } from '../schemas.js'
 
@@ -68,8 +68,8 @@ export const blobDigest = v.pipe(v.string(), v.regex(blobDigestForm, `expected $
 const digests = v.pipe(v.array(blobDigest), v.maxLength(digestsPerCallMax))
 
 /** @internal */
-export const blobVerbs = {
-  'blobs.missing': verb({
+export const blobMethods = {
+  'blobs.missing': defineMethod({
     params: v.strictObject({ digests }),
     result: returns<readonly string[]>(),
     effect: 'read',
@@ -79,7 +79,7 @@ export const blobVerbs = {
     level: 5,
   }),
   /** For `doctor`. It covers all namespaces. */
-  'blobs.check': verb({
+  'blobs.check': defineMethod({
     params: nothing,
     result: returns<BlobReport>(),
     effect: 'read',
@@ -89,7 +89,7 @@ export const blobVerbs = {
     level: 5,
   }),
   /** Keeps the blobs from being collected, and answers with the digests that have to be sent. */
-  'blobs.reserve': verb({
+  'blobs.reserve': defineMethod({
     params: v.strictObject({
       blobs: v.pipe(v.array(v.strictObject({ digest: blobDigest, sizeBytes: count })), v.maxLength(digestsPerCallMax)),
     }),
@@ -101,7 +101,7 @@ export const blobVerbs = {
     level: 5,
   }),
   /** Answers with the offset to go on from, or null once the blob is stored. Data at any other offset is ignored. */
-  'blobs.write': verb({
+  'blobs.write': defineMethod({
     params: v.strictObject({ digest: blobDigest, offset: count, data: v.pipe(bytes, v.maxLength(writeBytesMax)) }),
     result: returns<number | null>(),
     effect: 'write',
@@ -112,7 +112,7 @@ export const blobVerbs = {
     level: 5,
   }),
   /** Waits a few seconds for the second copies. `waiting` gives the reason why no copy is under way. */
-  'blobs.await': verb({
+  'blobs.await': defineMethod({
     params: v.strictObject({ digests }),
     result: returns<{ readonly state: 'safe' | 'copying' | 'lost' } | { readonly state: 'waiting'; readonly why: string }>(),
     effect: 'read',
@@ -122,7 +122,7 @@ export const blobVerbs = {
     level: 5,
   }),
   /** Called by the node `ref`, for a blob of its own task. With `isDoubted`, the holders verify their copies. */
-  'blobs.locate': verb({
+  'blobs.locate': defineMethod({
     params: v.strictObject({ ref: shortText, task: shortText, digest: blobDigest, isDoubted: v.boolean() }),
     result: returns<BlobLocation>(),
     effect: 'read',

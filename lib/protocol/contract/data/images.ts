@@ -5,7 +5,7 @@ import type { Credentials } from '../../../model/data/image.js'
 import type { BuildOutput, BuildSettings } from '../../../model/data/image-build.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { bytes, count, labels, nothing, shortText, spec } from '../schemas.js'
 import type { PushOptions, StoredImage } from './stored-images.js'
@@ -130,9 +130,9 @@ const passwordMessage = `expected a text of at most ${passwordCharsMax} characte
 const password = v.pipe(v.string(passwordMessage), v.maxLength(passwordCharsMax, passwordMessage))
 
 /** @internal */
-export const imageVerbs = {
+export const imageMethods = {
   /** `explain` asks for the `warnings`. Releases before 0.5.0 refuse it with ERR_SKEIN_INVALID_OPTION. */
-  'images.pin': verb({
+  'images.pin': defineMethod({
     /** `held`: only the engines' own copy of the tag counts, and without one the tag stays unpinned. From level 8. */
     params: v.strictObject({ spec, explain: v.exactOptional(v.literal(true)), held: v.exactOptional(v.literal(true)) }),
     result: returns<ServiceSpec & { readonly warnings?: readonly string[] }>(),
@@ -143,7 +143,7 @@ export const imageVerbs = {
     level: 3,
   }),
   /** Called by the node `ref` before a pull. The leader checks that the node has a task that needs the image, in the namespace `tenant`. */
-  'images.credentials': verb({
+  'images.credentials': defineMethod({
     params: v.strictObject({ ref: shortText, image: shortText, tenant: v.exactOptional(shortText) }),
     result: returns<Credentials | null>(),
     effect: 'read',
@@ -152,7 +152,7 @@ export const imageVerbs = {
     keyRole: 'none',
     level: 3,
   }),
-  'images.progress': verb({
+  'images.progress': defineMethod({
     params: v.strictObject({ ref: shortText, image: shortText, words: shortText, tenant: v.exactOptional(shortText) }),
     result: returns<null>(),
     effect: 'write',
@@ -162,7 +162,7 @@ export const imageVerbs = {
     level: 3,
   }),
   /** `node` is the preferred builder. `registries` are those of the base images. `store` needs level 5. */
-  'builds.start': verb({
+  'builds.start': defineMethod({
     params: v.strictObject({
       node: shortText,
       registries: v.array(shortText),
@@ -177,7 +177,7 @@ export const imageVerbs = {
     audit: 'always',
     level: 3,
   }),
-  'builds.feed': verb({
+  'builds.feed': defineMethod({
     params: v.strictObject({ ...ofBuild, offset: count, data: bytes }),
     result: returns<boolean>(),
     effect: 'write',
@@ -187,7 +187,7 @@ export const imageVerbs = {
     audit: 'refusals',
     level: 3,
   }),
-  'builds.read': verb({
+  'builds.read': defineMethod({
     params: v.strictObject({ ...ofBuild, from: count }),
     result: returns<BuildOutput>(),
     effect: 'read',
@@ -196,7 +196,7 @@ export const imageVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  'builds.end': verb({
+  'builds.end': defineMethod({
     params: v.strictObject(ofBuild),
     result: returns<null>(),
     effect: 'write',
@@ -206,7 +206,7 @@ export const imageVerbs = {
     audit: 'refusals',
     level: 3,
   }),
-  'registries.login': verb({
+  'registries.login': defineMethod({
     params: v.strictObject({ registry: shortText, username: shortText, password }),
     result: returns<Registry & { readonly unchecked?: string; readonly warning?: string }>(),
     effect: 'write',
@@ -216,7 +216,7 @@ export const imageVerbs = {
     level: 3,
     hidden: 'password',
   }),
-  'registries.logout': verb({
+  'registries.logout': defineMethod({
     params: v.strictObject({ registry: shortText }),
     result: returns<null>(),
     effect: 'write',
@@ -225,7 +225,7 @@ export const imageVerbs = {
     keyRole: 'admin',
     level: 3,
   }),
-  'registries.list': verb({
+  'registries.list': defineMethod({
     params: nothing,
     result: returns<List<Registry>>(),
     effect: 'read',

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { SkeinError } from '../../../base/errors.js'
 import type { Retention, S3Access } from '../../../model/data/off-site.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { count, nothing, shortText } from '../schemas.js'
 import type { LongCall } from '../waiting.js'
 import { backupKey } from './backup.js'
@@ -268,10 +268,10 @@ const reads = { ...ofAdmin, params: nothing, effect: 'read', stale: 'refused' } 
 const writes = { ...ofAdmin, result: returns<null>(), effect: 'write' } as const
 
 /** @internal */
-export const offSiteVerbs = {
-  'backups.plan': verb({ ...reads, result: returns<RunPlan>() }),
+export const offSiteMethods = {
+  'backups.plan': defineMethod({ ...reads, result: returns<RunPlan>() }),
   /** One state of the binding's data, and of the data that belongs with it. With `mustCopy`, also idle data is copied first. */
-  'backups.data': verb({
+  'backups.data': defineMethod({
     ...ofAdmin,
     params: v.strictObject({ name: url, mustCopy: v.boolean() }),
     result: returns<GroupItem>(),
@@ -280,7 +280,7 @@ export const offSiteVerbs = {
     isBulk: true,
     audit: 'always',
   }),
-  'backups.files': verb({
+  'backups.files': defineMethod({
     ...ofAdmin,
     level: 8,
     params: v.strictObject({ stack: url, namespace: v.exactOptional(shortText), path: url }),
@@ -291,7 +291,7 @@ export const offSiteVerbs = {
     audit: 'always',
   }),
   /** Records a run that a client has written. */
-  'backups.report': verb({
+  'backups.report': defineMethod({
     ...writes,
     target: ['name'],
     params: v.strictObject({
@@ -304,7 +304,7 @@ export const offSiteVerbs = {
       isIncomplete: v.exactOptional(v.boolean()),
     }),
   }),
-  'backups.schedule': verb({
+  'backups.schedule': defineMethod({
     ...writes,
     target: [],
     params: v.strictObject({
@@ -324,18 +324,24 @@ export const offSiteVerbs = {
     }),
     hidden: 'key',
   }),
-  'backups.resume': verb({ ...writes, target: [], params: nothing }),
-  'backups.unschedule': verb({ ...writes, target: [], params: nothing }),
-  'backups.pin': verb({
+  'backups.resume': defineMethod({ ...writes, target: [], params: nothing }),
+  'backups.unschedule': defineMethod({ ...writes, target: [], params: nothing }),
+  'backups.pin': defineMethod({
     ...writes,
     level: 8,
     target: ['name'],
     params: v.strictObject({ name: shortText, isPinned: v.boolean() }),
   }),
-  'backups.list': verb({ ...reads, result: returns<readonly StoredRun[]>() }),
-  'backups.status': verb({ ...reads, result: returns<BackupStatus>(), stale: 'marked', access: 'everybody', keyRole: 'viewer' }),
+  'backups.list': defineMethod({ ...reads, result: returns<readonly StoredRun[]>() }),
+  'backups.status': defineMethod({
+    ...reads,
+    result: returns<BackupStatus>(),
+    stale: 'marked',
+    access: 'everybody',
+    keyRole: 'viewer',
+  }),
   /** The marker that this manager sees in a directory. Empty if it sees none. */
-  'backups.marker': verb({
+  'backups.marker': defineMethod({
     ...reads,
     params: v.strictObject({ url }),
     result: returns<string>(),

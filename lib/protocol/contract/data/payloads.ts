@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { Filter, List, Meta } from '../objects.js'
 import { byFilter, byRef, bytes, labelChange, labels, ref } from '../schemas.js'
 
@@ -110,8 +110,8 @@ export interface Configs {
 const newPayload = v.strictObject({ name: v.string(), data: bytes, labels, note: v.optional(v.string()) })
 
 /** @internal */
-export const payloadVerbs = {
-  'secrets.create': verb({
+export const payloadMethods = {
+  'secrets.create': defineMethod({
     params: newPayload,
     result: returns<Secret>(),
     effect: 'write',
@@ -121,7 +121,7 @@ export const payloadVerbs = {
     level: 1,
     hidden: 'data',
   }),
-  'secrets.get': verb({
+  'secrets.get': defineMethod({
     params: byRef,
     result: returns<Secret>(),
     effect: 'read',
@@ -131,7 +131,7 @@ export const payloadVerbs = {
     level: 1,
   }),
   /** Allows guessing a value, so it is only for roles that could give the secret to a task anyway. */
-  'secrets.matches': verb({
+  'secrets.matches': defineMethod({
     params: v.strictObject({ ref, data: bytes }),
     result: returns<boolean>(),
     effect: 'read',
@@ -141,7 +141,7 @@ export const payloadVerbs = {
     level: 3,
     hidden: 'data',
   }),
-  'secrets.list': verb({
+  'secrets.list': defineMethod({
     params: byFilter,
     result: returns<List<Secret>>(),
     effect: 'read',
@@ -151,7 +151,7 @@ export const payloadVerbs = {
     level: 1,
     isList: true,
   }),
-  'secrets.update': verb({
+  'secrets.update': defineMethod({
     params: labelChange,
     result: returns<Secret>(),
     effect: 'write',
@@ -160,7 +160,7 @@ export const payloadVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
-  'secrets.remove': verb({
+  'secrets.remove': defineMethod({
     params: byRef,
     result: returns<null>(),
     effect: 'write',
@@ -169,7 +169,7 @@ export const payloadVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
-  'configs.create': verb({
+  'configs.create': defineMethod({
     params: newPayload,
     result: returns<Config>(),
     effect: 'write',
@@ -179,7 +179,7 @@ export const payloadVerbs = {
     level: 1,
     hidden: 'data',
   }),
-  'configs.get': verb({
+  'configs.get': defineMethod({
     params: byRef,
     result: returns<ConfigWithData>(),
     effect: 'read',
@@ -188,7 +188,7 @@ export const payloadVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
-  'configs.list': verb({
+  'configs.list': defineMethod({
     params: byFilter,
     result: returns<List<Config>>(),
     effect: 'read',
@@ -198,7 +198,7 @@ export const payloadVerbs = {
     level: 1,
     isList: true,
   }),
-  'configs.update': verb({
+  'configs.update': defineMethod({
     params: labelChange,
     result: returns<Config>(),
     effect: 'write',
@@ -207,7 +207,7 @@ export const payloadVerbs = {
     keyRole: 'deployer',
     level: 1,
   }),
-  'configs.remove': verb({
+  'configs.remove': defineMethod({
     params: byRef,
     result: returns<null>(),
     effect: 'write',

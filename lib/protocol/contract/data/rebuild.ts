@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import type { ServiceRef } from '../../../model/service-ref.js'
 import type { WarningOptions } from '../../../model/warning.js'
 import type { Call, WarningCall } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { nothing, shortText } from '../schemas.js'
 import type { RunSource } from './off-site.js'
 import type { ImportCall, VolumeTransfer } from './transfers.js'
@@ -108,8 +108,8 @@ const forAdmins = { access: 'operators', keyRole: 'clusterAdmin', level: 6 } as 
 const archive = v.strictObject({ binding: v.string(), nodeName: v.string(), sizeBytes: v.number(), isUnchanged: v.boolean() })
 
 /** @internal */
-export const rebuildVerbs = {
-  'rebuild.status': verb({
+export const rebuildMethods = {
+  'rebuild.status': defineMethod({
     ...forAdmins,
     params: nothing,
     result: returns<RebuildStatus | null>(),
@@ -117,7 +117,7 @@ export const rebuildVerbs = {
     stale: 'refused',
   }),
   /** Takes all archives of the run. */
-  'rebuild.plan': verb({
+  'rebuild.plan': defineMethod({
     ...forAdmins,
     params: v.strictObject({ archives: v.array(archive) }),
     result: returns<RebuildPlan>(),
@@ -125,7 +125,7 @@ export const rebuildVerbs = {
     stale: 'refused',
   }),
   /** Without `service`, ends the rehearsal. */
-  'rebuild.start': verb({
+  'rebuild.start': defineMethod({
     ...forAdmins,
     params: v.strictObject({ service: v.optional(shortText) }),
     result: returns<null>(),

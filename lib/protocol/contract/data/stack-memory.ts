@@ -1,10 +1,10 @@
-/** The verbs behind `stacks.pull`, `stacks.build`, and removals that remember a stack's services. */
+/** The methods behind `stacks.pull`, `stacks.build`, and removals that remember a stack's services. */
 
 import * as v from 'valibot'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import { type ImagePin, keptServicesLevel, keptServicesMax } from '../../../model/stacks/kept-service.js'
 import type { RejectedImage } from '../../../model/stacks/release-run.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { shortText, spec } from '../schemas.js'
 
 /** @internal What the cluster knows of a stack besides its services. */
@@ -27,8 +27,8 @@ const write = { ...deployers, result: returns<null>(), effect: 'write', target: 
 const list = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.maxLength(keptServicesMax))
 
 /** @internal */
-export const stackMemoryVerbs = {
-  'stacks.memory': verb({
+export const stackMemoryMethods = {
+  'stacks.memory': defineMethod({
     ...deployers,
     params: v.strictObject({ stack: shortText }),
     result: returns<StackMemory>(),
@@ -36,10 +36,10 @@ export const stackMemoryVerbs = {
     stale: 'marked',
   }),
   /** Records the images of `specs` for the stack's next deploy, and forgets those of the services in `forget`. */
-  'stacks.prepareImages': verb({
+  'stacks.prepareImages': defineMethod({
     ...write,
     params: v.strictObject({ stack: shortText, specs: list(spec), forget: list(shortText) }),
   }),
   /** Begins a removal that remembers the services. It overtakes the deploys that have begun. */
-  'stacks.down': verb({ ...write, params: v.strictObject({ stack: shortText, keepsHistory: v.boolean() }) }),
+  'stacks.down': defineMethod({ ...write, params: v.strictObject({ stack: shortText, keepsHistory: v.boolean() }) }),
 }

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { WarningListener } from '../../../model/warning.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { shortText } from '../schemas.js'
 import { feedBytesMax, type TransferCall, type VolumeTransfer } from './transfers.js'
 
@@ -42,8 +42,8 @@ const path = v.pipe(v.string(), v.nonEmpty(), v.maxLength(4_096))
 const writes = { access: 'operators', keyRole: 'deployer', level: 8, effect: 'write', target: ['stack'] } as const
 
 /** @internal */
-export const stackMoveVerbs = {
-  'stacks.move': verb({
+export const stackMoveMethods = {
+  'stacks.move': defineMethod({
     ...writes,
     params: v.strictObject({ stack: shortText, node: shortText, force: v.boolean() }),
     result: returns<BegunStackMove>(),
@@ -53,14 +53,14 @@ export const stackMoveVerbs = {
    * Begins to restore a project file, and answers with the offset of the first piece. The offset is absent if nothing is to be
    * written. A stack that has lost its node gets one first. Unless `isNamed`, only files that the stack waits for are restored.
    */
-  'stacks.openFiles': verb({
+  'stacks.openFiles': defineMethod({
     ...writes,
     params: v.strictObject({ stack: shortText, path, to: v.optional(shortText), isNamed: v.boolean() }),
     result: returns<{ readonly node: string; readonly offset?: number; readonly warnings?: readonly string[] }>(),
     audit: 'always',
   }),
   /** Takes the frames of the files. Empty data completes them. */
-  'stacks.feedFiles': verb({
+  'stacks.feedFiles': defineMethod({
     ...writes,
     params: v.strictObject({
       stack: shortText,

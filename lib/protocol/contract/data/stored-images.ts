@@ -1,7 +1,7 @@
 /** The built-in registry. See docs/guides/images.md. */
 
 import * as v from 'valibot'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { count, nothing, shortText } from '../schemas.js'
 import { blobDigest, type TransferOptions, writeBytesMax } from './blobs.js'
@@ -37,9 +37,9 @@ export interface PushOptions extends TransferOptions {
 }
 
 /** @internal */
-export const storedImageVerbs = {
+export const storedImageMethods = {
   /** Refuses a platform that no node runs, before anything is sent. */
-  'images.fit': verb({
+  'images.fit': defineMethod({
     params: v.strictObject({ name: shortText, platform: shortText }),
     result: returns<null>(),
     effect: 'read',
@@ -49,7 +49,7 @@ export const storedImageVerbs = {
     level: 5,
   }),
   /** Names the image whose configuration and layers were sent as blobs. */
-  'images.store': verb({
+  'images.store': defineMethod({
     params: v.strictObject({ name: shortText, digest: blobDigest, isBuilt: v.boolean() }),
     result: returns<StoredImage>(),
     effect: 'write',
@@ -58,7 +58,7 @@ export const storedImageVerbs = {
     keyRole: 'deployer',
     level: 5,
   }),
-  'images.list': verb({
+  'images.list': defineMethod({
     params: nothing,
     result: returns<List<StoredImage>>(),
     effect: 'read',
@@ -68,7 +68,7 @@ export const storedImageVerbs = {
     level: 5,
     isList: true,
   }),
-  'images.remove': verb({
+  'images.remove': defineMethod({
     params: v.strictObject({ name: shortText, force: v.boolean() }),
     result: returns<null>(),
     effect: 'write',
@@ -78,7 +78,7 @@ export const storedImageVerbs = {
     level: 5,
   }),
   /** Like `blobs.write`, but the leader takes the data from the node that has built the image. */
-  'builds.send': verb({
+  'builds.send': defineMethod({
     params: v.strictObject({
       node: shortText,
       build: shortText,

@@ -5,7 +5,7 @@ import type { RestoreLeg, TransferKind, TransferPhase } from '../../../model/dat
 import type { TransferReason } from '../../../model/reasons/transfer.js'
 import type { WarningListener } from '../../../model/warning.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { nothing, shortText } from '../schemas.js'
 
@@ -208,17 +208,17 @@ export const haveBytesMax = 4 * 1024 * 1024
 export const feedBytesMax = 1024 * 1024
 
 /** @internal */
-export const transferVerbs = {
-  'volumes.move': verb({ ...begins, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
-  'volumes.moveBack': verb({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
-  'volumes.cancel': verb({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
-  'volumes.restore': verb({
+export const transferMethods = {
+  'volumes.move': defineMethod({ ...begins, target: ['name'], params: v.strictObject({ name, node: shortText }) }),
+  'volumes.moveBack': defineMethod({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
+  'volumes.cancel': defineMethod({ ...begins, target: ['name'], params: v.strictObject({ name }) }),
+  'volumes.restore': defineMethod({
     ...begins,
     target: ['name'],
     params: v.strictObject({ name, copy: maybe, to: maybe, force: v.boolean(), all: v.optional(v.boolean()) }),
   }),
   /** With `forExport`, the answer is null unless a task writes the data. */
-  'volumes.copy': verb({
+  'volumes.copy': defineMethod({
     ...forDeployers,
     params: v.strictObject({ name, to: maybe, forExport: v.boolean(), pin: v.optional(v.boolean()) }),
     result: returns<VolumeTransfer | null>(),
@@ -226,7 +226,7 @@ export const transferVerbs = {
     target: ['name'],
   }),
   /** Begins to move all data off the node, in every namespace. The answer has the moves that are under way. */
-  'volumes.evacuate': verb({
+  'volumes.evacuate': defineMethod({
     ...forDeployers,
     keyRole: 'clusterAdmin',
     params: v.strictObject({ node: shortText }),
@@ -234,35 +234,35 @@ export const transferVerbs = {
     effect: 'write',
     target: ['node'],
   }),
-  'volumes.transfer': verb({
+  'volumes.transfer': defineMethod({
     ...forDeployers,
     params: v.strictObject({ id: shortText }),
     result: returns<VolumeTransfer>(),
     effect: 'read',
     stale: 'refused',
   }),
-  'volumes.transfers': verb({
+  'volumes.transfers': defineMethod({
     ...forDeployers,
     params: nothing,
     result: returns<List<VolumeTransfer>>(),
     effect: 'read',
     stale: 'marked',
   }),
-  'volumes.copies': verb({
+  'volumes.copies': defineMethod({
     ...forDeployers,
     params: v.strictObject({ retired: v.optional(v.boolean()) }),
     result: returns<List<SpareCopy>>(),
     effect: 'read',
     stale: 'marked',
   }),
-  'volumes.discard': verb({
+  'volumes.discard': defineMethod({
     ...forDeployers,
     params: v.strictObject({ id: shortText }),
     result: returns<null>(),
     effect: 'write',
     target: ['id'],
   }),
-  'volumes.pin': verb({
+  'volumes.pin': defineMethod({
     ...forDeployers,
     level: 8,
     params: v.strictObject({ id: shortText, isPinned: v.boolean() }),
@@ -271,13 +271,13 @@ export const transferVerbs = {
     target: ['id'],
   }),
   /** Frames with the pieces of a tar archive. */
-  'volumes.export': verb({
+  'volumes.export': defineMethod({
     ...streams,
     params: v.strictObject({ name, copy: maybe, live: v.boolean(), have: bytesUpTo(haveBytesMax) }),
     audit: 'always',
   }),
   /** Answers with the id of an upload, which `volumes.restore` takes once it is complete. */
-  'volumes.upload': verb({
+  'volumes.upload': defineMethod({
     ...forDeployers,
     params: v.strictObject({ name, to: maybe, force: v.boolean() }),
     result: returns<string>(),
@@ -285,9 +285,9 @@ export const transferVerbs = {
     target: ['name'],
   }),
   /** Frames with what the upload has already. The pieces of `volumes.feed` then begin at 0. */
-  'volumes.inventory': verb({ ...streams, params: v.strictObject({ id: shortText }) }),
+  'volumes.inventory': defineMethod({ ...streams, params: v.strictObject({ id: shortText }) }),
   /** Empty data completes the upload. */
-  'volumes.feed': verb({
+  'volumes.feed': defineMethod({
     ...forDeployers,
     params: v.strictObject({ id: shortText, offset: v.pipe(v.number(), v.safeInteger()), data: bytesUpTo(feedBytesMax) }),
     result: returns<null>(),
@@ -296,7 +296,7 @@ export const transferVerbs = {
     audit: 'refusals',
   }),
   /** Called by the node `ref` before it writes a pass, or without `pass` before it deletes a spare copy. */
-  'volumes.confirm': verb({
+  'volumes.confirm': defineMethod({
     params: v.strictObject({ ref: shortText, id: shortText, pass: v.optional(v.number()) }),
     result: returns<boolean>(),
     effect: 'read',

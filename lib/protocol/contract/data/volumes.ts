@@ -8,7 +8,7 @@ import type { Admission } from '../../../model/data/volume.js'
 import type { ServiceRef } from '../../../model/service-ref.js'
 import type { ServiceSpec } from '../../../model/spec/service.js'
 import type { Call, WarningCall } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { shortText, spec } from '../schemas.js'
 import type { VolumeTransfers } from './transfers.js'
@@ -117,8 +117,8 @@ const filesReport = v.variant('type', [
 ])
 
 /** @internal */
-export const volumeVerbs = {
-  'volumes.list': verb({
+export const volumeMethods = {
+  'volumes.list': defineMethod({
     params: v.strictObject({ loose: v.optional(v.boolean()) }),
     result: returns<List<Volume>>(),
     effect: 'read',
@@ -128,7 +128,7 @@ export const volumeVerbs = {
     level: 3,
     isList: true,
   }),
-  'volumes.plan': verb({
+  'volumes.plan': defineMethod({
     params: v.strictObject({
       operation: v.picklist(dataOperations),
       services: v.optional(v.array(shortText)),
@@ -141,7 +141,7 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 8,
   }),
-  'volumes.get': verb({
+  'volumes.get': defineMethod({
     params: v.strictObject({ name }),
     result: returns<Volume>(),
     effect: 'read',
@@ -150,7 +150,7 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 3,
   }),
-  'volumes.remove': verb({
+  'volumes.remove': defineMethod({
     params: v.strictObject({ name, force: v.boolean() }),
     /** Set if an unbound volume was deleted on several nodes. */
     result: returns<{ readonly nodes: readonly string[] } | null>(),
@@ -161,7 +161,7 @@ export const volumeVerbs = {
     level: 3,
   }),
   /** Lets these services start although their bound data is missing or was replaced. Returns a message for each such volume. */
-  'volumes.acceptEmpty': verb({
+  'volumes.acceptEmpty': defineMethod({
     params: v.strictObject({ specs: v.array(spec) }),
     result: returns<{ readonly items: readonly string[] }>(),
     effect: 'write',
@@ -171,7 +171,7 @@ export const volumeVerbs = {
     level: 8,
   }),
   /** Refused if one of the volumes could not be deleted once its services are gone. `isEverywhere`: any node may have one. */
-  'volumes.checkRemoval': verb({
+  'volumes.checkRemoval': defineMethod({
     params: v.strictObject({ names: v.array(name), isEverywhere: v.boolean() }),
     result: returns<null>(),
     effect: 'read',
@@ -180,7 +180,7 @@ export const volumeVerbs = {
     keyRole: 'deployer',
     level: 8,
   }),
-  'volumes.bind': verb({
+  'volumes.bind': defineMethod({
     params: v.strictObject({ name, node: shortText, empty: v.boolean() }),
     result: returns<Volume>(),
     effect: 'write',
@@ -190,7 +190,7 @@ export const volumeVerbs = {
     level: 5,
   }),
   /** Binds the data of services that are about to be created one by one. */
-  'volumes.reserve': verb({
+  'volumes.reserve': defineMethod({
     params: v.strictObject({ specs: v.array(spec) }),
     result: returns<null>(),
     effect: 'write',
@@ -200,7 +200,7 @@ export const volumeVerbs = {
     level: 5,
   }),
   /** Whether one of these volumes or directories holds a database's marker file. False if its node cannot be asked. */
-  'volumes.holdDatabase': verb({
+  'volumes.holdDatabase': defineMethod({
     params: v.strictObject({ names: v.pipe(v.array(name), v.maxLength(256)) }),
     result: returns<boolean>(),
     effect: 'read',
@@ -210,7 +210,7 @@ export const volumeVerbs = {
     level: 8,
   }),
   /** Called by the node `ref` about the sent files of one of its tasks. */
-  'files.report': verb({
+  'files.report': defineMethod({
     params: v.strictObject({ ref: shortText, task: shortText, report: filesReport }),
     result: returns<null>(),
     effect: 'write',
@@ -221,7 +221,7 @@ export const volumeVerbs = {
     level: 5,
   }),
   /** Called by the node `ref` before it creates the container of one of its tasks. */
-  'volumes.admit': verb({
+  'volumes.admit': defineMethod({
     params: v.strictObject({ ref: shortText, task: shortText, imagePaths: v.array(name) }),
     result: returns<Admission>(),
     effect: 'write',

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { AuditFacts } from '../../../model/tenants/audit.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { count } from '../schemas.js'
 
 /** A change, a refusal, or a call that handed out access or data. */
@@ -34,9 +34,9 @@ const entry = v.strictObject({
 })
 
 /** @internal */
-export const auditVerbs = {
+export const auditMethods = {
   /** A page of the entries with ids above `after`. The next page begins after `newest`. */
-  'audit.list': verb({
+  'audit.list': defineMethod({
     params: v.strictObject({ after: count, sinceMs: v.number() }),
     result: returns<{
       readonly items: readonly AuditEntry[]
@@ -53,7 +53,7 @@ export const auditVerbs = {
     outlivesNamespace: true,
   }),
   /** A manager reports the calls that it has refused. */
-  'audit.report': verb({
+  'audit.report': defineMethod({
     params: v.strictObject({ entries: v.array(entry) }),
     result: returns<null>(),
     effect: 'write',

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { ref } from '../schemas.js'
 
 /** The options of `bugReport`. */
@@ -50,9 +50,9 @@ export type PeerReport = v.InferOutput<typeof peerReportSchema>
 export type AskPeerReport = (node: string, address: string) => Promise<PeerReport>
 
 /** @internal */
-export const bugReportVerbs = {
+export const bugReportMethods = {
   /** Any manager asks the node directly. Without `ref`, it reports on itself. */
-  'nodes.report': verb({
+  'nodes.report': defineMethod({
     params: v.strictObject({ ref: v.exactOptional(ref) }),
     result: returns<PeerReport>(),
     effect: 'read',

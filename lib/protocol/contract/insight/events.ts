@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import type { EventFacts } from '../../../model/event.js'
 import type { NamespaceRef } from '../../../model/tenants/namespace.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { count, restrictedTo } from '../schemas.js'
 
 /** One entry of the history that `cluster.events` yields. */
@@ -31,9 +31,9 @@ export interface EventOptions {
 }
 
 /** @internal */
-export const eventVerbs = {
+export const eventMethods = {
   /** Events with ids above `after`. A worker's key sees none about secrets and configs. */
-  'events.list': verb({
+  'events.list': defineMethod({
     params: v.strictObject({ after: count, sinceMs: v.number(), restrictedTo }),
     result: returns<{
       readonly items: readonly ClusterEvent[]

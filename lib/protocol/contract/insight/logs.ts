@@ -5,7 +5,7 @@ import { isSkeinError } from '../../../base/errors.js'
 import { LogPosition } from '../../../model/tasks/log-position.js'
 import type { LogOptions } from '../../../model/tasks/task-io.js'
 import type { Checked } from '../define.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { count, ref } from '../schemas.js'
 
 /** One line of output, with the task and the node that it came from. */
@@ -105,8 +105,8 @@ export interface NodeLine extends Omit<LogLine, 'task' | 'node' | 'notice'> {
 export type LogRequest = Checked<v.InferOutput<typeof logRequest>>
 
 /** @internal */
-export const logVerbs = {
-  logs: verb({
+export const logMethods = {
+  logs: defineMethod({
     params: logRequest,
     result: returns<LogLine>(),
     effect: 'stream',

@@ -2,7 +2,7 @@
 
 import * as v from 'valibot'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import { nothing } from '../schemas.js'
 
 /** One cause of trouble. A dead node is one problem, however many tasks it had. */
@@ -132,9 +132,9 @@ const isWebUrl = (text: string): boolean => text.length <= 2_048 && /^https?:\/\
 const ofAdmin = { access: 'operators', keyRole: 'clusterAdmin', level: 5 } as const
 
 /** @internal */
-export const problemVerbs = {
+export const problemMethods = {
   /** The handler asks the leader itself, so that it need not wait for an election that cannot happen. `own`: it asks no one. */
-  'problems.list': verb({
+  'problems.list': defineMethod({
     params: v.strictObject({ own: v.exactOptional(v.boolean()) }),
     result: returns<ProblemList>(),
     effect: 'read',
@@ -143,7 +143,7 @@ export const problemVerbs = {
     keyRole: 'viewer',
     level: 5,
   }),
-  'webhook.set': verb({
+  'webhook.set': defineMethod({
     params: v.strictObject({
       url: v.pipe(v.string(urlMessage), v.check(isWebUrl, urlMessage)),
       secret: v.optional(v.pipe(v.string(secretMessage), v.minLength(1, secretMessage), v.maxLength(1_024, secretMessage))),
@@ -154,11 +154,24 @@ export const problemVerbs = {
     hidden: 'url',
     ...ofAdmin,
   }),
-  'webhook.get': verb({ params: nothing, result: returns<Webhook | null>(), effect: 'read', stale: 'refused', ...ofAdmin }),
-  'webhook.test': verb({ params: nothing, result: returns<null>(), effect: 'write', target: [], audit: 'always', ...ofAdmin }),
-  'webhook.remove': verb({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...ofAdmin }),
+  'webhook.get': defineMethod({
+    params: nothing,
+    result: returns<Webhook | null>(),
+    effect: 'read',
+    stale: 'refused',
+    ...ofAdmin,
+  }),
+  'webhook.test': defineMethod({
+    params: nothing,
+    result: returns<null>(),
+    effect: 'write',
+    target: [],
+    audit: 'always',
+    ...ofAdmin,
+  }),
+  'webhook.remove': defineMethod({ params: nothing, result: returns<null>(), effect: 'write', target: [], ...ofAdmin }),
   /** Managers without a leader ask each other, so that only one of them reports it. */
-  'webhook.alarm': verb({
+  'webhook.alarm': defineMethod({
     params: nothing,
     result: returns<AlarmState>(),
     effect: 'read',

@@ -3,7 +3,7 @@
 import * as v from 'valibot'
 import type { ServiceRef } from '../../../model/service-ref.js'
 import type { Call } from '../call.js'
-import { returns, verb } from '../define.js'
+import { defineMethod, returns } from '../define.js'
 import type { List } from '../objects.js'
 import { ref } from '../schemas.js'
 
@@ -154,10 +154,10 @@ const reading = { effect: 'read', stale: 'marked', access: 'everybody', keyRole:
 const [service, stack, node] = [v.optional(ref), v.optional(ref), v.optional(ref)]
 
 /** @internal */
-export const usageVerbs = {
-  'usage.get': verb({ params: v.strictObject({}), result: returns<ClusterUsage>(), ...reading }),
-  'usage.tasks': verb({ params: v.strictObject({ service, node }), result: returns<TaskUsageList>(), ...reading }),
-  'usage.history': verb({
+export const usageMethods = {
+  'usage.get': defineMethod({ params: v.strictObject({}), result: returns<ClusterUsage>(), ...reading }),
+  'usage.tasks': defineMethod({ params: v.strictObject({ service, node }), result: returns<TaskUsageList>(), ...reading }),
+  'usage.history': defineMethod({
     params: v.pipe(
       v.strictObject({ service, stack, node }),
       v.check((of) => Object.values(of).filter(Boolean).length <= 1, 'give only one of service, stack and node'),

@@ -1,4 +1,4 @@
-/** The methods that peers call on each other, apart from the control verbs. */
+/** The methods that peers call on each other, apart from the control methods. */
 import type { CallLane } from '../call.js'
 import { accesses, type Scopes } from '../principal.js'
 

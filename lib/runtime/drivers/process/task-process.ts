@@ -120,13 +120,13 @@ function followChild(child: ChildProcess, { pipes, spawned }: TaskStart): Follow
 function followReaper(child: ChildProcess, { spawned }: TaskStart): Followed {
   const [started, exited] = [deferred(), deferred<Exit>()]
   const hear = (line: string): void => {
-    const [verb, text, ...words] = line.split(' ')
+    const [kind, text, ...words] = line.split(' ')
     const number = Number(text)
-    if (verb === 'started') {
+    if (kind === 'started') {
       spawned(number)
       started.resolve()
-    } else if (verb === 'failed') started.reject(Object.assign(new Error(words.join(' ')), { code: errorName(number) }))
-    else if (verb === 'ended') exited.resolve({ code: number >> 8, signal: number & signalBits })
+    } else if (kind === 'failed') started.reject(Object.assign(new Error(words.join(' ')), { code: errorName(number) }))
+    else if (kind === 'ended') exited.resolve({ code: number >> 8, signal: number & signalBits })
   }
   const report = child.stdio[3] as Readable | null | undefined // missing if the spawn failed
   if (report) createInterface({ input: report }).on('line', hear)

@@ -44,7 +44,7 @@ function follower(
     async leaderChange(waitMs: number) {
       nowMs += waitMs
     },
-    forward: async (_to: string, _verb: string, _params: unknown, { deadlineMs }: CallHead) => {
+    forward: async (_to: string, _method: string, _params: unknown, { deadlineMs }: CallHead) => {
       deadlinesMs.push(deadlineMs)
       return answers[Math.min(asked++, answers.length - 1)]?.((durationMs) => {
         nowMs += durationMs
@@ -119,7 +119,7 @@ t.test('a write to an unresponsive leader is retried on the next leader with the
     isStopped: () => false,
     leaderNode: () => leader,
     leaderChange: async () => undefined,
-    forward: (node: string, _verb: string, _params: unknown, { requestId, signal }: CallHead) => {
+    forward: (node: string, _method: string, _params: unknown, { requestId, signal }: CallHead) => {
       asked.push(`${node} ${requestId}`)
       if (node === 'm3') return Promise.resolve(7)
       return new Promise((_resolve, reject) => signal?.addEventListener('abort', () => reject(signal.reason)))

@@ -4,7 +4,7 @@ import type { ControlServer } from '../../../../lib/control/manager/api/control-
 import { Gate, type Origin } from '../../../../lib/control/manager/api/gate.js'
 import { read } from '../../../../lib/peer/rpc/read-parameters.js'
 import type { CallHead } from '../../../../lib/protocol/contract/call.js'
-import { type AnyVerb, type ControlCaller, isStream, traitsOf, verbNames } from '../../../../lib/protocol/contract/control.js'
+import { type AnyMethod, type ControlCaller, isStream, methodNames, traitsOf } from '../../../../lib/protocol/contract/control.js'
 import {
   callEnvelope,
   callEnvelopeSchema,
@@ -49,19 +49,20 @@ function gateOf(role: 'manager' | 'worker' = 'manager'): Gate {
   })
 }
 
-async function pass(gate: Gate, origin: Origin, verb: AnyVerb, params: unknown, principal: Principal): Promise<Arrival> {
-  if (!isStream(verb)) return (await gate.call(origin, verb, params, { ...head, principal })) as unknown as Arrival
-  return (await gate.stream(origin, verb, params, undefined, { principal }).next()).value
+async function pass(gate: Gate, origin: Origin, method: AnyMethod, params: unknown, principal: Principal): Promise<Arrival> {
+  if (!isStream(method)) return (await gate.call(origin, method, params, { ...head, principal })) as unknown as Arrival
+  return (await gate.stream(origin, method, params, undefined, { principal }).next()).value
 }
 
-t.test('from every origin, every verb and stream refuses the roles that it does not name, and bad parameters', async (t) => {
+t.test('from every origin, every method and stream refuses the roles that it does not name, and bad parameters', async (t) => {
   const wrong: string[] = []
-  for (const verb of verbNames)
+  for (const method of methodNames)
     for (const origin of origins)
       for (const role of roles) {
-        const scopes: Scopes = accesses[traitsOf(verb).access]
-        const code = await pass(gateOf(), origin, verb, { no: 'sense' }, { role, node: 'n1' }).catch((error) => error.code)
-        if (code !== (scopes[role] ? 'ERR_SKEIN_INVALID_OPTION' : 'ERR_SKEIN_FORBIDDEN')) wrong.push(`${verb} ${origin} ${role}`)
+        const scopes: Scopes = accesses[traitsOf(method).access]
+        const code = await pass(gateOf(), origin, method, { no: 'sense' }, { role, node: 'n1' }).catch((error) => error.code)
+        if (code !== (scopes[role] ? 'ERR_SKEIN_INVALID_OPTION' : 'ERR_SKEIN_FORBIDDEN'))
+          wrong.push(`${method} ${origin} ${role}`)
       }
   t.same(wrong, [])
 })
@@ -70,9 +71,9 @@ t.test('calls and streams take the route of their origin, with their caller', as
   const principal: Principal = { role: 'app', name: 'app at 127.0.0.1' }
   const routes = { manager: ['own', 'server', 'leader'], worker: ['own', 'relay', 'relay'] }
   for (const role of ['manager', 'worker'] as const)
-    for (const verb of ['nodes.list', 'watch'] as const)
+    for (const method of ['nodes.list', 'watch'] as const)
       t.same(
-        await Promise.all(origins.map((origin) => pass(gateOf(role), origin, verb, {}, principal))),
+        await Promise.all(origins.map((origin) => pass(gateOf(role), origin, method, {}, principal))),
         routes[role].map((at) => ({ at, params: {}, principal })),
       )
 })
@@ -92,7 +93,7 @@ t.test('a manager’s process is an operator, unless it asks to act as its node'
   t.same(await principalFor({ ...head, by: 'm1' }), { role: 'manager', node: 'm1', name: 'm1' })
 })
 
-t.test('a restricted verb learns the role of a worker’s key, and keeps what an earlier peer named', async (t) => {
+t.test('a restricted method learns the role of a worker’s key, and keeps what an earlier peer named', async (t) => {
   const restriction = async (role: Principal['role'], said?: string) => {
     const params = { after: 0, sinceMs: 0, ...(said && { restrictedTo: said }) }
     return ((await pass(gateOf(), 'link', 'events.list', params, { role })).params as { restrictedTo?: string }).restrictedTo

@@ -67,7 +67,7 @@ export function write(
       bindings: plans.shift()?.map(bindingOf) ?? [],
       ...rest,
     }),
-    async *stream(_verb: string, { name }: { readonly name?: string }): AsyncGenerator<GroupItem | Uint8Array, void, void> {
+    async *stream(_method: string, { name }: { readonly name?: string }): AsyncGenerator<GroupItem | Uint8Array, void, void> {
       if (name === undefined) return yield state
       const volume = volumes[name]
       if (volume === undefined) throw new SkeinError('ERR_SKEIN_NOT_FOUND', 'gone', { kind: 'binding', ref: name })

@@ -142,7 +142,7 @@ t.test('an installed snapshot comes before its entries, and what queued behind i
 
 t.test('after a failed sync nothing more is answered', async (t) => {
   const { files, appender, log, done } = await setUp(t)
-  files.fault = ({ verb }) => (verb === 'sync' ? systemError('EIO', 'fdatasync') : undefined)
+  files.fault = ({ method }) => (method === 'sync' ? systemError('EIO', 'fdatasync') : undefined)
   appender.push(write(1, 1, { entries: [entry(1)] }))
   appender.kick()
   await done()

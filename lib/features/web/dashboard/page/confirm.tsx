@@ -1,5 +1,5 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import type { Action, Line, ServiceRow, ServiceVerb } from '../protocol.js'
+import type { Action, Line, ServiceActionName, ServiceRow } from '../protocol.js'
 import { send } from './connection.js'
 import { Changes, useFirst } from './parts.js'
 import { type Proposal, useSite } from './site.js'
@@ -45,7 +45,7 @@ export function ActionButton(proposal: Proposal) {
   )
 }
 
-export function ServiceButtons({ service, verbs }: { service: ServiceRow; verbs: readonly ServiceVerb[] }) {
+export function ServiceButtons({ service, verbs }: { service: ServiceRow; verbs: readonly ServiceActionName[] }) {
   const { id: target, name, desired: replicas } = service
   if (!useSite().identity.mayOperate) return null
   return (

@@ -1,4 +1,4 @@
-import type { ServiceRow, ServiceVerb } from '../protocol.js'
+import type { ServiceActionName, ServiceRow } from '../protocol.js'
 import { hrefOf } from './address.js'
 import { ActionButton } from './confirm.js'
 import { Graphs } from './graphs.js'
@@ -23,7 +23,7 @@ export function StackPage({ name, services }: { name: string; services: readonly
     .join()
   const { answer, fault } = useRead('stack', path, { revision, everyMs: releasesEveryMs })
   const [ids, names] = [new Set(services.map(({ id }) => id)), new Set(services.map((service) => service.name))]
-  const offers = (verb: ServiceVerb): boolean => services.some(({ verbs }) => verbs.includes(verb))
+  const offers = (verb: ServiceActionName): boolean => services.some(({ verbs }) => verbs.includes(verb))
   return (
     <>
       <div class="panel stack">

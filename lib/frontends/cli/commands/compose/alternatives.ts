@@ -1,9 +1,9 @@
-/** What to use in place of the verbs and flags of Docker Compose that skein lacks. A test parses every command in here. */
+/** What to use in place of the subcommands and flags of Docker Compose that skein lacks. A test parses every command in here. */
 
 const gracePeriod = 'set `stop_grace_period` in the file'
 const deadline = 'use `--timeout 60s`'
 
-/** Each key lists flags or verbs, after their verb if they have one. */
+/** Each key lists flags or subcommands, after their subcommand if they have one. */
 export const alternatives: Readonly<Record<string, string>> = {
   kill: 'use `skein compose stop`',
   'pause, unpause': 'use `skein compose stop` and `skein compose start`',
@@ -52,8 +52,8 @@ const byCommand = new Map(
   Object.entries(alternatives).flatMap(([keys, advice]) => keys.split(', ').map((key) => [key, advice] as const)),
 )
 
-/** @param verb The verb that has been read, if any. @param word The unknown verb or flag. */
-export function alternativeTo(verb: string | undefined, word: string): string | undefined {
-  const advice = byCommand.get(`${verb} ${word}`) ?? byCommand.get(word)
+/** @param subcommand The subcommand that has been read, if any. @param word The unknown subcommand or flag. */
+export function alternativeTo(subcommand: string | undefined, word: string): string | undefined {
+  const advice = byCommand.get(`${subcommand} ${word}`) ?? byCommand.get(word)
   return advice && `skein compose has no ${word}${word === '--timeout' ? ' in seconds' : ''}; ${advice}`
 }

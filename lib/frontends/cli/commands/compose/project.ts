@@ -17,7 +17,7 @@ import {
   wishesOf,
 } from '../stacks/stack-files.js'
 
-/** Compose's flags before the verb. */
+/** Compose's flags before the subcommand. */
 interface ProjectFlags extends Pick<FileFlags, 'profile' | 'envFile' | 'projectDirectory' | 'reading'> {
   readonly file?: readonly string[]
   readonly projectName?: string

@@ -6,13 +6,13 @@ import { stackLabel } from '../../../../model/stacks/stack-label.js'
 import { type Act, addSharedOptions } from '../../command.js'
 import { type ExitCode, exitCodes } from '../../exit-codes.js'
 import type { Session } from '../../session.js'
-import { changeServices, type StopVerb, stopVerbs } from '../stacks/stack-stop.js'
+import { changeServices, type StopCommand, stopCommands } from '../stacks/stack-stop.js'
 import { projectName, readProject } from './project.js'
 import { confirmRemote, yesOption } from './remote.js'
 
 export function addComposeStopCommands(compose: Command, act: Act): void {
-  const add = (verb: StopVerb): Command =>
-    addSharedOptions(compose.command(`${verb} [service...]`).description(stopVerbs[verb].help))
+  const add = (subcommand: StopCommand): Command =>
+    addSharedOptions(compose.command(`${subcommand} [service...]`).description(stopCommands[subcommand].help))
   refusingGracePeriod(add('stop'))
     .addOption(yesOption())
     .action(
@@ -26,7 +26,7 @@ export function addComposeStopCommands(compose: Command, act: Act): void {
     .action(act((session, services: readonly string[]) => change(session, 'restart', services)))
 }
 
-/** After the verb, Compose's `--timeout` is a grace period in seconds. skein's own time limit goes before the verb. */
+/** After the subcommand, Compose's `--timeout` is a grace period in seconds. skein's own time limit goes before the subcommand. */
 function refusingGracePeriod(command: Command): Command {
   const refuse = (): never => {
     const limit = `skein compose --timeout 30s ${command.name()}`
@@ -41,7 +41,7 @@ function refusingGracePeriod(command: Command): Command {
 
 async function change(
   session: Session,
-  verb: StopVerb,
+  subcommand: StopCommand,
   refs: readonly string[],
   flags: { readonly yes?: boolean } = {},
 ): Promise<ExitCode> {
@@ -53,15 +53,15 @@ async function change(
   const missing = stale ? [] : asked.filter((name) => !deployed.includes(name))
   const names = asked.filter((name) => !missing.includes(name))
   const isEmpty = !stale && (refs.length > 0 ? names : deployed).length === 0
-  if (isEmpty || (verb === 'start' && missing.length > 0)) return nothingDeployed(session, verb, stack, missing)
-  if (verb === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)
+  if (isEmpty || (subcommand === 'start' && missing.length > 0)) return nothingDeployed(session, subcommand, stack, missing)
+  if (subcommand === 'stop') await confirmRemote(session, `stop ${names.join(', ') || stack}`, flags)
   else {
     const { warnOfEdits } = await import('./edited-files.js')
     // A start includes the dependencies of the named services.
-    const affected = verb === 'start' || names.length === 0 ? items : items.filter(({ name }) => names.includes(name))
+    const affected = subcommand === 'start' || names.length === 0 ? items : items.filter(({ name }) => names.includes(name))
     await warnOfEdits(session, stack, affected)
   }
-  return await changeServices(session, verb, stack, names)
+  return await changeServices(session, subcommand, stack, names)
 }
 
 /** The files are read only for a name that the cluster does not know. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
@@ -73,10 +73,10 @@ async function resolved(session: Session, stack: string, refs: readonly string[]
 }
 
 /** As in Compose, only a start fails. @throws {SkeinError} ERR_SKEIN_NOT_FOUND */
-function nothingDeployed({ output }: Session, verb: StopVerb, stack: string, missing: readonly string[]): ExitCode {
+function nothingDeployed({ output }: Session, subcommand: StopCommand, stack: string, missing: readonly string[]): ExitCode {
   const fact = `${missing.join(', ') || stack}: not deployed`
-  if (verb === 'start')
+  if (subcommand === 'start')
     throw new SkeinError('ERR_SKEIN_NOT_FOUND', `${fact}; use skein compose up -d`, { kind: 'stack', ref: stack })
-  output.value({ stack, changed: [], services: [] }, `${fact}, so there is nothing to ${verb}`, [])
+  output.value({ stack, changed: [], services: [] }, `${fact}, so there is nothing to ${subcommand}`, [])
   return exitCodes.done
 }

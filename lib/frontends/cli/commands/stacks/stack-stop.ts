@@ -8,21 +8,21 @@ import { failureWith } from '../../print/service-outcomes.js'
 import type { Session } from '../../session.js'
 import type { WaitOptions } from '../services/service-wait.js'
 
-/** Each verb with its help, and with what is printed for a service that it has changed, and for one that it has not. */
-export const stopVerbs = {
+/** Each subcommand with its help, and with what is printed for a service that it has changed, and for one that it has not. */
+export const stopCommands = {
   stop: { help: 'stop services, and keep their specs, data and routes', changed: 'stopped', same: 'was stopped already' },
   start: { help: 'start stopped services and their dependencies', changed: 'started', same: 'is unchanged' },
   restart: { help: 'restart services, and start stopped ones; a job runs only if it is named', changed: 'restarted', same: '' },
 } as const
-export type StopVerb = keyof typeof stopVerbs
+export type StopCommand = keyof typeof stopCommands
 
 export function addStackStopCommands(stack: Command, act: Act): void {
-  for (const verb of Object.keys(stopVerbs) as StopVerb[])
-    addSharedOptions(stack.command(`${verb} <stack> [service...]`).description(stopVerbs[verb].help))
+  for (const subcommand of Object.keys(stopCommands) as StopCommand[])
+    addSharedOptions(stack.command(`${subcommand} <stack> [service...]`).description(stopCommands[subcommand].help))
       .option('-d, --detach', 'exit after the last change instead of waiting for completion')
       .action(
         act((session, name: string, services: readonly string[], flags: WaitOptions) =>
-          changeServices(session, verb, name, services, flags),
+          changeServices(session, subcommand, name, services, flags),
         ),
       )
 }
@@ -30,7 +30,7 @@ export function addStackStopCommands(stack: Command, act: Act): void {
 /** @param services Empty for all services of the stack. */
 export async function changeServices(
   session: Session,
-  verb: StopVerb,
+  subcommand: StopCommand,
   stack: string,
   services: readonly string[],
   { detach = false }: WaitOptions = {},
@@ -42,14 +42,14 @@ export async function changeServices(
     if (event.type === 'failed') outcomes = event.services
     else call.onProgress(event)
   }
-  const result = await stacks[verb](stack, { ...call, onProgress, services, wait: !detach }).catch((error: unknown) => {
+  const result = await stacks[subcommand](stack, { ...call, onProgress, services, wait: !detach }).catch((error: unknown) => {
     throw failureWith(session, error, outcomes, { stack })
   })
-  const description = stopVerbs[verb]
+  const description = stopCommands[subcommand]
   const lines = result.services.map(({ name, job }) => {
     if (!result.changed.includes(name)) return `= ${name} ${description.same}`
-    const isSkippedJob = verb === 'restart' && job !== undefined && services.length === 0
-    const done = isSkippedJob ? stopVerbs.start.changed : description.changed
+    const isSkippedJob = subcommand === 'restart' && job !== undefined && services.length === 0
+    const done = isSkippedJob ? stopCommands.start.changed : description.changed
     return detach ? `○ ${name} is being ${done}` : `✔ ${name} ${done}`
   })
   session.output.value(result, lines, result.changed)

@@ -22,7 +22,7 @@ import { keptKey } from './rows.js'
 
 type Ref = Pick<KeptService, 'stack' | 'namespace' | 'name'>
 
-/** The verb has checked it. */
+/** The API handler has checked it. */
 const pin = record(anything) as Reader<unknown> as Reader<ImagePin>
 
 export const keptServiceOps = {

@@ -45,6 +45,15 @@ export async function sweep(saved: string): Promise<void> {
     await restoreRules(removeScript(device, saved)).catch(ignore) // another peer of this host may have been faster
 }
 
-function route(verb: string, bridge: NetworkBridge): Promise<string> {
-  return runNetTool('ip', ['route', verb, 'local', formatSubnet(virtualRangeOf(bridge)), 'dev', bridge.device, 'table', 'local'])
+function route(action: string, bridge: NetworkBridge): Promise<string> {
+  return runNetTool('ip', [
+    'route',
+    action,
+    'local',
+    formatSubnet(virtualRangeOf(bridge)),
+    'dev',
+    bridge.device,
+    'table',
+    'local',
+  ])
 }

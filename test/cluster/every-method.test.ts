@@ -1,4 +1,4 @@
-/** Tries every verb and stream with every role of an access key, in its own namespace and against another. */
+/** Tries every method and stream with every role of an access key, in its own namespace and against another. */
 import '../support/short-watch.js'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -12,10 +12,10 @@ import { ManagerChoice } from '../../lib/control/client/connection/manager-choic
 import { createQueue } from '../../lib/features/queues/index.js'
 import { type Change, type Cluster, connect, inlineDriver, type KeyRole } from '../../lib/index.js'
 import { keyRoles } from '../../lib/model/tenants/access-key.js'
-import { type AnyVerb, isStream, type Result, traitsOf, verbNames } from '../../lib/protocol/contract/control.js'
+import { type AnyMethod, isStream, methodNames, type Result, traitsOf } from '../../lib/protocol/contract/control.js'
 import { freePorts } from '../support/ports.js'
+import { sampleOf } from './method-samples.js'
 import { startPeer } from './support.js'
-import { sampleOf } from './verb-samples.js'
 
 const [viewer, coordinator, deployer, admin] = keyRoles
 
@@ -44,7 +44,7 @@ const rights: readonly (readonly [RegExp, readonly KeyRole[] | 'the cluster’s 
     [deployer, admin],
   ],
 ]
-const rightsOf = (verb: AnyVerb) => rights.find(([pattern]) => pattern.test(verb))?.[1]
+const rightsOf = (method: AnyMethod) => rights.find(([pattern]) => pattern.test(method))?.[1]
 
 const serve = async ({ signal }: { readonly signal: AbortSignal }) => void (await once(signal, 'abort'))
 const peer = await startPeer(t, { drivers: [inlineDriver({ functions: { serve } })] })
@@ -96,19 +96,19 @@ const tenants = await Promise.all(
 )
 
 /** The error's code, or `answered`, and all that the caller has learned. */
-async function attempt(caller: LinkCaller, verb: AnyVerb, params: unknown, namespace?: string) {
+async function attempt(caller: LinkCaller, method: AnyMethod, params: unknown, namespace?: string) {
   const shown = (value: unknown) =>
     inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null }) +
     JSON.stringify(value, (_, each) => (each instanceof Uint8Array ? Buffer.from(each).toString() : each))
   try {
-    if (!isStream(verb)) {
+    if (!isStream(method)) {
       const head = { requestId: randomUUID(), deadlineMs: 30_000, namespace }
-      const answer = await caller.call(verb, params as never, head)
+      const answer = await caller.call(method, params as never, head)
       // The trail also has these attempts, with the names that they have sent.
       const ofOthers = () => (answer as Result<'audit.list'>).items.filter(({ by }) => !by.startsWith('key shop/'))
-      return { code: 'answered', text: shown(verb === 'audit.list' ? ofOthers() : answer) }
+      return { code: 'answered', text: shown(method === 'audit.list' ? ofOthers() : answer) }
     }
-    for await (const item of caller.stream(verb, params as never, undefined, { namespace }))
+    for await (const item of caller.stream(method, params as never, undefined, { namespace }))
       return { code: 'answered', text: shown(item) }
     return { code: 'answered', text: '' }
   } catch (error) {
@@ -128,9 +128,9 @@ async function stateOf(cluster: Cluster): Promise<unknown> {
   ]
 }
 
-t.test('every verb has a line in the table of rights', async (t) => {
+t.test('every method has a line in the table of rights', async (t) => {
   t.same(
-    verbNames.filter((verb) => rightsOf(verb) === undefined),
+    methodNames.filter((method) => rightsOf(method) === undefined),
     [],
   )
 })
@@ -163,24 +163,24 @@ t.test('a watch shows each role its own kinds, and a viewer no values', async (t
   }
 })
 
-t.test('each role may call exactly its verbs, and learns and changes nothing of another namespace', async (t) => {
+t.test('each role may call exactly its methods, and learns and changes nothing of another namespace', async (t) => {
   const others = [peer.namespace('rival'), peer.namespace('default')]
   const before = await Promise.all(others.map(stateOf))
   const faults = new Set<string>()
-  const tryVerb = async (verb: AnyVerb, { role, caller }: (typeof tenants)[number]): Promise<void> => {
-    const allowed = rightsOf(verb)
+  const tryMethod = async (method: AnyMethod, { role, caller }: (typeof tenants)[number]): Promise<void> => {
+    const allowed = rightsOf(method)
     const may = Array.isArray(allowed) && allowed.includes(role)
     const ask = async (ref: string, namespace?: string) => {
-      const { code, text } = await attempt(caller, verb, sampleOf(verb, ref), namespace)
+      const { code, text } = await attempt(caller, method, sampleOf(method, ref), namespace)
       // An error may repeat what the caller has sent.
       const learned = [ref, namespace ?? ref].reduce((rest, sent) => rest.replaceAll(sent, ''), text)
-      if (marks.test(learned)) faults.add(`${verb} tells of another namespace: ${text.slice(0, 300)}`)
-      if (role === viewer && text.includes('hush')) faults.add(`${verb} shows a viewer a value`)
+      if (marks.test(learned)) faults.add(`${method} tells of another namespace: ${text.slice(0, 300)}`)
+      if (role === viewer && text.includes('hush')) faults.add(`${method} shows a viewer a value`)
       return code
     }
     const [own, ...abroad] = await Promise.all([ask('shop'), ask('rival', 'rival'), ask('olden', 'default')])
-    if ((own === 'ERR_SKEIN_FORBIDDEN') === may) faults.add(`${verb} as ${role}: ${own}`)
-    if (abroad.some((code) => code !== 'ERR_SKEIN_FORBIDDEN')) faults.add(`${verb} as ${role} in another namespace: ${abroad}`)
+    if ((own === 'ERR_SKEIN_FORBIDDEN') === may) faults.add(`${method} as ${role}: ${own}`)
+    if (abroad.some((code) => code !== 'ERR_SKEIN_FORBIDDEN')) faults.add(`${method} as ${role} in another namespace: ${abroad}`)
     if (!may) return
     await ask('shop', '*')
     // The least role is enough here, because the others meet the same handler.
@@ -188,7 +188,7 @@ t.test('each role may call exactly its verbs, and learns and changes nothing of 
     const likeNone = async (none: string, refs: readonly string[]) => {
       const [expected, ...codes] = await Promise.all([none, ...refs].map((ref) => ask(ref)))
       if (codes.some((code) => code !== expected))
-        faults.add(`${verb} answers ${codes} for foreign objects, and ${expected} for none`)
+        faults.add(`${method} answers ${codes} for foreign objects, and ${expected} for none`)
     }
     await Promise.all([
       likeNone('nobody', ['rival', 'olden']),
@@ -198,24 +198,26 @@ t.test('each role may call exactly its verbs, and learns and changes nothing of 
   }
   // All calls at once would use up each other's deadlines on a busy machine.
   const inTurn = limited(32)
-  const tryAll = (verbs: readonly AnyVerb[]) =>
-    Promise.all(verbs.flatMap((verb) => tenants.map((tenant) => inTurn(() => tryVerb(verb, tenant)))))
-  const writes = verbNames.filter((verb) => traitsOf(verb).effect === 'write')
-  // These make objects of the caller's own under the foreign names, which another verb would then find.
-  const creating = writes.filter((verb) => /\.(create|ensure|puts?|increment|transaction|login|reserve|add)$/.test(verb))
-  await tryAll(verbNames.filter((verb) => !writes.includes(verb)))
-  await tryAll(writes.filter((verb) => !creating.includes(verb)))
-  for (const verb of creating) await tryAll([verb])
+  const tryAll = (methods: readonly AnyMethod[]) =>
+    Promise.all(methods.flatMap((method) => tenants.map((tenant) => inTurn(() => tryMethod(method, tenant)))))
+  const writes = methodNames.filter((method) => traitsOf(method).effect === 'write')
+  // These make objects of the caller's own under the foreign names, which another method would then find.
+  const creating = writes.filter((method) => /\.(create|ensure|puts?|increment|transaction|login|reserve|add)$/.test(method))
+  await tryAll(methodNames.filter((method) => !writes.includes(method)))
+  await tryAll(writes.filter((method) => !creating.includes(method)))
+  for (const method of creating) await tryAll([method])
   t.same([...faults], [])
   t.strictSame(await Promise.all(others.map(stateOf)), before)
 })
 
-t.test('the cluster’s admin passes the gate for every verb but those of peers', async (t) => {
+t.test('the cluster’s admin passes the gate for every method but those of peers', async (t) => {
   const caller = await callerOf(await keyOf(admin, undefined))
-  const codes = await Promise.all(verbNames.map(async (verb) => (await attempt(caller, verb, { no: 'sense' }, 'rival')).code))
-  const expected = (verb: AnyVerb) => (rightsOf(verb) === 'no key' ? 'ERR_SKEIN_FORBIDDEN' : 'ERR_SKEIN_INVALID_OPTION')
+  const codes = await Promise.all(
+    methodNames.map(async (method) => (await attempt(caller, method, { no: 'sense' }, 'rival')).code),
+  )
+  const expected = (method: AnyMethod) => (rightsOf(method) === 'no key' ? 'ERR_SKEIN_FORBIDDEN' : 'ERR_SKEIN_INVALID_OPTION')
   t.same(
-    verbNames.filter((verb, index) => codes[index] !== expected(verb)),
+    methodNames.filter((method, index) => codes[index] !== expected(method)),
     [],
   )
 })

@@ -1,9 +1,9 @@
-/** Makes valid parameters for any verb from its schema, so that a new verb is tried without a line of its own. */
+/** Makes valid parameters for any method from its schema, so that a new method is tried without a line of its own. */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import * as v from 'valibot'
-import { type AnyVerb, traitsOf } from '../../lib/protocol/contract/control.js'
+import { type AnyMethod, traitsOf } from '../../lib/protocol/contract/control.js'
 import { readParams } from '../../lib/protocol/contract/read-params.js'
 
 interface Schema extends v.GenericSchema {
@@ -24,7 +24,7 @@ const registry = createServer((socket) => socket.destroy())
 await once(registry, 'listening')
 
 /** For the parameters whose schema does not say enough. */
-const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
+const special: { readonly [M in AnyMethod]?: (ref: string) => object } = {
   logs: (service) => ({ service }),
   'routes.confirm': (service) => ({ services: [service], withinMs: 0 }),
   'routes.why': (ref) => ({ url: `http://${ref}.test/`, addresses: [] }),
@@ -42,9 +42,9 @@ const special: { readonly [V in AnyVerb]?: (ref: string) => object } = {
   'topics.poll': () => ({ wait: false }),
 }
 
-/** Every text in the parameters is `ref`, where the schema allows that. @throws if the verb needs a line in `special` */
-export function sampleOf(verb: AnyVerb, ref: string): unknown {
-  return readParams(verb, { ...(exampleOf(traitsOf(verb).params, ref, '') as object), ...special[verb]?.(ref) })
+/** Every text in the parameters is `ref`, where the schema allows that. @throws if the method needs a line in `special` */
+export function sampleOf(method: AnyMethod, ref: string): unknown {
+  return readParams(method, { ...(exampleOf(traitsOf(method).params, ref, '') as object), ...special[method]?.(ref) })
 }
 
 function exampleOf(schema: Schema, ref: string, field: string): unknown {
